@@ -6,11 +6,29 @@ import asyncio
 from collections.abc import AsyncIterator, Iterable
 from time import monotonic
 from typing import TypeVar
+from weakref import WeakKeyDictionary
+
+from bleepstore.shares import ACCOUNT, Slots
 
 T = TypeVar("T")
 LONGEST_TURN = 0.005
 """After this many seconds, other tasks can run. It is short because a small request needs the event loop
 several times, and may wait for many tasks each time."""
+_TURNS: WeakKeyDictionary[asyncio.AbstractEventLoop, Slots] = WeakKeyDictionary()
+
+
+async def next_turn() -> None:
+    """Let other tasks run. Of all tasks that wait here, one continues in each round of the event loop.
+
+    Accounts take turns. So a hundred long requests delay a short one no more than a single one does.
+    """
+    loop, account = asyncio.get_running_loop(), ACCOUNT.get()
+    turns = _TURNS.get(loop) or _TURNS.setdefault(loop, Slots(1))
+    await turns.acquire(account)
+    try:
+        await asyncio.sleep(0)
+    finally:
+        turns.release(account)
 
 
 async def in_turns(items: Iterable[T]) -> AsyncIterator[T]:

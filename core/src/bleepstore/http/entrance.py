@@ -26,6 +26,7 @@ from bleepstore.http.headers import decode_headers, parse_query
 from bleepstore.http.mounting import MountedExchange
 from bleepstore.http.request_body import Receive, RequestBody
 from bleepstore.metadata import MetadataBusy
+from bleepstore.shares import ACCOUNT
 
 PAYLOAD_HASH = "x-amz-content-sha256"
 _ANONYMOUS = Authentication(identity=ANONYMOUS)
@@ -87,8 +88,12 @@ async def authenticate(x: Exchange) -> Authentication:
     for authenticator in x.services.authenticators:
         finding = await authenticator.authenticate(x)
         if finding is not None:
-            return finding
-    return _ANONYMOUS
+            break
+    else:
+        finding = _ANONYMOUS
+    account = finding.identity.account
+    ACCOUNT.set("" if account is None else account.id)
+    return finding
 
 
 # --- services other than S3 -------------------------------------------------------------------------
