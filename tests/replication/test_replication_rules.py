@@ -238,7 +238,7 @@ def test_target_is_checked_and_works_with_the_policy_of_the_manual(server, s3, s
     near = start(
         {
             "far": target(server.url, copy, keys),
-            "shared": target(server.url, copy, sources=["of-second"]),
+            "shared": target(server.url, copy, sources=[f"{SECOND.access_key}/of-second"]),
             "missing": target(server.url),
             "far-unversioned": target(server.url),
         }

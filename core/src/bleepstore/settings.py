@@ -150,8 +150,8 @@ class ServerSettings:
     )
     websites: Mapping[str, str] = setting(
         dict,
-        "Host names that show a bucket as a website: {HOST: BUCKET}. Requests to them are anonymous, and "
-        "cannot use the S3 API.",
+        "Host names that show a bucket as a website: {HOST: BUCKET} for a bucket of the first account, or "
+        "{HOST: OWNER/BUCKET}. Requests to them are anonymous, and cannot use the S3 API.",
     )
     trusted_proxies: tuple[str, ...] = setting(
         (),
@@ -510,8 +510,8 @@ class Settings:
     metrics: MetricsSettings = setting(MetricsSettings, "Metrics for Prometheus.")
     buckets: tuple[str | BucketSettings, ...] = setting(
         (),
-        "Buckets that are created at start and belong to the first account: NAME, NAME:public-read, or "
-        "{NAME: {public: read, cors: [ORIGIN], quota: 50GiB, keep_deleted: 30d}}.",
+        "Buckets that are created at start: NAME, NAME:public-read, or {NAME: {public: read, cors: [ORIGIN], "
+        "quota: 50GiB, keep_deleted: 30d}}. They belong to the first account, unless NAME is OWNER/BUCKET.",
     )
     sections: dict[str, Any] = field(default_factory=dict, metadata={"internal": True})
     sources: Mapping[str, str] = field(default_factory=dict, compare=False, metadata={"internal": True})

@@ -201,7 +201,7 @@ async def test_configured_bucket_of_another_account_is_reported(
     await app.start()
     await app.stop()
     (line,) = [record.message for record in caplog.records if "belongs to account" in record.message]
-    assert line.startswith("bucket theirs of the configuration belongs to account tenant")
+    assert line.startswith("buckets: bucket theirs belongs to account tenant")
 
 
 async def test_server_starts_on_a_full_disk(start: Any, monkeypatch: pytest.MonkeyPatch) -> None:

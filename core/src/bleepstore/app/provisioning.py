@@ -9,18 +9,18 @@ from __future__ import annotations
 import json
 import logging
 from collections.abc import Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from functools import partial
 from typing import Any
 
 from bleepstore import xml
 from bleepstore.app.stored_policies import bind_stored_policies
 from bleepstore.auth.actions import ARN, POLICY
-from bleepstore.errors import S3Error
+from bleepstore.auth.named_buckets import NamedBucket, is_named
+from bleepstore.config import bucket_references
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.commands import PutBucketDocument, PutIamDocuments, SetQuota
-from bleepstore.objects.name_rules import check_bucket_name
 from bleepstore.s3.cors_headers import CORS_DOCUMENT, METHODS
 from bleepstore.settings import BucketSettings, ConfigError, Duration, Settings
 from bleepstore.upkeep.lifecycle.keep_deleted import NO_VERSIONS, keep_deleted
@@ -36,24 +36,20 @@ log = logging.getLogger("bleepstore")
 
 
 def configured_buckets(settings: Settings) -> Sequence[BucketSettings]:
-    """The buckets of the configuration. Raises ConfigError for an invalid name."""
+    """The buckets of the configuration, each once. A name can begin with an owner."""
     buckets: dict[str, BucketSettings] = {}
     for configured in settings.buckets:
         if isinstance(configured, BucketSettings):
-            buckets[configured.name] = configured
+            buckets[NamedBucket.parse(configured.name).name] = configured
         else:
             # A name alone must not replace settings.
-            buckets.setdefault(configured, BucketSettings(name=configured))
-    for name in buckets:
-        try:
-            check_bucket_name(name)
-        except S3Error as error:
-            raise ConfigError(f"bucket {name!r}: {error.message}") from None
+            buckets.setdefault(NamedBucket.parse(configured).name, BucketSettings(name=configured))
     return [*buckets.values()]
 
 
 def check_buckets(services: Services) -> None:
     """Raises ConfigError for an invalid name, and for ``keep_deleted`` if the backend has no versions."""
+    bucket_references.check_buckets(services.settings, lambda _: "buckets")
     for bucket in configured_buckets(services.settings):
         if bucket.keep_deleted is not None and not services.objects.keeps_versions:
             raise ConfigError(f"buckets: {bucket.name}: keep_deleted: {NO_VERSIONS} Remove the setting.")
@@ -61,25 +57,23 @@ def check_buckets(services: Services) -> None:
 
 async def provision(services: Services) -> None:
     """Create missing buckets, and apply the settings that have changed."""
+    await _warn_of_owners(services)
     await bind_stored_policies(services)
-    buckets = configured_buckets(services.settings)
-    records = [await find_bucket(services, one.name, make=True) for one in buckets]
-    for bucket, configured in zip(records, buckets, strict=True):
-        if bucket is not None:
-            _warn_of_owner(services, bucket)
-            await _apply(services, bucket, configured)
+    for configured in configured_buckets(services.settings):
+        named = NamedBucket.parse(configured.name)
+        bucket = await find_bucket(services, named.name, make=True, owner=named.account(services.accounts))
+        if bucket is not None and is_named(services, "buckets", (configured.name,), bucket):
+            await _apply(services, bucket, replace(configured, name=bucket.name))
     await _apply_quotas(services)
 
 
-def _warn_of_owner(services: Services, bucket: BucketRecord) -> None:
-    """Warn if another account created the bucket first: it could read everything that is stored there."""
-    owner = services.accounts.by_id(bucket.owner)
-    if owner is not None and owner is not services.accounts.first:
-        log.warning(
-            "bucket %s of the configuration belongs to account %s, which can read and change all data in it",
-            bucket.name,
-            owner.display_name,
-        )
+async def _warn_of_owners(services: Services) -> None:
+    """Log the buckets that have a name in ``sources`` or ``server.websites``, but another owner."""
+    for at, entries in bucket_references.bucket_references(services.settings):
+        for entry in entries:
+            bucket = await services.metadata.bucket(NamedBucket.parse(entry).name)
+            if bucket is not None:
+                is_named(services, ".".join(at), entries, bucket)
 
 
 async def _apply_quotas(services: Services) -> None:

@@ -21,9 +21,9 @@ from bleepstore.cli.options import (
     has_documented_keys,
     local_endpoint,
 )
+from bleepstore.config.bucket_references import check_buckets
 from bleepstore.config.loader import Configuration
 from bleepstore.config.setting_values import Place, bucket
-from bleepstore.config.validation import check_bucket
 from bleepstore.server import logs
 from bleepstore.server.sockets import bind_with_retries
 from bleepstore.server.startup import run as run_server
@@ -69,15 +69,15 @@ def run(options: Namespace) -> int:
 
     place = Place(("--bucket",), lambda _: "command line")
     buckets = tuple(bucket(name, place) for name in options.bucket)
-    for requested in buckets:
-        check_bucket(requested, "--bucket")
 
     def settings_of(loaded: Configuration) -> Settings:
         if not buckets:
             return loaded.settings
         sources = {**loaded.settings.sources}
         sources["buckets"] = ", ".join(filter(None, (sources.get("buckets"), "command line")))
-        return replace(loaded.settings, buckets=(*loaded.settings.buckets, *buckets), sources=sources)
+        settings = replace(loaded.settings, buckets=(*loaded.settings.buckets, *buckets), sources=sources)
+        check_buckets(settings, lambda _: "--bucket")
+        return settings
 
     loaded, plugins = read()
     settings = settings_of(loaded)

@@ -15,6 +15,7 @@ from typing import Any
 
 import importlib_metadata
 
+from bleepstore.config.bucket_references import check_bucket_references
 from bleepstore.config.environment import FILE, PREFIX, is_of_kubernetes, variables
 from bleepstore.config.file import KeyPath, dotted, read_file
 from bleepstore.config.notification_targets import TARGETS, minio_targets
@@ -183,6 +184,7 @@ def load(
     _check_choice(settings, ("encryption", "kms"), choices.key_providers, where)
     _check_complete(settings, tree, raw, where)
     check_settings(settings, where)
+    warnings += check_bucket_references(settings, where)
     if ("storage", "backend") not in raw:
         warnings += _unused_backends(settings, written, where)
     sources = {dotted(at): value.place.source(at) for at, value in raw.items()}

@@ -9,11 +9,9 @@ from urllib.parse import urlsplit
 from bleepstore.auth.accounts import canonical_id
 from bleepstore.config.console_address import console_address
 from bleepstore.config.file import dotted
-from bleepstore.errors import S3Error
 from bleepstore.kms import UnknownKey, key_name
 from bleepstore.objects.encryption.root_keys import ANY_KEY, LOCAL, parse_key
-from bleepstore.objects.name_rules import check_bucket_name
-from bleepstore.settings import AuthSettings, BucketSettings, ConfigError, Duration, Settings, UserSettings
+from bleepstore.settings import AuthSettings, ConfigError, Duration, Settings, UserSettings
 
 MAX_INLINE_LIMIT = 1024 * 1024
 Where = Callable[..., str]
@@ -30,20 +28,6 @@ def check_settings(settings: Settings, where: Where) -> None:
     _check_console(settings, where)
     _check_accounts(settings, where)
     _check_encryption(settings, where)
-    for n, bucket in enumerate(settings.buckets):
-        check_bucket(bucket, where("buckets", f"[{n}]"))
-
-
-def check_bucket(bucket: str | BucketSettings, source: str) -> None:
-    """Raise ConfigError for an invalid name."""
-    name = bucket if isinstance(bucket, str) else bucket.name
-    try:
-        check_bucket_name(name)
-    except S3Error:
-        raise ConfigError(
-            f"{source}: {name!r} is not a valid bucket name: use 3 to 63 lower-case letters, digits, dots "
-            "and hyphens"
-        ) from None
 
 
 def _numbers(settings: Settings) -> Iterable[tuple[str, int, int, int]]:
@@ -97,11 +81,10 @@ def _check_websites(settings: Settings, where: Where) -> None:
     server = settings.server
     # The console and the commands call the S3 API at these names.
     taken = {"127.0.0.1", server.host, *server.domains, urlsplit(server.public_url).hostname or ""}
-    for name, bucket in server.websites.items():
+    for name in server.websites:
         source = where("server", "websites")
         if name.lower().rstrip(".") in map(str.lower, taken):
             raise ConfigError(f"{source}: {name} is an address of the S3 API; use another host name")
-        check_bucket(bucket, source)
 
 
 def _check_console(settings: Settings, where: Where) -> None:

@@ -10,6 +10,7 @@ from collections.abc import AsyncIterable, Mapping
 from xml.etree.ElementTree import Element
 
 from bleepstore import __version__
+from bleepstore.auth.named_buckets import is_named
 from bleepstore.auth.regions import default_region
 from bleepstore.auth.report_destinations import accepts_replicas
 from bleepstore.client import AsgiTransport, Client, ClientError, HttpTransport, Transport
@@ -116,9 +117,7 @@ async def open_destination(
     own = identity(services.metadata.store_id, source.id)
     target = replication_settings(services.settings).targets.get(name)
     if target is not None:
-        is_first = source.owner == services.settings.auth.user_id
-        if not (source.name in target.sources if target.sources else is_first):
-            raise unusable(f"The bucket is not one of the sources of the replication target {name}.")
+        _check_source(services, source, name, target)
         client = _remote_client(services, name, target)
         return Destination(client, target.bucket or name, source=own, keep_encryption=target.keep_encryption)
     bucket = await services.metadata.bucket(name)
@@ -134,6 +133,15 @@ async def open_destination(
     client = Client(transport, auth.access_key, auth.secret_key, region, user_agent=USER_AGENT)
     # Another account could create a bucket with the same name after this one was deleted.
     return Destination(client, name, source=own, headers={"x-amz-expected-bucket-owner": bucket.owner})
+
+
+def _check_source(services: Services, source: BucketRecord, name: str, target: ReplicationTarget) -> None:
+    if target.sources:
+        is_source = is_named(services, f"replication.targets.{name}.sources", target.sources, source)
+    else:
+        is_source = source.owner == services.settings.auth.user_id
+    if not is_source:
+        raise unusable(f"The bucket is not one of the sources of the replication target {name}.")
 
 
 def _remote_client(services: Services, name: str, target: ReplicationTarget) -> Client:

@@ -27,7 +27,9 @@ class ReplicationTarget:
         True, "Ask the server to encrypt the copies of encrypted objects. false: its own defaults apply."
     )
     sources: tuple[str, ...] = setting(
-        (), "The buckets that may use the target. By default all buckets of the first account, and no others."
+        (),
+        "The buckets that may use the target: BUCKET of the first account, OWNER/BUCKET or OWNER/*. By "
+        "default all buckets of the first account, and no others.",
     )
 
     def __post_init__(self) -> None:

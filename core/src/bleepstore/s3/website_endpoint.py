@@ -13,10 +13,12 @@ from dataclasses import replace
 from functools import lru_cache
 from html import escape
 from http import HTTPStatus
+from typing import NamedTuple
 from urllib.parse import quote
 
 from bleepstore import xml
 from bleepstore.access import ANONYMOUS, Authentication
+from bleepstore.auth.named_buckets import NamedBucket, is_named
 from bleepstore.auth.refusal_reasons import refusal_reason
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Address, AddressResolver, Exchange, Handler, Reply, Services
@@ -37,18 +39,30 @@ _SELECTING = ("range", "if-")
 """Headers that refer to the requested object, and not to a document that is read in its place."""
 
 
+class Site(NamedTuple):
+    """An entry of ``server.websites``."""
+
+    setting: str
+    entry: str
+    """``BUCKET`` or ``OWNER/BUCKET``."""
+    bucket: str
+
+
 class WebsiteHosts(AddressResolver):
     """On the host of a website the whole path is a key, also ``/_bleepstore/...``."""
 
     def __init__(self, websites: Mapping[str, str]) -> None:
-        self._buckets = {hostname(name): bucket for name, bucket in websites.items()}
+        self._sites = {
+            hostname(host): Site(f"server.websites.{host}", entry, NamedBucket.parse(entry).name)
+            for host, entry in websites.items()
+        }
 
-    def bucket_of(self, host: str) -> str | None:
-        return self._buckets.get(hostname(host))
+    def site_of(self, host: str) -> Site | None:
+        return self._sites.get(hostname(host))
 
     def resolve(self, host: str, raw_path: str) -> Address | None:
-        bucket = self.bucket_of(host)
-        return None if bucket is None else Address(bucket, _key(raw_path), virtual=True)
+        site = self.site_of(host)
+        return None if site is None else Address(site.bucket, _key(raw_path), virtual=True)
 
 
 class WebsiteEndpoint:
@@ -60,20 +74,22 @@ class WebsiteEndpoint:
         self._pipeline = pipeline
 
     async def answer(self, x: Exchange) -> Reply:
-        bucket = self._hosts.bucket_of(x.host)
-        if bucket is None:
+        site = self._hosts.site_of(x.host)
+        if site is None:
             return await self._pipeline(x)
-        x.services, x.bucket_name, x.query, x.authentication = self._services, bucket, {}, _ANONYMOUS
+        x.services, x.bucket_name, x.query, x.authentication = self._services, site.bucket, {}, _ANONYMOUS
         x.headers = _without(x.headers, ("authorization", "x-amz-"))
-        try:
-            if x.method == "OPTIONS":
-                return await self._pipeline(x)
-            if x.method not in _READS:
-                headers = {"allow": "GET, HEAD"}
-                raise S3Error("MethodNotAllowed", Method=x.method, ResourceType="OBJECT", headers=headers)
+        if x.method in _READS:
             x.operation = _READS[x.method]
+        try:
             try:
-                return await self._page(x, await _configuration(x, bucket))
+                await _load_bucket(x, site)
+                if x.method == "OPTIONS":
+                    return await self._pipeline(x)
+                if x.method not in _READS:
+                    allow = {"allow": "GET, HEAD"}
+                    raise S3Error("MethodNotAllowed", Method=x.method, ResourceType="OBJECT", headers=allow)
+                return await self._page(x, await _configuration(x, site.bucket))
             except FAULTS as fault:
                 raise s3_error(fault, x) from fault
         except S3Error as error:
@@ -164,11 +180,18 @@ def _stored_headers(x: Exchange) -> Mapping[str, str]:
     return {} if x.object is None else x.object.properties.attributes.headers
 
 
+async def _load_bucket(x: Exchange, site: Site) -> None:
+    """Sets ``x.bucket``. Raises S3Error NoSuchBucket, also for a bucket of the wrong account."""
+    bucket = await x.services.metadata.bucket(site.bucket)
+    if bucket is None or not is_named(x.services, site.setting, (site.entry,), bucket):
+        raise S3Error("NoSuchBucket", BucketName=site.bucket)
+    x.bucket = bucket
+    # The pipeline loads the bucket again. Another account could have created one of this name by then.
+    x.headers = {**x.headers, "x-amz-expected-bucket-owner": bucket.owner}
+
+
 async def _configuration(x: Exchange, name: str) -> WebsiteConfiguration:
-    """Sets ``x.bucket``. Raises S3Error NoSuchBucket, NoSuchWebsiteConfiguration."""
-    x.bucket = await x.services.metadata.bucket(name)
-    if x.bucket is None:
-        raise S3Error("NoSuchBucket", BucketName=name)
+    """Raises S3Error NoSuchWebsiteConfiguration."""
     document = await WEBSITE.stored(x)
     if document is None:
         raise S3Error("NoSuchWebsiteConfiguration", BucketName=name)

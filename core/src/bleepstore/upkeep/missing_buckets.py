@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from bleepstore.access import Account
+from bleepstore.auth.named_buckets import documents_of_owner
 from bleepstore.auth.regions import default_region
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, Reason, Refused
@@ -11,20 +13,28 @@ from bleepstore.metadata.commands import CreateBucket
 
 
 async def find_bucket(
-    services: Services, name: str, *, make: bool, documents: Mapping[str, bytes] | None = None
+    services: Services,
+    name: str,
+    *,
+    make: bool,
+    documents: Mapping[str, bytes] | None = None,
+    owner: Account | None = None,
 ) -> BucketRecord | None:
-    """Find a bucket. With ``make``, a missing one is created for the first account, with ``documents``."""
+    """Find a bucket. With ``make``, a missing one is created with ``documents``.
+
+    ``owner``: of a new bucket; by default the first account.
+    """
     bucket = await services.metadata.bucket(name)
     if bucket is not None or not make:
         return bucket
-    owner, region = services.accounts.first.id, default_region(services.settings)
+    owner, region = owner or services.accounts.first, default_region(services.settings)
     command = CreateBucket(
         id=services.new_id(),
         at=services.clock(),
         name=name,
-        owner=owner,
+        owner=owner.id,
         region=region,
-        documents=documents or {},
+        documents={**(documents or {}), **documents_of_owner(owner)},
     )
     try:
         return await services.metadata.apply(command)

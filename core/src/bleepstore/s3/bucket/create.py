@@ -14,6 +14,7 @@ from bleepstore import xml
 from bleepstore.auth.acl import bucket_acl_from_headers, has_acl_headers
 from bleepstore.auth.actions import ARN
 from bleepstore.auth.controls import ENFORCED, OWNERSHIP, OWNERSHIPS, ownership, reject_public_acl
+from bleepstore.auth.named_buckets import documents_of_owner
 from bleepstore.auth.regions import CLASSIC_REGION, configured_region, location_of
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, Reply
@@ -77,7 +78,7 @@ async def create_bucket(x: Exchange) -> Reply:
         owner=account.id,
         region=region,
         acl=acl,
-        documents=documents,
+        documents={**documents, **documents_of_owner(account)},
     )
     await authorize_creation(x, command)
     await _create(x, command)

@@ -1,0 +1,85 @@
+"""Finds and checks the settings that name buckets. :mod:`bleepstore.auth.named_buckets` has the rule."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple
+
+from bleepstore.access import Account
+from bleepstore.auth.accounts import ConfiguredAccounts
+from bleepstore.auth.named_buckets import ALL, NamedBucket
+from bleepstore.config.file import KeyPath
+from bleepstore.errors import S3Error
+from bleepstore.objects.name_rules import check_bucket_name
+from bleepstore.replication.target_settings import SECTION, replication_settings
+from bleepstore.settings import BucketSettings, ConfigError, Settings
+
+SOURCES = "sources"
+
+
+class BucketReferences(NamedTuple):
+    """A setting with names of buckets."""
+
+    at: KeyPath
+    entries: Sequence[str]
+
+
+def bucket_references(settings: Settings) -> Iterator[BucketReferences]:
+    """All such settings except ``buckets``."""
+    for host, entry in settings.server.websites.items():
+        yield BucketReferences(("server", "websites", host), (entry,))
+    for name, target in replication_settings(settings).targets.items():
+        yield BucketReferences((SECTION, "targets", name, SOURCES), target.sources)
+
+
+def check_bucket_references(settings: Settings, where: Callable[..., str]) -> tuple[str, ...]:
+    """Raises ConfigError for the first invalid entry. Returns warnings."""
+    warnings = []
+    for at, entries in bucket_references(settings):
+        is_list = at[-1] == SOURCES and at[0] != "server"
+        for n, entry in enumerate(entries):
+            source = where(*at, f"[{n}]") if is_list else where(*at)
+            try:
+                check_reference(settings, entry, source, allows_all=is_list)
+            except ConfigError as error:
+                if at[0] != SECTION or "/" in entry:
+                    raise
+                warnings.append(f"{error}; it is ignored")  # earlier releases started with it
+    check_buckets(settings, lambda n: where("buckets", f"[{n}]"))
+    return tuple(warnings)
+
+
+def check_buckets(settings: Settings, source: Callable[[int], str]) -> None:
+    """Raises ConfigError for an invalid entry of ``buckets``. ``source``: of the entry with this index."""
+    accounts = ConfiguredAccounts(settings.auth)
+    owners: dict[str, Account | None] = {}
+    for n, configured in enumerate(settings.buckets):
+        entry = configured.name if isinstance(configured, BucketSettings) else configured
+        check_reference(settings, entry, source(n))
+        bucket = NamedBucket.parse(entry)
+        owner = bucket.account(accounts)
+        if owners.setdefault(bucket.name, owner) != owner:
+            raise ConfigError(f"{source(n)}: an earlier entry gives the bucket {bucket.name} another owner")
+
+
+def check_reference(settings: Settings, entry: str, source: str, *, allows_all: bool = False) -> None:
+    """Raises ConfigError unless ``entry`` is a valid name, and its owner is configured."""
+    bucket = NamedBucket.parse(entry)
+    if bucket.owner == "":
+        raise ConfigError(f"{source}: {entry!r}: expected BUCKET or OWNER/BUCKET")
+    if bucket.name == ALL and allows_all:
+        if bucket.owner is None:
+            raise ConfigError(f"{source}: '*' needs an owner: write OWNER/* for all buckets of an account")
+    else:
+        try:
+            check_bucket_name(bucket.name)
+        except S3Error:
+            raise ConfigError(
+                f"{source}: {bucket.name!r} is not a valid bucket name: use 3 to 63 lower-case letters, "
+                "digits, dots and hyphens"
+            ) from None
+    if bucket.owner is not None and bucket.account(ConfiguredAccounts(settings.auth)) is None:
+        raise ConfigError(
+            f"{source}: {entry!r}: no account in auth has the access_key or user_id {bucket.owner!r}; "
+            "write BUCKET for a bucket of the first account, or OWNER/BUCKET"
+        )
