@@ -2,6 +2,7 @@
 
 import codecs
 import json
+import re
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -156,6 +157,21 @@ def test_each_invalid_line_fails_with_its_number_and_cause_and_the_job_completes
     for number, (row, cause) in enumerate(zip(bad, lines.values(), strict=True), 1):
         assert row["ResultMessage"].startswith(f"Line {number}: ")
         assert cause in row["ResultMessage"]
+
+
+def test_report_has_no_cell_that_a_spreadsheet_runs_and_serves_as_a_manifest(server):
+    texts = ["=1+1", "+A1", "-A1", "@A1", "\t=A1", "\r=A1", "a;=A1"]
+    bucket, fields = server.bucket(), ("Bucket", "Key", "VersionId")
+    job = server.create(TAGGING, server.manifest([(bucket, text, text) for text in texts], fields))
+    server.wait(job)
+    (result,) = json.loads(server.read(REPORTS, f"done/job-{job}/manifest.json"))["Results"]
+    content = server.read(REPORTS, result["Key"])
+    cells = re.split("[,;\n]", content.decode().replace('"', ""))
+    assert [cell for cell in cells if cell.startswith((*"=+-@\t\r",))] == []
+    again = server.create(TAGGING, server.manifest(content, (*fields, *["Ignore"] * 4)))
+    server.wait(again)
+    assert server.report(again) == server.report(job)
+    assert [row["Key"] for row in server.report(job)] == texts
 
 
 def test_filters_select_by_name_size_date_and_class(server, s3):

@@ -15,9 +15,9 @@ import json
 import zlib
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from typing import NamedTuple
-from urllib.parse import quote
 
 from bleepstore.auth.actions import ARN
+from bleepstore.csv_cells import IN_SENTENCE, encoded_cell
 from bleepstore.errors import S3Error
 from bleepstore.http.dates import iso_time
 from bleepstore.jobs.copy_requests import SSE
@@ -98,10 +98,10 @@ async def write_report(job: Job) -> None:
 
 
 def _outcome(task: JobTask) -> Sequence[object]:
-    place = task.bucket, quote(task.key), task.version
+    place = task.bucket, encoded_cell(task.key), encoded_cell(task.version)
     if task.status == SUCCEEDED:
         return *place, "succeeded", "", SUCCEEDED, "Successful"
-    return *place, "failed", task.code, task.status, task.message
+    return *place, "failed", encoded_cell(task.code), task.status, encoded_cell(task.message, IN_SENTENCE)
 
 
 async def write_manifest(job: Job) -> str | None:
@@ -115,7 +115,7 @@ async def write_manifest(job: Job) -> str | None:
         writer = zlib.compressobj(4, wbits=31)
         async for page in job.pages():
             buckets.add(page[0].bucket)
-            yield writer.compress(_csv((task.bucket, quote(task.key)) for task in page))
+            yield writer.compress(_csv((task.bucket, encoded_cell(task.key)) for task in page))
         yield writer.flush()
 
     key, size, md5 = await _put_stream(job, folder, "data/{}.csv.gz", read)

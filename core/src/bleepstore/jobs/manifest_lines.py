@@ -11,7 +11,7 @@ import csv
 import re
 from collections.abc import AsyncIterable, AsyncIterator, Sequence
 from typing import NamedTuple
-from urllib.parse import unquote_plus
+from urllib.parse import unquote, unquote_plus
 
 from bleepstore.jobs.job_errors import JobFailed, printable
 from bleepstore.objects.name_rules import is_bucket_name
@@ -92,7 +92,7 @@ def _task(line: str, fields: Sequence[str], no_version: str) -> NewTask:
             f"expected the {len(fields)} fields {', '.join(fields)}, found {len(cells)}. {hint}."
         )
     values = dict(zip(fields, cells, strict=False))
-    bucket, version = values["Bucket"].strip(), values.get("VersionId", "").strip()
+    bucket, version = values["Bucket"].strip(), unquote(values.get("VersionId", "").strip())
     if not is_bucket_name(bucket):
         raise ValueError(
             f"{printable(bucket[:70])!r} is not the name of a bucket. A manifest has no title line."
