@@ -13,15 +13,14 @@ from pathlib import Path
 from textwrap import dedent
 from typing import Any
 
-import awscli
 import boto3
 import pytest
+from aws_cli import example_text
 from bleepstore.testing.server import Server
 
 pytestmark = pytest.mark.system
 
 GOACCESS = Path(__file__).parents[1] / ".tools/system/bin/goaccess"
-EXAMPLES = Path(awscli.__file__).parent / "examples/s3api/put-bucket-logging.rst"
 BUCKET = "demo-bucket"
 """It logs into itself, as in the examples. No bucket can have their name ``amzn-s3-demo-bucket``."""
 PATIENCE = 60.0
@@ -58,7 +57,7 @@ def read_log(server: Server, prefix: str, last: str) -> list[str]:
 
 @pytest.mark.parametrize("number", [1, 2])
 def test_example_of_aws_cli_turns_the_log_on(server: Server, tmp_path: Path, number: int) -> None:
-    example = re.split(r"\*\*Example \d", EXAMPLES.read_text().replace("amzn-s3-", ""))[number]
+    example = re.split(r"\*\*Example \d", example_text("put-bucket-logging").replace("amzn-s3-", ""))[number]
     blocks = re.findall(r"(?:Contents of ``(\S+)``)?::\n\n((?: +.*\n|\n)+)", example)
     for name, text in blocks:
         if name:

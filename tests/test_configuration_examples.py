@@ -8,16 +8,14 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import awscli
 import pytest
-from aws_cli import AwsCli
+from aws_cli import AwsCli, example_text
 from server_process import ServerProcess
 from warm_program import warm_program
 from warm_server import WarmServer
 
 pytestmark = pytest.mark.system
 
-EXAMPLES = Path(awscli.__file__).parent / "examples" / "s3api"
 BUCKET = "photos"
 
 
@@ -41,7 +39,7 @@ def aws(server: ServerProcess, tmp_path_factory: pytest.TempPathFactory) -> Iter
 
 def examples(command: str) -> list[Any]:
     """The JSON documents in the examples of a command."""
-    text = (EXAMPLES / f"{command}.rst").read_text().replace("amzn-s3-demo-bucket", BUCKET)
+    text = example_text(command).replace("amzn-s3-demo-bucket", BUCKET)
     found, at = [], 0
     while (at := text.find("{", at)) >= 0:
         document, length = json.JSONDecoder().raw_decode(text[at:])

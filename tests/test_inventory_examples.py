@@ -11,15 +11,14 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import awscli
 import pytest
+from aws_cli import example_text
 from server_process import FIRST, ServerProcess, command
 from warm_program import warm_program
 from warm_server import WarmServer
 
 pytestmark = pytest.mark.system
 
-EXAMPLES = Path(awscli.__file__).parent / "examples" / "s3api"
 BUCKET = "photos"
 
 
@@ -64,7 +63,7 @@ def run(server: ServerProcess, program: Path, tmp_path_factory: pytest.TempPathF
 
 def examples() -> list[dict[str, Any]]:
     """The configurations in the examples of AWS CLI, for another bucket: AWS reserves the name there."""
-    text = (EXAMPLES / "put-bucket-inventory-configuration.rst").read_text()
+    text = example_text("put-bucket-inventory-configuration")
     text = text.replace("amzn-s3-demo-bucket", BUCKET)
     return [json.loads(found) for found in re.findall(r"--inventory-configuration '(\{.*\})'", text)]
 

@@ -12,16 +12,14 @@ from pathlib import Path
 from queue import Queue
 from typing import Any
 
-import awscli
 import pytest
-from aws_cli import AwsCli
+from aws_cli import AwsCli, example_text
 from server_process import ServerProcess
 from warm_program import warm_program
 from warm_server import WarmServer
 
 pytestmark = pytest.mark.system
 
-EXAMPLES = Path(awscli.__file__).parent / "examples" / "s3api"
 ARN = "arn:aws:sns:us-west-2:123456789012:s3-notification-topic"
 BUCKET = "photos"
 
@@ -83,7 +81,7 @@ def aws(program: Path, server: ServerProcess, tmp_path: Path) -> Iterator[AwsCli
 
 def example(command: str) -> Any:
     """The first JSON document of an example."""
-    text = (EXAMPLES / f"{command}.rst").read_text()
+    text = example_text(command)
     begin = re.search(r"^ +\{$", text, re.MULTILINE)
     assert begin
     return json.JSONDecoder().raw_decode(text[begin.start() :].lstrip())[0]

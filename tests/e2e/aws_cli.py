@@ -1,14 +1,20 @@
-"""Runs ``aws s3api`` against a server of a test."""
+"""Runs ``aws s3api`` against a server of a test, and reads the examples of its manual."""
 
 from __future__ import annotations
 
 import json
 import os
 import subprocess
+from importlib.resources import files
 from pathlib import Path
 from typing import Any
 
 from server_process import FIRST, ServerProcess
+
+
+def example_text(command: str) -> str:
+    """The examples of ``aws s3api COMMAND``. Call it in a test: `make test` does not install AWS CLI."""
+    return (files("awscli") / "examples" / "s3api" / f"{command}.rst").read_text()
 
 
 class AwsCli:
