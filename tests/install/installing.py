@@ -107,7 +107,7 @@ def install_lowest(folder: Path, *projects: str, tools: Sequence[str] = ()) -> P
     the version in ``constraints.txt`` or an older one. pip cannot do this.
     """
     lowest = subprocess.run(
-        [UV, "python", "find", "--no-python-downloads", "3.11"], capture_output=True, text=True
+        [UV, "python", "find", "--no-python-downloads", "3.11"], cwd=ROOT, capture_output=True, text=True
     )
     run(UV, "venv", "--python", lowest.stdout.strip() or sys.executable, str(folder))
     constraints = folder / "constraints.txt"
