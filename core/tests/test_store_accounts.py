@@ -9,7 +9,6 @@ import asyncio
 import contextlib
 import logging
 import sqlite3
-import tarfile
 from collections.abc import AsyncIterator, Mapping
 from pathlib import Path
 
@@ -28,6 +27,7 @@ from bleepstore.settings import AuthSettings, MetadataSettings, Settings, UserSe
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.sqlite.plugin import SqliteSettings
 from bleepstore_backend_local.plugin import LocalSettings
+from releases import unpack
 
 pytestmark = pytest.mark.anyio
 
@@ -113,9 +113,7 @@ async def refusal(folder: Path, auth: AuthSettings) -> str:
 @pytest.fixture
 def old(tmp_path: Path) -> Path:
     """A store as the version before left it."""
-    with tarfile.open(Path(__file__).parent / "stores" / "schema-2.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data")
-    return tmp_path
+    return unpack(Path(__file__).parent / "stores" / "schema-2.tar.xz", tmp_path)
 
 
 def warned(caplog: pytest.LogCaptureFixture) -> list[str]:

@@ -2,26 +2,26 @@
 
 from __future__ import annotations
 
-import io
 import os
+import shutil
 import subprocess
-import tarfile
 from importlib.metadata import entry_points
 from pathlib import Path
 
 import pytest
+from releases import unpack
 
 ROOT = Path(__file__).parents[2]
 
 
 def environment_of(release: str, folder: Path) -> dict[str, str]:
     """Write the code of a release into a folder. With these variables, ``python -m bleepstore`` runs it."""
-    command = ["git", "archive", release, "core/src", "plugins"]
-    packed = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)
-    if packed.returncode:
-        pytest.skip(f"this clone lacks commit {release}: its code cannot be run")
-    with tarfile.open(fileobj=io.BytesIO(packed.stdout)) as code:
-        code.extractall(folder, filter="data")
+    folder.mkdir(parents=True, exist_ok=True)
+    archive = folder / "code.tar"
+    command = ["git", "archive", f"--output={archive}", release, "core/src", "plugins/*/src/*"]
+    if not shutil.which("git") or subprocess.run(command, cwd=ROOT, capture_output=True).returncode:
+        pytest.skip(f"the code of release {release} needs git and a clone with this commit")
+    unpack(archive, folder)
     paths = [folder / "core" / "src", *folder.glob("plugins/*/src")]
 
     def has_module(name: str) -> bool:

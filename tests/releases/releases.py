@@ -61,7 +61,8 @@ def unpack(archive: Path, folder: Path, *parts: str) -> Path:
     """Write these parts of an archive, or all, into a folder. Returns the folder."""
     with tarfile.open(archive) as packed:
         members = [one for one in packed if not parts or one.name.partition("/")[0] in parts]
-        packed.extractall(folder, members, filter="data")
+        packed.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
+        packed.extractall(folder, members)
     return folder
 
 

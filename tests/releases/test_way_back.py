@@ -2,23 +2,19 @@
 
 from __future__ import annotations
 
-import io
-import os
-import sqlite3
 import subprocess
 import sys
-import tarfile
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 import boto3
-import pytest
 from bleepstore.metadata.commands import QUOTA_LEVEL
-from releases import FIRST, OTHERS, SETTINGS, archive_of, unpack
+from release_code import environment_of
+from releases import FIRST, OTHERS, SETTINGS, archive_of, feature_level_of, unpack
+from server_process import environment
 from warm_server import WarmServer
 
-ROOT = Path(__file__).parents[2]
 USE = """
 import asyncio, sys
 from pathlib import Path
@@ -58,11 +54,7 @@ def serve(folder: Path, settings: Mapping[str, Any] = SETTINGS) -> set[str]:
 
 
 def level_of(folder: Path) -> int:
-    (database,) = folder.rglob("metadata.db")
-    connection = sqlite3.connect(database)
-    (level,) = connection.execute("SELECT feature_level FROM state").fetchone()
-    connection.close()
-    return int(level)
+    return feature_level_of(folder / "data" / "metadata.db")
 
 
 def test_release_opens_its_store_after_a_start_of_this_one(release: str, tmp_path: Path) -> None:
@@ -73,19 +65,9 @@ def test_release_opens_its_store_after_a_start_of_this_one(release: str, tmp_pat
     for _ in range(2):
         serve(folder, {**SETTINGS, "buckets": buckets})
     assert level_of(folder) == level
-    packed = subprocess.run(
-        ["git", "archive", release, "core/src"], cwd=ROOT, capture_output=True, check=False
-    )
-    if packed.returncode:
-        pytest.skip(f"this clone lacks commit {release}: its code cannot be run")
-    with tarfile.open(fileobj=io.BytesIO(packed.stdout)) as code:
-        code.extractall(tmp_path / "code", filter="data")
-    (database,) = folder.rglob("metadata.db")
-    subprocess.run(
-        [sys.executable, "-c", USE, str(database)],
-        env={**os.environ, "PYTHONPATH": str(tmp_path / "code" / "core" / "src")},
-        check=True,
-    )
+    code = environment_of(release, tmp_path / "code")
+    command = [sys.executable, "-c", USE, folder / "data" / "metadata.db"]
+    subprocess.run(command, env=environment() | code, check=True)
     assert "went-back" in serve(folder)
 
 

@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import os
 import sqlite3
-import tarfile
 import threading
 from collections.abc import Iterator
 from pathlib import Path
@@ -13,6 +12,7 @@ from typing import Any
 import pytest
 from bleepstore.cli.main import main
 from bleepstore.sqlite import compacting, directory_locks
+from releases import unpack
 
 MIB = 1024 * 1024
 
@@ -20,8 +20,7 @@ MIB = 1024 * 1024
 @pytest.fixture
 def old(tmp_path: Path) -> Path:
     """A store of an older version, from which most objects were deleted."""
-    with tarfile.open(Path(__file__).parents[1] / "stores" / "schema-2.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    unpack(Path(__file__).parents[1] / "stores" / "schema-2.tar.xz", tmp_path)
     (path,) = tmp_path.rglob("metadata.db")
     db = sqlite3.connect(path)
     with db:
