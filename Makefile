@@ -3,6 +3,7 @@
 PORT ?= 9000
 DIR ?= bleepstore-data
 VENV := .venv
+ISOLATED_VENV := .venv-isolated
 BIN := $(VENV)/bin
 PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3; do \
 	command -v $$p >/dev/null && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done)
@@ -18,7 +19,7 @@ SOURCES := conftest.py packaging core $(DEFAULT_PLUGINS) $(PLUGINS) tests schema
 PYTEST := -m pytest
 PARALLEL := --verbosity=0 -n 3 --dist worksteal
 
-.PHONY: help serve test test-system check format schemas wheels release-check clean
+.PHONY: help serve test test-isolated test-system check format schemas wheels release-check clean
 
 help:
 	@echo "make serve [PORT=9000] [DIR=bleepstore-data]   run the server"
@@ -26,6 +27,7 @@ help:
 	@echo "make format                                    format the code"
 	@echo "make schemas                                   write the generated files: schemas, parts of docs/ and specs/"
 	@echo "make test                                      run all tests that need only Python"
+	@echo "make test-isolated                             run them without the packages for development"
 	@echo "make test-system                               run the tests that need other programs"
 	@echo
 	@echo "make test-clients [ONLY=http|tls]              run the tests with many S3 clients"
@@ -85,6 +87,10 @@ serve: $(VENV)/.runtime
 test: $(VENV)/.tests
 	@$(BIN)/python $(PYTEST) $(PARALLEL) -m "not system" $(OPTIONS)
 
+# Other commands add packages to $(VENV), and a test that needs one of them would fail only in a fresh clone.
+test-isolated:
+	@$(MAKE) --no-print-directory test VENV=$(ISOLATED_VENV)
+
 test-system: $(VENV)/.development system-tools hostile-tools emulators .tools/axe/.installed
 	@$(BIN)/python $(PYTEST) $(PARALLEL) -m system $(OPTIONS)
 
@@ -128,4 +134,4 @@ release-check: $(VENV)/.development wheels
 	DISTRIBUTIONS=dist $(BIN)/python $(PYTEST) tests/install/test_release.py
 
 clean:
-	rm -rf $(VENV) dist build .pytest_cache .mypy_cache .ruff_cache .hypothesis
+	rm -rf $(VENV) $(ISOLATED_VENV) dist build .pytest_cache .mypy_cache .ruff_cache .hypothesis
