@@ -11,7 +11,7 @@ import shutil
 import signal
 import sqlite3
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from dataclasses import asdict
 from pathlib import Path
@@ -237,12 +237,14 @@ def running(
     own_disks: bool = False,
     environ: Mapping[str, str] | None = None,
     prelude: str = "",
+    codes: Sequence[Mapping[str, str]] = (),
     **settings: Any,
 ) -> Iterator[list[Node]]:
     """Started nodes of one new store, which end with the block.
 
     ``planted``: a name of ``planted_faults.FAULTS``. ``own_disks``: each node has a disk that can be full.
-    ``environ``, ``prelude`` and ``settings`` are of all nodes.
+    ``environ``, ``prelude`` and ``settings`` are of all nodes. ``codes``: the first nodes run these earlier
+    releases (``release_code.environment_of``).
     """
     if network is None:
         loopback = f"127.{random.randint(1, 250)}.{random.randint(0, 250)}"
@@ -257,6 +259,8 @@ def running(
         Node(folder, address, machine, {"cluster": cluster, **settings}, environ, disk)
         for folder, (address, machine), disk in zip(folders, places, disks, strict=True)
     ]
+    for node, code in zip(nodes, codes, strict=False):
+        node.code = code
     try:
         for node in nodes:
             node.prelude += prelude

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from pathlib import Path
 
 import pytest
@@ -12,8 +11,9 @@ from encrypting_server import refused
 from release_code import environment_of
 
 pytestmark = pytest.mark.system
-RELEASE = "e4efe20"
-"""An earlier release with clusters."""
+WITHOUT_ENCRYPTION = "e4efe20"
+RELEASES = (WITHOUT_ENCRYPTION, "d012972")
+"""The earlier releases with clusters."""
 LARGE = b"large" * 20_000
 """A file, and no part of the log."""
 
@@ -41,20 +41,18 @@ def check_encryption_is_refused(node: Node) -> None:
         s3.put_object(Bucket="upgraded", Key="missing", Body=b"secret", ServerSideEncryption="AES256")
 
 
-def test_nodes_of_two_releases_are_one_store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    code = tmp_path / "code"
-    environ = environment_of(RELEASE, code)
-    # A forked server would have imported the code of this release.
-    monkeypatch.setenv("BLEEPSTORE_COMMAND", f"{sys.executable} -m bleepstore")
-    with running(tmp_path, None, environ=environ) as nodes:
-        assert (code / "core/src/bleepstore/__pycache__").exists(), "the nodes run other code"
+@pytest.mark.parametrize("release", RELEASES)
+def test_nodes_of_two_releases_are_one_store(tmp_path: Path, release: str) -> None:
+    code = environment_of(release, tmp_path / "code")
+    with running(tmp_path, None, codes=[code] * 3) as nodes:
+        assert (tmp_path / "code/core/src/bleepstore/__pycache__").exists(), "the nodes run other code"
         client(nodes[0]).create_bucket(Bucket="upgraded")
-        for direction, next_environ in (("upgrade", {}), ("way back", environ)):
+        for direction, next_code in (("upgrade", {}), ("way back", code)):
             for node in nodes:
                 write_and_read(nodes, f"{direction} before {node.name}")
-                if direction == "way back" and node is nodes[1]:
+                if (release, direction) == (WITHOUT_ENCRYPTION, "way back") and node is nodes[1]:
                     check_encryption_is_refused(node)
                 node.stop()
-                node.environ = next_environ
+                node.code = next_code
                 node.start()
         write_and_read(nodes, "end")

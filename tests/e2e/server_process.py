@@ -78,6 +78,8 @@ class ServerProcess:
     """More of the configuration, by section; ``server`` and ``auth`` are merged with what is decided here."""
     environ: Mapping[str, str] = field(default_factory=dict)
     """More of its environment."""
+    code: Mapping[str, str] = field(default_factory=dict)
+    """From ``release_code.environment_of``: the next start runs that earlier release."""
     port: int = 0
     """Learnt from the banner."""
     next_port: int = 0
@@ -125,7 +127,7 @@ class ServerProcess:
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=subprocess.STDOUT,
-                env={**environment(), **self.environ},
+                env={**environment(), **self.environ, **self.code},
                 start_new_session=True,  # so that one signal reaches every worker
             )
 

@@ -149,7 +149,7 @@ class WarmServer(ServerProcess):
         self._warm = warm
 
     def _run(self, arguments: Sequence[str]) -> Any:
-        if "BLEEPSTORE_COMMAND" in os.environ and self._warm is None:
+        if self.code or ("BLEEPSTORE_COMMAND" in os.environ and self._warm is None):
             return super()._run(arguments)
         warm = self._warm or shared_warm()
         self.log.write_bytes(b"")
