@@ -66,7 +66,8 @@ class TargetSpec:
 
     name: str
     section: type
-    """Dataclass of its settings (:mod:`bleepstore.settings`), without ``type``, ``format`` and ``arn``."""
+    """Dataclass of its settings (:mod:`bleepstore.settings`), without those that all targets have:
+    ``type``, ``format``, ``arn`` and ``sources``."""
     build: Callable[[Any], NotificationTarget]
     """Makes a target from an instance of ``section``. Import client libraries here, and connect later: the
     server starts whether or not the target answers."""

@@ -420,6 +420,11 @@ class TargetSettings:
         "Additional ARN by which notification configurations can name the target, such as "
         "arn:aws:sqs:us-east-1:000000000000:jobs.",
     )
+    sources: tuple[str, ...] = setting(
+        (),
+        "The buckets that may use the target: BUCKET of the first account, OWNER/BUCKET or OWNER/*. By "
+        "default all buckets of all accounts.",
+    )
     options: Any = field(default=None, metadata={"internal": True})
     """The settings of its kind: an instance of ``spec.section``."""
     spec: TargetSpec = field(metadata={"internal": True})

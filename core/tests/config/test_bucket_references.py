@@ -5,7 +5,11 @@ from bleepstore.settings import ConfigError
 
 ACCOUNTS = "auth: {users: [{access_key: tenant, secret_key: secret, user_id: team-a}]}\n"
 REPLICATION = "replication: {targets: {far: {access_key: a, secret_key: b, sources: [first, '%s']}}}"
-LISTS = {"replication.targets.far.sources[1]": REPLICATION}
+NOTIFICATIONS = "notifications: {targets: {jobs: {type: webhook, url: 'http://a', sources: [first, '%s']}}}"
+LISTS = {
+    "replication.targets.far.sources[1]": REPLICATION,
+    "notifications.targets.jobs.sources[1]": NOTIFICATIONS,
+}
 SETTINGS = {
     "server.websites.a.example": "server: {websites: {a.example: '%s'}}",
     "buckets[1]": "buckets: [first, '%s']",

@@ -45,6 +45,17 @@ def test_target_has_the_settings_of_its_type(load_text, choices):
     assert (targets["doctor"].options, targets["doctor"].format) == (PagerSettings(number=5), "minio")
 
 
+def test_setting_sources_of_a_plugin_keeps_its_meaning(load_text, choices):
+    @dataclass(frozen=True, slots=True, kw_only=True)
+    class Section:
+        sources: str = setting("")
+
+    more = replace(choices, targets={"pager": replace(PAGER, section=Section)})
+    text = "notifications: {targets: {doctor: {type: pager, sources: Ward 7}}}"
+    target = load_text(text, more=more).settings.notifications.targets["doctor"]
+    assert (target.options.sources, target.sources) == ("Ward 7", ())
+
+
 def test_shown_settings_contain_no_secret_of_a_target(load_text):
     settings = load_text(JOBS).settings
     for text in (show(settings), repr(settings), json.dumps(plain(settings.notifications.targets))):

@@ -30,6 +30,8 @@ def bucket_references(settings: Settings) -> Iterator[BucketReferences]:
         yield BucketReferences(("server", "websites", host), (entry,))
     for name, target in replication_settings(settings).targets.items():
         yield BucketReferences((SECTION, "targets", name, SOURCES), target.sources)
+    for name, receiver in settings.notifications.targets.items():
+        yield BucketReferences(("notifications", "targets", name, SOURCES), receiver.sources)
 
 
 def check_bucket_references(settings: Settings, where: Callable[..., str]) -> tuple[str, ...]:

@@ -77,8 +77,10 @@ def _target(
         if key not in names:
             hint = nearest(str(key), names) or f"; valid keys are {', '.join(names)}"
             raise place.inside(str(key)).error(f"unknown key{hint}")
-    common = {key: value for key, value in options.items() if key in COMMON}
-    own = {key: value for key, value in options.items() if key not in COMMON}
+    # A plugin for an earlier release may have a setting ``sources`` of its own.
+    shared = set(COMMON) - ({"sources"} & {item.name for item in fields(spec.section)})
+    common = {key: value for key, value in options.items() if key in shared}
+    own = {key: value for key, value in options.items() if key not in shared}
     try:
         section = read_section(own, spec.section, place)
     except ConfigError as error:

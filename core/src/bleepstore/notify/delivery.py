@@ -24,7 +24,7 @@ from bleepstore.monitoring.target_counts import SINK_PREFIX, TargetCounts, Targe
 from bleepstore.notifications import MessageRefused, Notification, NotificationTarget
 from bleepstore.notify.messages import body
 from bleepstore.notify.notification_rules import NOTIFICATION, Rule, is_notified, read_rules
-from bleepstore.notify.targets import Targets, build_target, reason
+from bleepstore.notify.targets import Targets, build_target, is_source, reason
 from bleepstore.settings import TargetSettings
 from bleepstore.upkeep.event_delivery import FollowingSink
 from bleepstore.values import dataclass
@@ -237,6 +237,10 @@ class Delivery:
             for rule in (read_rules(document) if document else ())
             if self._targets.find(rule.arn) == self._settings.name
         ]
+        if rules and not is_source(self._services, self._settings.name, bucket):
+            text = "notification target %s gets no events of bucket %s: it is not one of its sources"
+            log.warning(text, self._settings.name, bucket.name)
+            rules = []
         if len(self._rules) >= MOST_BUCKETS:
             self._rules.clear()
         found = self._rules[bucket.name] = BucketRules(bucket, document, rules)

@@ -5,13 +5,18 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
+from bleepstore.auth.named_buckets import is_named
 from bleepstore.exchange import Services
+from bleepstore.metadata import BucketRecord
 from bleepstore.notifications import Notification, NotificationTarget
 from bleepstore.notify.messages import TEST_EVENT, test_body
 from bleepstore.secret import Secret, SecretUrl
 from bleepstore.settings import TargetSettings, settable
+from bleepstore.shares import Slots
 
 _ARN = re.compile(r"arn:(?:bleepstore|minio):sqs:[^:]*:([^:]+):([^:]+)")
+TESTS = 4
+"""Requests that test targets at the same time. As many further accounts can run one each."""
 MAX_REASON = 300
 """Characters of a failure that are kept."""
 
@@ -25,6 +30,8 @@ class Targets:
 
     def __init__(self, clock: Callable[[], int] = int) -> None:
         """``clock``: returns milliseconds since 1970."""
+        self.tests = Slots(TESTS, spare=TESTS)
+        """For requests that test targets. Each test opens new connections."""
         self._clock = clock
         self._types: dict[str, str] = {}
         self._arns: dict[str, str] = {}
@@ -69,6 +76,14 @@ class Targets:
         """
         if self._settings[name].format != "minio":
             await deliver_test(self._settings[name], bucket, request_id, host_id, self._clock())
+
+
+def is_source(services: Services, name: str, bucket: BucketRecord) -> bool:
+    """Whether a bucket may use the target with this name."""
+    target = services.settings.notifications.targets.get(name)
+    if target is None or not target.sources:
+        return True
+    return is_named(services, f"notifications.targets.{name}.sources", target.sources, bucket)
 
 
 async def deliver_test(target: TargetSettings, bucket: str, request_id: str, host_id: str, at: int) -> None:

@@ -12,6 +12,7 @@ import socket
 import ssl
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from functools import cache
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -193,10 +194,18 @@ def _authorization(settings: WebhookSettings, user: str | None, password: str | 
 
 def _tls(settings: WebhookSettings) -> ssl.SSLContext:
     """Raises OSError and SSLError for invalid files."""
+    if settings.ca_file is None and settings.client_certificate is None:
+        return _system_tls()
     context = ssl.create_default_context(cafile=settings.ca_file)
     if settings.client_certificate is not None:
         context.load_cert_chain(settings.client_certificate, settings.client_key)
     return context
+
+
+@cache
+def _system_tls() -> ssl.SSLContext:
+    """Loading the system's authorities blocks the event loop, and clients can ask for a test at any time."""
+    return ssl.create_default_context()
 
 
 WEBHOOK = TargetSpec(name="webhook", section=WebhookSettings, build=Webhook)

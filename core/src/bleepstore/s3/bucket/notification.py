@@ -14,11 +14,12 @@ from dataclasses import replace
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, Operation
 from bleepstore.notify.notification_rules import NOTIFICATION, arn_of, target_configurations
-from bleepstore.notify.targets import Targets
+from bleepstore.notify.targets import Targets, is_source
 from bleepstore.s3.authorization import authorize_again
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.s3.bucket.notification_checks import check_configuration
 from bleepstore.s3.documents import read_document
+from bleepstore.shares import ACCOUNT
 from bleepstore.xml.shapes import NotificationConfiguration
 
 SKIP_VALIDATION = "x-amz-skip-destination-validation"
@@ -54,10 +55,12 @@ async def _check(x: Exchange, requested: NotificationConfiguration) -> Notificat
     configurations = target_configurations(requested)
     if not configurations:
         return None
-    check_configuration(requested)
+    await check_configuration(requested)
     names = _target_names(Targets.of(x.services), (arn_of(one) for one in configurations))
+    if closed := [arn for name, arn in names.items() if not is_source(x.services, name, x.loaded_bucket)]:
+        raise _invalid_targets(closed, "the bucket is not one of the sources of the target")
     if x.headers.get(SKIP_VALIDATION, "").lower() != "true":
-        await _test_targets(x, names)
+        await _test_in_turn(x, names)
         await authorize_again(x)  # a target can take seconds to answer
     for one in configurations:
         one.id = one.id or x.services.new_id()
@@ -76,6 +79,20 @@ def _target_names(targets: Targets, arns: Iterable[str]) -> dict[str, str]:
     if unknown:
         raise _invalid_targets(unknown, "not the ARN of a notification target of this server")
     return names
+
+
+async def _test_in_turn(x: Exchange, names: dict[str, str]) -> None:
+    """Test the targets when it is the account's turn. Raises S3Error SlowDown if that takes too long."""
+    tests, account = Targets.of(x.services).tests, ACCOUNT.get()
+    try:
+        async with asyncio.timeout(TARGET_TIMEOUT):
+            await tests.acquire(account)
+    except TimeoutError:
+        raise S3Error("SlowDown", "Too many requests test notification targets at the same time.") from None
+    try:
+        await _test_targets(x, names)
+    finally:
+        tests.release(account)
 
 
 async def _test_targets(x: Exchange, names: dict[str, str]) -> None:

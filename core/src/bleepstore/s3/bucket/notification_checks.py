@@ -12,6 +12,7 @@ from itertools import combinations
 
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.notify.notification_rules import Rule, filter_rules, rules_of, target_configurations
+from bleepstore.turns import in_turns
 from bleepstore.xml.shapes import FilterRule, NotificationConfiguration
 
 _NAMES = {
@@ -40,14 +41,14 @@ MAX_ID_LENGTH = 255
 MAX_FILTER_BYTES = 1024
 
 
-def check_configuration(configuration: NotificationConfiguration) -> None:
+async def check_configuration(configuration: NotificationConfiguration) -> None:
     """Check everything except the targets. Raises S3Error."""
     configurations = target_configurations(configuration)
     if len(configurations) > MAX_RULES:
         message = f"A bucket can have at most {MAX_RULES} notification configurations."
         raise invalid_argument(message, "NotificationConfiguration", str(len(configurations)))
     _check_ids(one.id for one in configurations if one.id)
-    for one in configurations:
+    async for one in in_turns(configurations):
         if not one.events:
             raise S3Error("MalformedXML")
         for event in one.events:
@@ -55,7 +56,7 @@ def check_configuration(configuration: NotificationConfiguration) -> None:
                 message = f"A specified event is not supported for notifications: {event[:100]}"
                 raise invalid_argument(message, "Event", event)
         _check_filter(filter_rules(one))
-    for rule, other in combinations(rules_of(configuration), 2):
+    async for rule, other in in_turns(combinations(rules_of(configuration), 2)):
         if rule.overlaps(other):
             raise _overlap(rule, other)
 
