@@ -42,6 +42,8 @@ MAX_SIGNERS = 1024
 """Maximum number of signers in the cache."""
 MAX_CACHED_LENGTH = 1024
 """Maximum length of region and signed headers together, in characters, for a signer in the cache."""
+MAX_REPEATED_NAMES = 8
+"""Repetitions in SignedHeaders. Each adds the whole value of a header to the canonical request."""
 _REQUIRED = ("X-Amz-Credential", "X-Amz-Date", "X-Amz-Expires", "X-Amz-SignedHeaders", "X-Amz-Signature")
 
 
@@ -76,7 +78,7 @@ class SignatureV4(Authenticator):
         elif authorization.startswith("AWS "):
             return await self._ask_version_2(x)
         else:
-            raise invalid_argument("Unsupported Authorization Type", "Authorization", authorization[:256])
+            raise invalid_argument("Unsupported Authorization Type", "Authorization", _shown(authorization))
         if x.headers.get("x-amz-security-token") or query.get("X-Amz-Security-Token"):
             # All keys of this server are permanent. Session tokens belong to credentials of other servers.
             raise S3Error("InvalidToken", "The provided token is malformed or otherwise invalid.")
@@ -209,6 +211,8 @@ class SignatureV4(Authenticator):
             return signer
         identity, secret = await find_signer(x, self._accounts, access_key, ALGORITHM)
         names, service = tuple(signed.split(";")), x.operation.service
+        if len(names) - len(set(names)) > MAX_REPEATED_NAMES:
+            raise fault("SignedHeaders repeats names of headers.")
         signer = Signer(
             identity=identity,
             key=signing_key(secret.reveal(), day, region, service),
@@ -373,8 +377,16 @@ def _two_mechanisms(authorization: str) -> S3Error:
         "Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, Signature query string "
         "parameter or the Authorization header should be specified",
         "Authorization",
-        authorization[:256],
+        _shown(authorization),
     )
+
+
+def _shown(authorization: str) -> str:
+    """The header for an error. Other schemes have passwords, which browsers add and hide from pages."""
+    if authorization.startswith("AWS"):
+        return authorization[:256]
+    scheme, space, _ = authorization.partition(" ")
+    return f"{scheme[:64]} REDACTED" if space else "REDACTED"
 
 
 def _signature_v2() -> S3Error:

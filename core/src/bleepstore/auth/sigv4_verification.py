@@ -6,7 +6,7 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-authenticating
 from __future__ import annotations
 
 import hmac
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import field
 from itertools import chain
 
@@ -14,6 +14,7 @@ from bleepstore.access import Identity
 from bleepstore.auth.canonical import (
     UNSIGNED,
     canonical_headers,
+    canonical_path,
     canonical_query,
     canonical_request,
     path_readings,
@@ -25,6 +26,10 @@ from bleepstore.exchange import Exchange
 from bleepstore.http.mounting import sent_paths
 from bleepstore.secret import without_customer_keys
 from bleepstore.values import dataclass
+
+BROWSER_SECRETS = {"cookie": "REDACTED", "proxy-authorization": "REDACTED"}
+"""Headers that browsers add and hide from scripts, as errors show them. A page in a bucket can name them in
+SignedHeaders, and can read the error."""
 
 
 @dataclass(slots=True, frozen=True)
@@ -89,16 +94,20 @@ def _verify_all_forms(x: Exchange, claim: Claim) -> bool:
 
     Returns whether a bare ``+`` in the path was signed as a space.
     """
-    first: tuple[str, str] | None = None
     for path, plus_is_space in chain.from_iterable(map(path_readings, sent_paths(x))):
-        for request in _requests(x, claim, path):
-            text = string_to_sign(claim.date, claim.signer.scope, request)
-            if _matches(claim, text):
+        for request in _requests(x, claim, path, x.headers):
+            if _matches(claim, string_to_sign(claim.date, claim.signer.scope, request)):
                 return plus_is_space
-            first = first or (request, text)
-    assert first is not None
-    request, text = without_customer_keys(first[0]), first[1]
-    raise S3Error(
+    raise _mismatch(x, claim)
+
+
+def _mismatch(x: Exchange, claim: Claim) -> S3Error:
+    """The error for a wrong signature. Not even its digest depends on a cookie, which could be guessed."""
+    shown = {name: BROWSER_SECRETS.get(name, value) for name, value in x.headers.items()}
+    request = next(_requests(x, claim, canonical_path(next(iter(sent_paths(x)))), shown))
+    text = string_to_sign(claim.date, claim.signer.scope, request)
+    request = without_customer_keys(request)
+    return S3Error(
         "SignatureDoesNotMatch",
         AWSAccessKeyId=claim.signer.identity.access_key,
         StringToSign=text,
@@ -109,18 +118,18 @@ def _verify_all_forms(x: Exchange, claim: Claim) -> bool:
     )
 
 
-def _requests(x: Exchange, claim: Claim, path: str) -> Iterator[str]:
+def _requests(x: Exchange, claim: Claim, path: str, values: Mapping[str, str]) -> Iterator[str]:
     """The canonical request, then the known deviations of clients and proxies."""
     query = canonical_query(x.raw_query, "X-Amz-Signature" if claim.presigned else None)
     names, signed = claim.signer.names, claim.signer.signed
-    headers = canonical_headers(x.headers, names)
+    headers = canonical_headers(values, names)
     yield canonical_request(x.method, path, query, headers, signed, claim.payload)
     if "%2F" in path:
         decoded = path.replace("%2F", "/")
         yield canonical_request(x.method, decoded, query, headers, signed, claim.payload)
-    if "accept-encoding" in claim.signer.known and x.headers.get("accept-encoding") != "identity":
+    if "accept-encoding" in claim.signer.known and values.get("accept-encoding") != "identity":
         # The client signed ``identity``, and a proxy changed the header.
-        changed = canonical_headers({**x.headers, "accept-encoding": "identity"}, names)
+        changed = canonical_headers({**values, "accept-encoding": "identity"}, names)
         yield canonical_request(x.method, path, query, changed, signed, claim.payload)
     if claim.presigned and claim.payload != UNSIGNED and "x-amz-content-sha256" not in claim.signer.known:
         yield canonical_request(x.method, path, query, headers, signed, UNSIGNED)
