@@ -10,7 +10,6 @@ import asyncio
 import sqlite3
 import zlib
 from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from time import monotonic
 from typing import Any, TypeVar
@@ -28,6 +27,7 @@ from bleepstore.metadata import (
 )
 from bleepstore.metadata.commands import REPLICATION_LEVEL
 from bleepstore.metadata.version_ids import NULL_VERSION, version_seq
+from bleepstore.shares import SharedThreads
 from bleepstore.sqlite.page_cache import NOTICEABLE, PagePrefetcher
 from bleepstore.sqlite.read_horizon import ReadHorizon
 from bleepstore.sqlite.rows import (
@@ -102,7 +102,7 @@ class Reader:
         self.prefetcher = PagePrefetcher(path)
         self._connection = connect(path, read_only=True)
         self._long = connect(path, read_only=True)
-        self._thread = ThreadPoolExecutor(1, thread_name_prefix="bleepstore-reader")
+        self._thread = SharedThreads(1, "bleepstore-reader")
 
     def close(self) -> None:
         """Close the connections after the running reads. Idempotent."""
@@ -112,7 +112,7 @@ class Reader:
         self._connection.close()
 
     async def long(self, read: Callable[[sqlite3.Connection], T]) -> T:
-        """Run a read in the thread, because it can take long."""
+        """Run a read in the thread, because it can take long. Accounts take turns."""
         loop = asyncio.get_running_loop()
         try:
             return await loop.run_in_executor(self._thread, read, self._long)

@@ -174,5 +174,5 @@ class SqliteReplicationReads(ReplicationReads):
         return await self._reader.long(lambda db: replication_lookups.originals(db, bucket, target, copies))
 
     async def backlogs(self, bucket: int) -> Sequence[Backlog]:
-        rows = await self._scan.rows(_BACKLOGS, (bucket,))
+        rows = await self._scan.rows_in_turn(_BACKLOGS, (bucket,))
         return [Backlog._make((*row[:-1], row[-1].decode())) for row in rows]

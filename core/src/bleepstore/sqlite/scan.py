@@ -14,9 +14,9 @@ import os
 import sqlite3
 import sys
 import zlib
+from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -31,7 +31,8 @@ from bleepstore.metadata import (
 )
 from bleepstore.metadata.commands import ANNOTATION_LEVEL, QUOTA_LEVEL, AddOverhead
 from bleepstore.metadata.encryption import encrypted_size
-from bleepstore.metadata.search import search_slices
+from bleepstore.metadata.search import FoundObject, search_slices
+from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD, LIMITED, without_annotations
 from bleepstore.sqlite.apply.usage_counters import COUNT
 from bleepstore.sqlite.key_search import search_slice
@@ -126,8 +127,11 @@ class Scan:
         self._path = path
         self._connections: set[aiosqlite.Connection] = set()
         self._ending = asyncio.Lock()
+        self._searches = defaultdict[str, asyncio.Lock](asyncio.Lock)
+        """By account: each has one search with a connection and a thread."""
         self._searching = asyncio.Lock()
-        """Searches take turns, so that all of them together use one thread and at most one processor."""
+        """These searches take turns with their slices, so that together they use at most one processor."""
+        self._counting = Slots(2, spare=4)
 
     async def close(self) -> None:
         """Interrupt the running scans. Idempotent."""
@@ -186,6 +190,11 @@ class Scan:
         """All rows of a query that can take seconds."""
         async with self._connection() as connection:
             return list(await connection.execute_fetchall(query, values))
+
+    async def rows_in_turn(self, query: str, values: Any) -> list[Any]:
+        """:meth:`rows` for queries that clients can cause: accounts share a few threads for them."""
+        async with self._counting:
+            return await self.rows(query, values)
 
     async def blobs(self, endings: range) -> AsyncIterator[Blob]:
         """Every blob in the backend that a row references, with its stored size."""
@@ -272,10 +281,13 @@ class Scan:
 
     async def search(self, bucket: int, search: Search, after: str, seconds: float) -> FoundObjects:
         """See :meth:`bleepstore.metadata.MetadataEngine.search`."""
-        async with self._searching, self._connection(self._connect_with_low_priority) as connection:
-            return await search_slices(
-                search, partial(search_slice, connection, bucket, search), after, seconds
-            )
+        async with self._searches[ACCOUNT.get()], self._connection(self._connect_with_low_priority) as db:
+
+            async def read(after: str, last: FoundObject | None) -> FoundObjects:
+                async with self._searching:
+                    return await search_slice(db, bucket, search, after, last)
+
+            return await search_slices(search, read, after, seconds)
 
     async def last_surplus_event(self, before: int, most: int) -> int:
         """The seq of the newest event that is too old or one too many, or less than the seq of any event."""
