@@ -18,7 +18,9 @@ from blob_files import check_whole, swept
 from crash_rounds import wait_until
 from disk_faults import DiskFaults
 from s3_client import Answer, S3Client
+from server_process import environment
 from store_model import Model, object_of, survey
+from warm_command import run_command
 from warm_server import Warm, WarmServer
 
 pytestmark = pytest.mark.system
@@ -213,6 +215,34 @@ def emptied(directory: Path, *, restart: bool) -> None:
         subprocess.run(["umount", disk], check=True)
 
 
+def emptied_by_jobs(directory: Path, workers: int, size: int) -> None:
+    """Fill a file system with objects of a size, and delete them with ``bleepstore batch``."""
+    disk = directory / "data"
+    disk.mkdir(parents=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m", "tmpfs", disk], check=True)
+    server = WarmServer(directory, workers=workers, settings=SETTINGS)
+
+    def batch(*words: str) -> str:
+        done = run_command("batch", *words, "--yes", "--endpoint", server.url, env=environment())
+        return done.stdout + done.stderr
+
+    try:
+        store = Store(server)
+        assert store.client.ask("PUT", "/kept/list.csv", b"kept,%s\n" % (b"k" * 1000) * 6000).status == 200
+        for next_size in (size, 3 * KIB, 1):
+            assert refusal(fill(store, next_size)) == FULL
+        assert "InsufficientStorage" in batch("untag", "s3://kept")
+        assert "Delete fewer objects" in batch("delete", "--manifest", "s3://kept/list.csv")
+        wait_until(lambda: "dry run: 1 object" in batch("delete", "s3://kept/large", "--dry-run"))
+        assert "succeeded, 0 failed" in batch("delete", "s3://kept")
+        assert b"<Key>" not in store.client.ask("GET", "/kept").body
+        wait_until(lambda: store.put("large", LARGE).status == 200)
+        store.client.close()
+    finally:
+        server.kill()
+        subprocess.run(["umount", disk], check=True)
+
+
 def covered(directory: Path, workers: int) -> None:
     """Mount another file system over the data: the server makes no store there, also when a worker dies."""
     server = WarmServer(directory, workers=workers, settings=SETTINGS)
@@ -250,6 +280,10 @@ if can_mount():  # for whom cannot, the test above has to do
     @pytest.mark.parametrize("workers", [1, 2])
     def test_a_real_disk_is_filled_to_its_last_byte(workers: int, tmp_path: Path) -> None:
         filled(tmp_path / "server", workers)
+
+    @pytest.mark.parametrize(("workers", "size"), [(1, MIB), (2, 30 * KIB)], ids=["files", "database"])
+    def test_batch_delete_empties_a_full_disk(workers: int, size: int, tmp_path: Path) -> None:
+        emptied_by_jobs(tmp_path / "server", workers, size)
 
     @pytest.mark.parametrize("restart", [False, True], ids=["running", "killed"])
     def test_small_objects_that_fill_a_disk_can_be_deleted_and_make_room_for_a_large_one(

@@ -15,6 +15,8 @@ ACCOUNT = "000000000000"
 ROLE = f"arn:aws:iam::{ACCOUNT}:role/batch"
 ENDED = ("Complete", "Failed", "Cancelled")
 TAGGING = {"S3PutObjectTagging": {"TagSet": [{"Key": "seen", "Value": "yes"}]}}
+DELETION = {"S3DeleteObjectTagging": {}}
+NO_REPORT = {"Enabled": False}
 REPORTS = "job-reports"
 """The bucket for manifests and reports."""
 
@@ -48,6 +50,16 @@ def control_client(server, account=FIRST):
     return client
 
 
+def deleting(control):
+    """Lets a client send S3DeleteObject, which is not in the model of the SDK, for :data:`DELETION`."""
+
+    def rename(request, **_):
+        request.data = request.data.replace(b"S3DeleteObjectTagging", b"S3DeleteObject")
+
+    control.meta.events.register("before-sign.s3-control.CreateJob", rename)
+    return control
+
+
 class JobServer(EncryptingServer):
     def start(self):
         super().start()
@@ -68,14 +80,22 @@ class JobServer(EncryptingServer):
             self.s3.put_object(Bucket=name, Key=key, Body=key.encode())
         return name
 
-    def manifest(self, content, fields=("Bucket", "Key")):
+    def manifest(self, content, fields=("Bucket", "Key"), **more):
         """The argument of a job for a CSV file. ``content``: its bytes, or its rows."""
         if not isinstance(content, bytes):
             content = "".join(f"{','.join(map(quote, row))}\n" for row in content).encode()
         key = f"manifest {secrets.token_hex(4)}.csv"
-        etag = self.s3.put_object(Bucket=REPORTS, Key=key, Body=content)["ETag"]
+        etag = self.s3.put_object(Bucket=REPORTS, Key=key, Body=content, **more)["ETag"]
         spec = {"Format": "S3BatchOperations_CSV_20180820", "Fields": list(fields)}
         return {"Manifest": {"Spec": spec, "Location": {"ObjectArn": arn(f"{REPORTS}/{key}"), "ETag": etag}}}
+
+    def inventory(self, files, changes=None, **more):
+        """The argument of a job for an inventory report whose data files have these keys."""
+        report = {"fileFormat": "CSV", "fileSchema": "Bucket, Key", "destinationBucket": arn(REPORTS)}
+        report |= {"files": [{"key": key} for key in files], **(changes or {})}
+        objects = self.manifest(json.dumps(report).encode(), **more)
+        objects["Manifest"]["Spec"] = {"Format": "S3InventoryReport_CSV_20161130"}
+        return objects
 
     def create(self, operation, objects, *, control=None, **more):
         """Create a job with a report. ``objects``: from :meth:`manifest` or :func:`generated`."""

@@ -1,13 +1,14 @@
 """Each operation of batch jobs, and the objects that manifests and filters select."""
 
 import codecs
+import gzip
 import json
 import re
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from encrypting_server import ARN, run
-from job_server import REPORTS, TAGGING, arn, generated
+from encrypting_server import ARN, MODES, run
+from job_server import DELETION, REPORTS, TAGGING, arn, deleting, generated
 
 ODD = "a b+c,%/ü\n"
 ALL_USERS = "http://acs.amazonaws.com/groups/global/AllUsers"
@@ -109,16 +110,10 @@ def test_encryption_is_changed_for_encrypted_objects(server, s3):
 
 
 def test_deletion_adds_one_marker_and_none_for_a_missing_key(server, s3):
-    """``S3DeleteObject`` is not in the model of the SDK."""
-    bucket, control = server.bucket("a", versions=True), server.control_client()
-
-    def rename(request, **_):
-        request.data = request.data.replace(b"S3DeleteObjectTagging", b"S3DeleteObject")
-
-    control.meta.events.register("before-sign.s3-control", rename)
+    bucket, control = server.bucket("a", versions=True), deleting(server.control_client())
     manifest = server.manifest(f"{bucket},a\n{bucket},missing\n{bucket},\n".encode())
-    outcomes = server.outcomes(UNTAGGING, manifest, control=control)
-    assert outcomes == {"a": "", "missing": "NoSuchKey", f"{bucket},": "InvalidManifestContent"}
+    outcomes = server.outcomes(DELETION, manifest, control=control)
+    assert outcomes == {"a": "", "missing": "NoSuchKey", "": "InvalidManifestContent"}
     assert [marker["Key"] for marker in s3.list_object_versions(Bucket=bucket)["DeleteMarkers"]] == ["a"]
 
 
@@ -157,6 +152,29 @@ def test_each_invalid_line_fails_with_its_number_and_cause_and_the_job_completes
     for number, (row, cause) in enumerate(zip(bad, lines.values(), strict=True), 1):
         assert row["ResultMessage"].startswith(f"Line {number}: ")
         assert cause in row["ResultMessage"]
+
+
+def test_text_of_invalid_manifests_is_not_stored_logged_or_reported(server, s3):
+    secret, bucket = "Top_Secret", server.bucket()
+    lines = f'{secret}\n{secret},a\n{bucket},"{secret}\n{bucket},{secret}%FF\n{bucket},a,{secret}\n'.encode()
+    s3.put_object(Bucket=REPORTS, Key="lines.gz", Body=gzip.compress(lines), **MODES["s3"])
+    manifests = [
+        server.manifest(lines, **MODES["s3"]),
+        server.inventory(["lines.gz"], {"fileSchema": f"Bucket, Key, {secret}"}, **MODES["s3"]),
+        server.inventory(["lines.gz"], {"fileFormat": secret}, **MODES["s3"]),
+        server.inventory([secret], **MODES["s3"]),
+    ]
+    jobs = [server.create(TAGGING, manifest) for manifest in manifests]
+    described = [server.wait(job) for job in jobs]
+    assert [job["Status"] for job in described] == ["Complete", "Complete", "Failed", "Failed"]
+    assert described[3]["FailureReasons"][0]["FailureReason"].startswith("Data file 1 ")
+    reports = [server.report(job) for job in jobs[:2]]
+    assert [report[1]["ResultMessage"].partition(":")[0] for report in reports] == [
+        "Line 2",
+        "Line 2 of data file 1",
+    ]
+    assert secret not in f"{described} {reports} {server.log.read_text()}"
+    assert server.files_with(secret.encode()) == []
 
 
 def test_report_has_no_cell_that_a_spreadsheet_runs_and_serves_as_a_manifest(server):

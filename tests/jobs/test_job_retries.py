@@ -4,7 +4,7 @@ import pytest
 from bleepstore.cli.batch.batch_output import wait_for as follow
 from bleepstore.jobs.job_shapes import JobDescriptor
 from encrypting_server import run, wait_for
-from job_server import ACCOUNT, REPORTS, TAGGING, JobServer, generated
+from job_server import ACCOUNT, NO_REPORT, REPORTS, TAGGING, JobServer, generated
 
 OUTAGE = """
 from pathlib import Path
@@ -21,7 +21,6 @@ async def failing(self, request, task=None):
 CreatorRequests.send = failing
 job_retries.MIN_INTERVAL = job_retries.MAX_INTERVAL = 0.5
 """
-NO_REPORT = {"Enabled": False}
 
 
 class FailingServer(JobServer):

@@ -2,14 +2,14 @@
 
 import json
 import secrets
+import sqlite3
+from contextlib import closing
 
 import boto3
 import pytest
-from encrypting_server import refused, wait_for
-from job_server import ACCOUNT, REPORTS, ROLE, TAGGING, arn, generated
+from encrypting_server import refused, run, wait_for
+from job_server import ACCOUNT, NO_REPORT, REPORTS, ROLE, TAGGING, arn, generated
 from server_process import FIRST, SECOND, Account
-
-NO_REPORT = {"Enabled": False}
 
 
 def at(job):
@@ -157,15 +157,22 @@ def test_jobs_are_listed_by_status_in_pages_and_have_tags(server):
 
 
 @pytest.fixture
-def user(server):
-    """``user(*statements)``: a client of S3 Control for a new user, and a function that disables its key."""
+def iam(server):
     keys = {"aws_access_key_id": FIRST.access_key, "aws_secret_access_key": FIRST.secret_key}
-    iam = boto3.client("iam", endpoint_url=server.url, region_name=server.region, **keys)
+    return boto3.client("iam", endpoint_url=server.url, region_name=server.region, **keys)
 
-    def user(*rights):
-        name = {"UserName": f"user-{secrets.token_hex(4)}"}
+
+@pytest.fixture
+def user(server, iam):
+    """``user(*statements)``: a client of S3 Control for a new user, and a function that disables its key."""
+
+    def user(*rights, called=None):
+        name = {"UserName": called or f"user-{secrets.token_hex(4)}"}
         iam.create_user(**name)
-        statements = [{"Effect": "Allow", "Action": f"s3:{action}", "Resource": on} for action, on in rights]
+        statements = [
+            {"Effect": "Allow", "Action": action if ":" in action else f"s3:{action}", "Resource": on}
+            for action, on in rights
+        ]
         document = json.dumps({"Version": "2012-10-17", "Statement": statements})
         iam.put_user_policy(**name, PolicyName="rights", PolicyDocument=document)
         key = iam.create_access_key(**name)["AccessKey"]
@@ -203,6 +210,61 @@ def test_job_stops_when_the_key_of_its_creator_is_disabled(server, user):
     confirm(server, job)
     assert "deleted or disabled" in server.wait(job)["FailureReasons"][0]["FailureReason"]
     assert server.tags(bucket, "a") == {}
+
+
+CHANGES = {
+    "update_job_priority": {"Priority": 5},
+    "put_job_tagging": {"Tags": [{"Key": "a", "Value": "b"}]},
+    "delete_job_tagging": {},
+    "update_job_status": {"RequestedJobStatus": "Ready"},
+}
+
+
+def test_only_the_creator_and_administrators_change_a_job(server, user):
+    (creator, _), (other, _) = user(("*", "*")), user(("*", "*"))
+    administrator, _ = user(("*", "*"), ("bleepstore:*", "*"))
+    objects = generated(server.bucket("a"))
+    jobs = [suspended(server, objects, control=control) for control in (server.control, creator, creator)]
+    for job in jobs[:2]:
+        for call, arguments in (*CHANGES.items(), ("update_job_status", {"RequestedJobStatus": "Cancelled"})):
+            with refused(403, "AccessDenied", "creator"):
+                getattr(other, call)(**at(job), **arguments)
+        assert other.describe_job(**at(job))["Job"]["Status"] == "Suspended"
+    for job, control in zip(jobs, (administrator, creator, server.control), strict=True):
+        for call, arguments in CHANGES.items():
+            getattr(control, call)(**at(job), **arguments)
+        assert server.wait(job)["Status"] == "Complete"
+
+
+def test_new_user_with_the_name_of_the_creator_gets_neither_its_job_nor_its_token(server, iam, user):
+    objects, name = generated(server.bucket("a")), {"UserName": "twice"}
+    job = suspended(server, objects, control=user(("*", "*"), called="twice")[0], ClientRequestToken="twice")
+    (key,) = iam.list_access_keys(**name)["AccessKeyMetadata"]
+    iam.delete_access_key(**name, AccessKeyId=key["AccessKeyId"])
+    iam.delete_user_policy(**name, PolicyName="rights")
+    iam.delete_user(**name)
+    control, _ = user(("*", "*"), called="twice")
+    with refused(403, "AccessDenied", "creator"):
+        control.update_job_status(**at(job), RequestedJobStatus="Ready")
+    with refused(400, "IdempotencyException"):
+        suspended(server, objects, control=control, ClientRequestToken="twice")
+
+
+def test_dry_run_cannot_be_confirmed_and_fails_if_an_earlier_release_has_confirmed_it(server):
+    bucket = server.bucket("a")
+    run("batch", "delete", f"s3://{bucket}", "--dry-run", "--endpoint", server.url)
+    job = server.control.list_jobs(AccountId=ACCOUNT)["Jobs"][0]["JobId"]
+    description = server.wait(job)["Description"]
+    assert description == f"dry run: delete s3://{bucket}/"  # as earlier releases have stored it
+    job = suspended(server, generated(bucket), Description=description)
+    with refused(400, "JobStatusException", "dry run"):
+        confirm(server, job)
+    with (
+        closing(sqlite3.connect(server.directory / "data" / "metadata.db", timeout=60)) as database,
+        database,
+    ):
+        database.execute("UPDATE jobs SET status = 'Ready' WHERE id = ?", (job,))
+    assert (server.wait(job)["FailureReasons"][0]["FailureCode"], server.tags(bucket, "a")) == ("DryRun", {})
 
 
 def test_user_sees_the_keys_only_of_its_own_jobs(server, user):

@@ -20,12 +20,13 @@ from bleepstore.control.job_documents import (
     descriptor,
     list_entry,
 )
-from bleepstore.control.job_rights import is_expired, job_arn, reads_of, requested_job
+from bleepstore.control.job_rights import is_expired, job_arn, job_to_change, reads_of, requested_job
 from bleepstore.exchange import Exchange, Handler, Load, Operation, Reply
 from bleepstore.http.headers import content_length
 from bleepstore.jobs import job_shapes
 from bleepstore.jobs.creator_requests import is_creator
 from bleepstore.jobs.job_errors import MAX_MESSAGE, JobError, bad_request, printable
+from bleepstore.jobs.job_values import is_dry_run
 from bleepstore.metadata import Refused
 from bleepstore.metadata import job_records as statuses
 from bleepstore.metadata.job_commands import ChangeJob
@@ -107,12 +108,14 @@ async def _change(x: Exchange, job: JobRecord, **fields: Any) -> None:
 
 
 async def update_job_status(x: Exchange) -> Reply:
-    job, requested = await requested_job(x), x.query.get("requestedJobStatus", "")
+    job, requested = await job_to_change(x), x.query.get("requestedJobStatus", "")
     reason = printable(x.query.get("statusUpdateReason", ""))
     if requested not in _REQUESTED or len(reason) > MAX_MESSAGE:
         raise bad_request(
             "requestedJobStatus must be Ready or Cancelled, and its reason at most 256 characters."
         )
+    if requested == statuses.READY and is_dry_run(xml.read(job_shapes.CreateJobRequest, job.request)):
+        raise JobError("JobStatusException", "The job is a dry run, which can only be cancelled.")
     status, expected = _REQUESTED[requested]
     await _change(x, job, status=status, expected=expected, reason=reason)
     result = job_shapes.UpdateJobStatusResult(
@@ -122,7 +125,7 @@ async def update_job_status(x: Exchange) -> Reply:
 
 
 async def update_job_priority(x: Exchange) -> Reply:
-    job, priority = await requested_job(x), check_priority(content_length(x.query.get("priority", "")))
+    job, priority = await job_to_change(x), check_priority(content_length(x.query.get("priority", "")))
     await _change(x, job, priority=priority)
     return control_document(job_shapes.UpdateJobPriorityResult(job_id=job.id, priority=priority))
 
@@ -134,14 +137,14 @@ async def get_job_tagging(x: Exchange) -> Reply:
 
 
 async def put_job_tagging(x: Exchange) -> Reply:
-    job = await requested_job(x)
+    job = await job_to_change(x)
     requested = xml.read(job_shapes.PutJobTaggingRequest, await read_request(x))
     await _change(x, job, tags=job_tags(requested.tags))
     return Reply()
 
 
 async def delete_job_tagging(x: Exchange) -> Reply:
-    await _change(x, await requested_job(x), tags=b"")
+    await _change(x, await job_to_change(x), tags=b"")
     return Reply()
 
 

@@ -16,10 +16,11 @@ from bleepstore.control.job_rights import reads_of
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.jobs.copy_requests import tag_shapes
-from bleepstore.jobs.creator_requests import describe_creator
+from bleepstore.jobs.creator_requests import describe_creator, is_creator
 from bleepstore.jobs.job_errors import JobError, bad_request
 from bleepstore.jobs.job_reports import EXPECTED_OWNER, REPORT_FORMAT, manifest_folder, report_folder
 from bleepstore.jobs.job_shapes import CreateJobRequest, CreateJobResult, JobManifest, S3Tag
+from bleepstore.jobs.job_space import make_room
 from bleepstore.jobs.job_values import object_of
 from bleepstore.jobs.manifest_generator import ManifestGenerator
 from bleepstore.jobs.manifest_objects import CSV, DEFAULT_FIELDS, INVENTORY
@@ -65,11 +66,12 @@ async def create_job(x: Exchange) -> Reply:
         creator=await describe_creator(x),
         request=xml.write(request),
     )
+    await make_room(x.services, account.id, command.request)
     try:
         job = await reads.job(await x.services.metadata.apply(command))
     except Refused as refused:
         raise JobError("TooManyRequestsException") from refused
-    if job is None or job.request != command.request:
+    if job is None or job.request != command.request or not is_creator(x.identity, job):
         raise JobError("IdempotencyException")
     return control_document(CreateJobResult(job_id=job.id))
 

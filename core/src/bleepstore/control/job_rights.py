@@ -1,21 +1,26 @@
 """Finds the job of a request, and authorizes the request.
 
 Authority: https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html
-An account sees its own jobs, and the first account all. Users also need the action in their policies.
+An account sees its own jobs, and the first account all. Users also need the action in their policies,
+and change only their own jobs unless they are administrators.
 """
 
 from __future__ import annotations
 
-from bleepstore.access import Decision, account_number
+from bleepstore.access import AclRight, Decision, Permission, Scope, account_number
 from bleepstore.auth.decision import vote
 from bleepstore.auth.regions import default_region
 from bleepstore.auth.user_policy import user_decision
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange
+from bleepstore.jobs.creator_requests import is_creator
 from bleepstore.jobs.job_errors import JobError
 from bleepstore.metadata.job_records import KEPT_TIME, JobReads, JobRecord
 from bleepstore.s3.authorization import denied
 from bleepstore.s3.pipeline import CONTROL_PATH
+
+CHANGE_ANY_JOB = Permission(action="bleepstore:ChangeAnyJob", right=AclRight.SIGNED, on=Scope.SERVICE)
+"""It is not an action of S3, so that ``s3:*`` does not include it."""
 
 
 def reads_of(x: Exchange) -> JobReads:
@@ -48,6 +53,20 @@ async def requested_job(x: Exchange) -> JobRecord:
     job, account = await reads_of(x).job(_job_id(x)), x.identity.account
     if job is None or account is None or not account.acts_as(job.owner) or is_expired(x, job):
         raise JobError("NotFoundException")
+    return job
+
+
+async def job_to_change(x: Exchange) -> JobRecord:
+    """The job in the path, if the caller may change it. Raises S3Error NotFoundException, AccessDenied.
+
+    A job runs with the rights of its creator, which another user would borrow by confirming it.
+    """
+    job, user = await requested_job(x), x.identity.user
+    if user is not None and not is_creator(x.identity, job):
+        access = Access(identity=x.identity, permission=CHANGE_ANY_JOB, exchange=x)
+        if await user_decision(access, user, job_arn(x, job.owner, job.id)) is not Decision.ALLOW:
+            x.refusal = f"the job has another creator, and the user lacks {CHANGE_ANY_JOB.action}"
+            raise S3Error("AccessDenied", "Only the creator of a job or an administrator can change it.")
     return job
 
 

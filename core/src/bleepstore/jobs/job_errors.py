@@ -22,7 +22,10 @@ class JobError(S3Error):
 
     codes: ClassVar[Mapping[str, tuple[int, str]]] = {
         "BadRequestException": (400, "The request is invalid."),
-        "IdempotencyException": (400, "The ClientRequestToken was used for a job with other parameters."),
+        "IdempotencyException": (
+            400,
+            "The ClientRequestToken was used for a job with other parameters or another creator.",
+        ),
         "InvalidNextTokenException": (400, "The nextToken is invalid."),
         "InvalidRequestException": (400, "The request is invalid."),
         "JobStatusException": (400, "The status of the job does not allow this change."),
@@ -44,6 +47,10 @@ class JobFailed(Exception):
         super().__init__(code, reason)
         self.code = code
         self.reason = printable(reason)[:MAX_MESSAGE]
+
+
+class JobWaits(Exception):
+    """The job is retried later. The message is the cause, for its ``StatusUpdateReason``."""
 
 
 def printable(text: str) -> str:

@@ -6,74 +6,95 @@ more, and never sees the objects that it creates itself.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncGenerator
-from contextlib import aclosing, suppress
+from contextlib import aclosing
 
 from bleepstore.exchange import Services
+from bleepstore.jobs.account_workers import AccountWorker, AccountWorkers
 from bleepstore.jobs.job_errors import JobFailed
 from bleepstore.jobs.job_reports import write_manifest
-from bleepstore.jobs.job_retries import TEMPORARY, Retries
-from bleepstore.jobs.job_state import PAGE, POLL_INTERVAL, Job, Pace, job_reads
+from bleepstore.jobs.job_space import TaskSpace
+from bleepstore.jobs.job_state import PAGE, Job, job_reads
 from bleepstore.jobs.manifest_generator import ManifestGenerator
 from bleepstore.jobs.manifest_lines import INVALID, NewTask
 from bleepstore.jobs.manifest_objects import stored_tasks
-from bleepstore.metadata import Refused
+from bleepstore.metadata import MetadataFull
 from bleepstore.metadata.job_commands import AddJobTasks
-from bleepstore.metadata.job_records import NEW, PREPARING, READY, SUSPENDED
-
-MAX_TASKS = 100_000_000
-"""Maximum number of tasks of a job. Each needs about 50 bytes and its key in the database."""
+from bleepstore.metadata.job_records import NEW, PREPARING, READY, SUSPENDED, is_deletion, task_size
 
 
 async def prepare_jobs(services: Services) -> None:
-    """Prepare one job after the other, until cancelled."""
-    retries = Retries(job_reads(services))
-    while True:
-        record = await retries.next_job((NEW, PREPARING))
-        services.report("job-manifests", f"prepares job {record.id}" if record else retries.idle_state())
-        if record is None:
-            await asyncio.sleep(POLL_INTERVAL)
-            continue
-        job = Job(services, record)
-        with suppress(Refused):  # a client has cancelled the job
-            try:
-                await _prepare(job)
-            except JobFailed as failure:
-                await job.fail(failure)
-            except TEMPORARY as error:
-                await retries.postpone(job, error)
+    """Run until cancelled."""
+    async with aclosing(AccountWorkers(services, Preparer)) as workers:
+        while True:
+            await workers.poll()
+
+
+class Preparer(AccountWorker):
+    """Prepares the jobs of an account one after the other."""
+
+    name = "job-manifests"
+    statuses = (NEW, PREPARING)
+
+    async def step(self) -> bool:
+        record = await self.retries.next_job(self.statuses)
+        if record is not None:
+            self.state, job = f"prepares job {record.id}", Job(self.services, record, self.pace)
+            await self.attempt(job, _prepare(job))
+        return record is not None
 
 
 async def _prepare(job: Job) -> None:
-    """Raises JobFailed, Refused, and errors that are temporary."""
+    """Raises Refused if a client cancels the job, and errors that are temporary."""
     await job.move(PREPARING)
+    try:
+        await _store_tasks(job)
+        if not job.record.total:
+            cause = "The manifest has no lines." if job.request.manifest else "No object matches the filter."
+            raise JobFailed(INVALID, cause)
+        status = SUSPENDED if job.request.confirmation_required else READY
+        await job.move(status, PREPARING, manifest_etag=await write_manifest(job))
+    except JobFailed as failure:
+        await job.fail(failure)
+
+
+async def _store_tasks(job: Job) -> None:
+    """The only loop that drives a manifest or a listing. It takes turns by time, with or without tasks."""
     waiting: list[NewTask] = []
-    pace = Pace()
+    space, pace = TaskSpace(job), job.pace
     async with aclosing(_missing_tasks(job)) as tasks:
         async for task in tasks:
             if task is not None:
                 waiting.append(task)
-            if task is None or len(waiting) == PAGE:
-                await _add(job, waiting)  # refused if the job was cancelled
+            if len(waiting) == PAGE or pace.is_pause_due:
+                await _add(job, space, waiting)
                 waiting = []
                 await pace.pause()
-    await _add(job, waiting)
-    if not job.record.total:
-        cause = "The manifest has no lines." if job.request.manifest else "No object matches the filter."
-        raise JobFailed(INVALID, cause)
-    status = SUSPENDED if job.request.confirmation_required else READY
-    await job.move(status, PREPARING, manifest_etag=await write_manifest(job))
+            elif pace.is_turn_over:
+                await pace.next_turn()
+    await _add(job, space, waiting)
 
 
-async def _add(job: Job, tasks: list[NewTask]) -> None:
-    if job.record.total + len(tasks) > MAX_TASKS:
-        raise JobFailed(INVALID, f"A job can have at most {MAX_TASKS} tasks.")
-    await job.apply(AddJobTasks, total=job.record.total, tasks=tuple(map(tuple, tasks)))
+async def _add(job: Job, space: TaskSpace, tasks: list[NewTask]) -> None:
+    """Raises Refused if the job was cancelled, also without tasks."""
+    await job.check_status()
+    if not tasks:
+        return
+    await space.take(sum(task_size(task.bucket, task.key, task.version) for task in tasks))
+    try:
+        await job.apply(AddJobTasks, total=job.record.total, tasks=tuple(map(tuple, tasks)))
+    except MetadataFull as error:
+        if not is_deletion(job.record.request):
+            raise
+        # If it waited, its tasks would keep the space that a smaller job needs.
+        raise JobFailed(
+            "InsufficientStorage",
+            f"The disk is full after {job.record.total:,} tasks were stored. Delete fewer objects first.",
+        ) from error
 
 
 async def _missing_tasks(job: Job) -> AsyncGenerator[NewTask | None, None]:
-    """The tasks after those that were stored before a restart. ``None``: the end of a page of a listing."""
+    """The tasks after those that were stored before a restart. ``None``: a step without a task."""
     source: AsyncGenerator[NewTask | None, None]
     request, stored = job.request, job.record.total
     if request.manifest is not None:
@@ -86,9 +107,8 @@ async def _missing_tasks(job: Job) -> AsyncGenerator[NewTask | None, None]:
         source, skipped = generator.tasks(job.services, job.requests, last[0].key if last else ""), 0
     async with aclosing(source):
         async for task in source:
-            if not skipped:
+            if task is not None and skipped:
+                skipped -= 1
+                yield None
+            else:
                 yield task
-                continue
-            skipped -= 1
-            if skipped % PAGE == 0:
-                await asyncio.sleep(0)

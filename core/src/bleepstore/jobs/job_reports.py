@@ -105,7 +105,10 @@ def _outcome(task: JobTask) -> Sequence[object]:
 
 
 async def write_manifest(job: Job) -> str | None:
-    """Store the generated list as an inventory report, if the job asks for that. Returns its ETag."""
+    """Store the generated list as an inventory report, if the job asks for that. Returns its ETag.
+
+    Raises JobFailed, temporary errors, and Refused if a client cancels the job.
+    """
     folder = manifest_folder(job.request, job.record.id)
     if folder is None:
         return None
@@ -114,6 +117,7 @@ async def write_manifest(job: Job) -> str | None:
     async def read() -> AsyncIterator[bytes]:
         writer = zlib.compressobj(4, wbits=31)
         async for page in job.pages():
+            await job.check_status()
             buckets.add(page[0].bucket)
             yield writer.compress(_csv((task.bucket, encoded_cell(task.key)) for task in page))
         yield writer.flush()

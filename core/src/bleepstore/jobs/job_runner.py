@@ -1,4 +1,4 @@
-"""Runs the tasks of the job with the highest priority, and ends jobs.
+"""Runs the tasks of jobs, and ends jobs. In each account, the job with the highest priority runs.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/batch-ops-job-status.html
 Tasks run in batches. After each batch the runner reads the jobs again, so a cancellation or a higher priority
@@ -9,99 +9,105 @@ it.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Sequence
-from contextlib import suppress
+from collections.abc import Sequence
+from contextlib import aclosing, suppress
 from time import monotonic
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.jobs.job_errors import MAX_MESSAGE, JobFailed, is_temporary, printable
+from bleepstore.jobs.account_workers import AccountWorker, AccountWorkers
+from bleepstore.jobs.job_errors import JobFailed, is_temporary, printable
 from bleepstore.jobs.job_reports import write_report
-from bleepstore.jobs.job_retries import TEMPORARY, Retries
-from bleepstore.jobs.job_state import POLL_INTERVAL, Job, Pace, job_reads, log
+from bleepstore.jobs.job_state import Job, Pace, job_reads, log
+from bleepstore.jobs.job_values import is_dry_run
 from bleepstore.jobs.manifest_lines import INVALID
 from bleepstore.jobs.task_requests import TaskRequests, task_requests
 from bleepstore.metadata import Refused
 from bleepstore.metadata import job_records as statuses
 from bleepstore.metadata.job_commands import ForgetJobTasks, RecordJobTasks
-from bleepstore.metadata.job_records import ACTIVE, COMPLETING, ENDS, PAUSED, RUNNABLE, JobTask
+from bleepstore.metadata.job_records import ACTIVE, COMPLETING, ENDS, ERROR_BYTES, PAUSED, RUNNABLE, JobTask
+from bleepstore.turns import next_turn
 
 BATCH = 100
 """Tasks between two commands that count them."""
 PARALLEL = 16
-"""Keys that are changed at the same time."""
+"""Keys that a job changes at the same time."""
 MIN_TASKS = 1000
 """From this number of tasks on, a job fails if more than half of them have failed."""
 CONFIRMATION_TIME = 30 * 24 * 60 * 60 * 1000
 """Milliseconds after which a job that was not confirmed fails."""
+CONFIRMATION_INTERVAL = 60.0
+"""Seconds between two checks for such jobs."""
+_ENDING = (*ENDS, *ENDS.values())
 
 Failure = tuple[int, int, str, str]
 
 
 async def run_jobs(services: Services) -> None:
     """Run until cancelled."""
-    runner, pace = Runner(services), Pace()
-    while True:
-        try:
-            has_worked = await runner.step()
-        except Refused:  # a client has changed the status
-            has_worked = True
-        if not has_worked:
-            await asyncio.sleep(POLL_INTERVAL)
-        await pace.pause()
+    workers, next_check = AccountWorkers(services, Runner), 0.0
+    async with aclosing(workers):
+        while True:
+            if monotonic() >= next_check:
+                await _fail_unconfirmed_jobs(services)
+                next_check = monotonic() + CONFIRMATION_INTERVAL
+            await workers.poll()
 
 
-class Runner:
-    def __init__(self, services: Services) -> None:
-        self._services = services
-        self._reads = job_reads(services)
-        self._retries = Retries(self._reads)
-        self._running: tuple[Job, TaskRequests] | None = None
+async def _fail_unconfirmed_jobs(services: Services) -> None:
+    reads, failure = (
+        job_reads(services),
+        JobFailed("NotConfirmed", "The job was not confirmed within 30 days."),
+    )
+    for job in await reads.queue((statuses.SUSPENDED,)):
+        is_overdue = (job.suspended or 0) + CONFIRMATION_TIME < services.clock()
+        if is_overdue and (record := await reads.job(job.id)):
+            with suppress(Refused):
+                await Job(services, record, Pace(())).fail(failure)
+
+
+class Runner(AccountWorker):
+    """Ends the jobs of an account, and runs the tasks of the one with the highest priority."""
+
+    name = "jobs"
+    statuses = (*_ENDING, *RUNNABLE)
+    _running: tuple[Job, TaskRequests] | None = None
 
     async def step(self) -> bool:
-        """Do a short part of the work. Returns whether there was any. Raises Refused."""
-        if record := await self._retries.next_job((*ENDS, *ENDS.values())):
-            job = Job(self._services, record)
-            await self._attempt(job, _end(job) if record.ended is None else job.apply(ForgetJobTasks))
-            return True
-        if record := await self._retries.next_job(RUNNABLE):
+        if record := await self.retries.next_job(_ENDING):
+            job = Job(self.services, record, self.pace)
+            self.state = f"ends job {record.id}"
+            await self.attempt(job, _end(job) if record.ended is None else job.apply(ForgetJobTasks))
+        elif record := await self.retries.next_job(RUNNABLE):
             if self._running is None or self._running[0].record.seq != record.seq:
-                job = Job(self._services, record)
+                job = Job(self.services, record, self.pace)
                 self._running = job, task_requests(job.request.operation)
             job, request_of = self._running
             job.record = record
-            await self._attempt(job, self._run_batch(job, request_of))
-            return True
-        for record in await self._reads.open_jobs((statuses.SUSPENDED,), statuses.MAX_OPEN_JOBS):
-            if (record.suspended or 0) + CONFIRMATION_TIME < self._services.clock():
-                failure = JobFailed("NotConfirmed", "The job was not confirmed within 30 days.")
-                await Job(self._services, record).fail(failure)
-        self._services.report("jobs", self._retries.idle_state())
-        return False
-
-    async def _attempt(self, job: Job, work: Awaitable[None]) -> None:
-        try:
-            await work
-        except TEMPORARY as error:
-            await self._retries.postpone(job, error)
+            self.state, self.progress = f"runs job {record.id}", record.done / record.total
+            await self.attempt(job, self._run_batch(job, request_of))
+        return record is not None
 
     async def _run_batch(self, job: Job, request_of: TaskRequests) -> None:
         record = job.record
+        if is_dry_run(job.request):  # an earlier release has accepted its confirmation
+            await job.fail(JobFailed("DryRun", "The job is a dry run, and must not run its tasks."))
+            return
         if record.status != ACTIVE:
-            for other in await self._reads.open_jobs((ACTIVE,), 1):
-                await Job(self._services, other).move(PAUSED)
+            for active in await self.reads.queue((ACTIVE,), self.owner):
+                if other := await self.reads.job(active.id):
+                    await Job(self.services, other, self.pace).move(PAUSED, ACTIVE)
             await job.move(ACTIVE)
-        self._services.report("jobs", f"runs job {record.id}", record.done / record.total)
         if record.done >= MIN_TASKS and 2 * record.failed > record.done:
             rate = 100 * record.failed // record.done
             await job.fail(JobFailed("TooManyTaskFailures", f"Job failure rate {rate}% is above 50%."))
             return
-        begun, tasks = monotonic(), await self._reads.tasks(record.seq, after=record.done, limit=BATCH)
+        begun, tasks = monotonic(), await self.reads.tasks(record.seq, after=record.done, limit=BATCH)
         if not tasks:
             await job.move(COMPLETING, ACTIVE)
             return
         pending = [task for task in tasks if task.status is None]
-        is_last_attempt = self._retries.is_last_attempt(record)
+        is_last_attempt = self.retries.is_last_attempt(record)
         try:
             failures = await _run_tasks(job, request_of, pending, is_last_attempt=is_last_attempt)
         except JobFailed as failure:
@@ -127,6 +133,8 @@ async def _run_tasks(
     async def run_key(of_key: list[JobTask]) -> None:
         try:
             for task in of_key:
+                if task is not of_key[0]:  # a request that is refused may never wait
+                    await next_turn()
                 failure = await _run_task(job, request_of, task, is_last_attempt=is_last_attempt)
                 if failure is not None:
                     failures.append(failure)
@@ -139,7 +147,7 @@ async def _run_tasks(
             await slots.acquire()
             running.append(asyncio.create_task(run_key(of_key)))
             # One start per turn of the event loop: a client waits for one task, and not for all.
-            await asyncio.sleep(0)
+            await next_turn()
         for result in await asyncio.gather(*running, return_exceptions=True):
             if result is not None:
                 raise result
@@ -159,7 +167,9 @@ async def _run_task(
     except S3Error as error:
         if is_temporary(error) and not is_last_attempt:
             raise
-        return task.number, error.status, error.code, printable(error.message)[: 4 * MAX_MESSAGE]
+        code = error.code[: ERROR_BYTES // 2]
+        message = printable(error.message).encode()[: ERROR_BYTES - len(code)].decode(errors="ignore")
+        return task.number, error.status, code, message
     except JobFailed:
         raise
     except Exception:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Sequence, Sized
+from functools import cached_property
 from time import monotonic
 from typing import Any
 
@@ -13,8 +14,10 @@ from bleepstore.exchange import Services
 from bleepstore.jobs.creator_requests import CreatorRequests
 from bleepstore.jobs.job_errors import WAITING, JobFailed
 from bleepstore.jobs.job_shapes import CreateJobRequest
+from bleepstore.metadata import Reason, Refused
 from bleepstore.metadata.job_commands import ChangeJob
 from bleepstore.metadata.job_records import CANCELLABLE, FAILING, RUNNABLE, JobReads, JobRecord, JobTask
+from bleepstore.turns import LONGEST_TURN, next_turn
 
 POLL_INTERVAL = 0.25
 """Seconds between two checks for work."""
@@ -33,19 +36,34 @@ def job_reads(services: Services) -> JobReads:
     return reads
 
 
+def phase(status: str) -> str:
+    """The status, except that all in which a job can run tasks are the same."""
+    return RUNNABLE[0] if status in RUNNABLE else status
+
+
 def progress(record: JobRecord) -> object:
     """A value that changes when a job gets or finishes tasks, or enters another phase."""
-    return record.total, record.succeeded + record.failed, record.status in RUNNABLE or record.status
+    return record.total, record.succeeded + record.failed, phase(record.status)
 
 
 class Job:
     """A job that a background task works on. Commands raise Refused if a client has changed its status."""
 
-    def __init__(self, services: Services, record: JobRecord) -> None:
+    def __init__(self, services: Services, record: JobRecord, pace: Pace) -> None:
         self.services = services
         self.record = record
-        self.request = xml.read(CreateJobRequest, record.request)
+        self.pace = pace
         self.requests = CreatorRequests(services, record)
+
+    @cached_property
+    def request(self) -> CreateJobRequest:
+        return xml.read(CreateJobRequest, self.record.request)
+
+    async def check_status(self) -> None:
+        """Raises Refused if a client has changed the status."""
+        record = await job_reads(self.services).job(self.record.id)
+        if record is None or record.status != self.record.status:
+            raise Refused(Reason.JOB_STATE)
 
     async def apply(self, kind: Any, **fields: Any) -> None:
         """Apply a command about this job, and read the job again."""
@@ -76,22 +94,36 @@ class Job:
 
     async def pages(self, *, failed: bool = False) -> AsyncIterator[Sequence[JobTask]]:
         """All tasks, or those that have failed, at the pace of background work."""
-        after, pace = 0, Pace()
+        after = 0
         while page := await job_reads(self.services).tasks(
             self.record.seq, after=after, limit=PAGE, failed=failed
         ):
             yield page
             after = page[-1].number
-            await pace.pause()
+            await self.pace.pause()
 
 
 class Pace:
-    """Keeps background work to half of the time, and leaves the rest to clients."""
+    """Keeps the background work of an account to its part of half of the time. Clients get the rest."""
 
-    def __init__(self) -> None:
-        self._begun = monotonic()
+    def __init__(self, accounts: Sized) -> None:
+        """``accounts``: all that do this kind of work at the moment."""
+        self._accounts = accounts
+        self._begun = self._turn = monotonic()
+
+    @property
+    def is_turn_over(self) -> bool:
+        return monotonic() - self._turn >= LONGEST_TURN
+
+    @property
+    def is_pause_due(self) -> bool:
+        return monotonic() - self._begun >= MAX_PAUSE
+
+    async def next_turn(self) -> None:
+        await next_turn()
+        self._turn = monotonic()
 
     async def pause(self) -> None:
-        """Sleep for as long as the work since the last pause took."""
-        await asyncio.sleep(min(monotonic() - self._begun, MAX_PAUSE))
-        self._begun = monotonic()
+        """Sleep for as long as the work since the last pause took, for each of the accounts."""
+        await asyncio.sleep(min(monotonic() - self._begun, MAX_PAUSE) * len(self._accounts))
+        self._begun = self._turn = monotonic()

@@ -1,4 +1,4 @@
-"""Reads ARNs and times in the documents of jobs. All functions raise S3Error BadRequestException."""
+"""Reads the values in the documents of jobs. Invalid ones raise S3Error BadRequestException."""
 
 from __future__ import annotations
 
@@ -6,9 +6,17 @@ import re
 
 from bleepstore.http.dates import parse_iso_time
 from bleepstore.jobs.job_errors import bad_request
+from bleepstore.jobs.job_shapes import CreateJobRequest
 from bleepstore.objects.name_rules import is_bucket_name
 
+DRY_RUN = "dry run: "
+"""The beginning of the description of a dry run, in all releases. A description cannot be changed."""
 _ARN = re.compile(r"arn:aws[a-z-]*:s3:::([^/]+)(?:/(.+))?", re.DOTALL)
+
+
+def is_dry_run(request: CreateJobRequest) -> bool:
+    """Whether a job only lists its tasks, and must never run them."""
+    return bool(request.confirmation_required) and (request.description or "").startswith(DRY_RUN)
 
 
 def bucket_of(arn: str | None, element: str) -> str:

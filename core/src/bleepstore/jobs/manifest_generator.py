@@ -21,7 +21,6 @@ from bleepstore.metadata.encryption import DSSE_KMS, SSE_C, SSE_KMS, SSE_S3
 from bleepstore.metadata.replication import REPLICATION
 from bleepstore.metadata.replication_rules import read_rules
 from bleepstore.s3.tags import tag_pairs
-from bleepstore.turns import in_turns
 
 PAGE = 250
 """Objects per read."""
@@ -42,7 +41,7 @@ class ManifestGenerator:
     async def tasks(
         self, services: Services, requests: CreatorRequests, after: str
     ) -> AsyncGenerator[NewTask | None, None]:
-        """The tasks for the keys after ``after``, and ``None`` after each page, which may have no match.
+        """The tasks for the keys after ``after``, and ``None`` after each object and page without one.
 
         Raises JobFailed, and errors that are temporary.
         """
@@ -53,13 +52,13 @@ class ManifestGenerator:
                 page = await services.metadata.list_objects(
                     bucket.id, prefix=prefix, delimiter="", after=after, limit=PAGE
                 )
-                async for entry in in_turns(page.entries):
+                for entry in page.entries:
                     assert isinstance(entry, ObjectEntry)
                     after = entry.key
-                    if self._matches_entry(entry) and await self._matches_record(
+                    is_match = self._matches_entry(entry) and await self._matches_record(
                         services, requests, entry.key
-                    ):
-                        yield NewTask(self.bucket, entry.key)
+                    )
+                    yield NewTask(self.bucket, entry.key) if is_match else None
                 is_truncated = page.truncated
                 yield None
 

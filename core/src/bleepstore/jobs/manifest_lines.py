@@ -1,6 +1,7 @@
 """Parses the CSV lines of a manifest to tasks. An invalid line becomes a task that fails with the cause.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/batch-ops-create-job.html
+A manifest may be encrypted, and tasks are not. So no text of an invalid line is stored or logged.
 Keys are URL-encoded, so a task is always one line. The text is UTF-8, or UTF-16 with a byte order mark.
 """
 
@@ -33,15 +34,20 @@ class NewTask(NamedTuple):
     key: str
     version: str = ""
     problem: str = ""
-    """Why the line is invalid. ``key`` then has its beginning."""
+    """Why the line is invalid. The other fields are then empty."""
 
 
-async def read_lines(pieces: AsyncIterable[bytes]) -> AsyncIterator[str]:
-    """The lines without their ends. Bytes that are not UTF-8 become surrogates. Raises JobFailed."""
+async def read_lines(pieces: AsyncIterable[bytes]) -> AsyncIterator[list[str]]:
+    """The lines without their ends: a list for each :data:`PIECE` of the input, even if no line ends in it.
+
+    Bytes that are not UTF-8 become surrogates. Raises JobFailed.
+    """
     decoder: codecs.IncrementalDecoder | None = None
     rest = ""
     async for piece in pieces:
-        if decoder is None and piece:
+        if not piece:
+            yield []
+        elif decoder is None:
             if piece.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
                 decoder = codecs.getincrementaldecoder("utf-16")("strict")
             else:
@@ -53,9 +59,8 @@ async def read_lines(pieces: AsyncIterable[bytes]) -> AsyncIterator[str]:
             rest += "\r" if is_split else ""
             if len(rest) > MAX_LINE:
                 raise JobFailed(INVALID, f"The manifest has a line with more than {MAX_LINE} characters.")
-            for line in lines:
-                yield line
-    yield (rest + _decode(decoder, b"", is_last=True)).removesuffix("\r")
+            yield lines
+    yield [(rest + _decode(decoder, b"", is_last=True)).removesuffix("\r")]
 
 
 def _decode(decoder: codecs.IncrementalDecoder | None, data: bytes, *, is_last: bool = False) -> str:
@@ -65,8 +70,11 @@ def _decode(decoder: codecs.IncrementalDecoder | None, data: bytes, *, is_last: 
         raise JobFailed(INVALID, "The manifest begins as UTF-16 and is not. Save it as UTF-8.") from None
 
 
-def parse_line(line: str, number: int, fields: Sequence[str], *, no_version: str = "") -> NewTask | None:
-    """The task of a line; ``None`` for an empty one. ``no_version``: the version id for an empty field."""
+def parse_line(line: str, place: str, fields: Sequence[str], *, no_version: str = "") -> NewTask | None:
+    """The task of a line; ``None`` for an empty one.
+
+    ``place``: the number of the line, in words. ``no_version``: the version id for an empty field.
+    """
     line = line.removeprefix("\ufeff")  # joined files have a byte order mark each
     if not line.strip(' \t,"'):
         return None
@@ -76,7 +84,7 @@ def parse_line(line: str, number: int, fields: Sequence[str], *, no_version: str
         cause = "a quote is not closed, or no comma follows it. Use commas between fields."
     except ValueError as error:
         cause = str(error)
-    return NewTask("", printable(line[:200]), problem=f"Line {number}: {cause}")
+    return NewTask("", "", problem=f"{place}: {cause}")
 
 
 def _task(line: str, fields: Sequence[str], no_version: str) -> NewTask:
@@ -88,15 +96,11 @@ def _task(line: str, fields: Sequence[str], no_version: str) -> NewTask:
         hint = "Write a comma in a key as %2C"
         if len(cells) < len(fields):
             hint = "Use commas between them" if len(cells) == 1 else "All lines need the same fields"
-        raise ValueError(
-            f"expected the {len(fields)} fields {', '.join(fields)}, found {len(cells)}. {hint}."
-        )
+        raise ValueError(f"expected {len(fields)} fields, found {len(cells)}. {hint}.")
     values = dict(zip(fields, cells, strict=False))
     bucket, version = values["Bucket"].strip(), unquote(values.get("VersionId", "").strip())
     if not is_bucket_name(bucket):
-        raise ValueError(
-            f"{printable(bucket[:70])!r} is not the name of a bucket. A manifest has no title line."
-        )
+        raise ValueError("the field Bucket is not the name of a bucket. A manifest has no title line.")
     try:
         key = unquote_plus(values["Key"], errors="strict")
     except UnicodeDecodeError:

@@ -7,6 +7,7 @@ change.
 
 from __future__ import annotations
 
+import re
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
@@ -33,6 +34,27 @@ MAX_OPEN_JOBS = 1000
 SUCCEEDED = 200
 """:attr:`JobTask.status` of a task that has succeeded."""
 TASK_PREFIX = "job "
+EXPIRED_JOBS = 10
+"""Maximum number of expired jobs that a new job deletes."""
+
+JOB_BYTES, TASK_BYTES = 1024, 256
+"""What a job and a task count in addition to their texts."""
+ERROR_BYTES = 200
+"""The part of :data:`TASK_BYTES` for the code and the message of an error."""
+LONG_TASK, PAGE_BYTES = 1000, 4096
+"""A task with more than ``LONG_TASK`` bytes can need a page of the database in addition."""
+_ALL = (1 << 31) - 1
+
+
+def task_size(bucket: str, key: str, version: str) -> int:
+    """The bytes that a stored task counts, before and after it has run."""
+    size = TASK_BYTES + len(f"{bucket}{key}{version}".encode())
+    return size + PAGE_BYTES if size > LONG_TASK else size
+
+
+def is_deletion(request: bytes) -> bool:
+    """Whether :attr:`JobRecord.request` has the operation S3DeleteObject."""
+    return re.search(rb"<Operation><S3DeleteObject\b", request) is not None
 
 
 def task_name(job: int, number: int) -> str:
@@ -94,6 +116,25 @@ class JobTask(NamedTuple):
     """The error. A task that has not run has one if its line in the manifest is invalid."""
 
 
+class OpenJob(NamedTuple):
+    """The fields of a job that decide when it gets a turn."""
+
+    id: str
+    owner: str
+    status: str
+    suspended: int | None
+
+
+class JobSize(NamedTuple):
+    """The bytes that a stored job counts."""
+
+    seq: int
+    status: str
+    is_open: bool
+    """Whether it has not ended, or still has all its tasks."""
+    size: int
+
+
 class JobReads(ABC):
     """Reads of jobs: :attr:`bleepstore.metadata.MetadataEngine.jobs`."""
 
@@ -114,3 +155,28 @@ class JobReads(ABC):
     @abstractmethod
     async def tasks(self, job: int, *, after: int, limit: int, failed: bool = False) -> Sequence[JobTask]:
         """The tasks of the job with this seq, after a number. ``failed``: only those that have failed."""
+
+    async def queue(self, statuses: Collection[str], owner: str | None = None) -> Sequence[OpenJob]:
+        """All :meth:`open_jobs`, or those of one account, in the same order."""
+        jobs = await self.open_jobs(statuses, _ALL)
+        return [
+            OpenJob(job.id, job.owner, job.status, job.suspended)
+            for job in jobs
+            if owner in (None, job.owner)
+        ]
+
+    async def sizes(self, owner: str, *, open_tasks: bool) -> Sequence[JobSize]:
+        """All jobs of an account, the oldest first. This can take seconds.
+
+        ``open_tasks``: whether to count the tasks of open jobs, of which there may be millions.
+        """
+        open_ids, sizes = {job.id for job in await self.queue((), owner)}, []
+        for job in reversed(await self.of_owner(owner, (), before=None, limit=_ALL)):
+            size, after, is_open = JOB_BYTES + len(job.request) + len(job.tags), 0, job.id in open_ids
+            while (open_tasks or not is_open) and (
+                tasks := await self.tasks(job.seq, after=after, limit=1000)
+            ):
+                size += sum(task_size(task.bucket, task.key, task.version) for task in tasks)
+                after = tasks[-1].number
+            sizes.append(JobSize(job.seq, job.status, is_open, size))
+        return sizes

@@ -16,6 +16,7 @@ from typing import Any
 from bleepstore.metadata import MetadataBusy, MetadataOutage, MetadataUnavailable
 from bleepstore.metadata.commands import Command, CommitObject, CommitPart, RekeyVersion
 from bleepstore.metadata.job_commands import AddJobTasks
+from bleepstore.metadata.job_records import task_size
 from bleepstore.metadata.object_annotations import PutAnnotation, RekeyAnnotation
 
 QUEUE_BYTES = 64 * 1024 * 1024
@@ -48,7 +49,7 @@ def weight(command: Command) -> int:
     if isinstance(command, RekeyVersion):
         return 2048 + 64 * len(command.blobs) + len(command.data or b"")
     if isinstance(command, AddJobTasks):
-        return 2048 + sum(256 + len(key) for _, key, _, _ in command.tasks)
+        return 2048 + sum(task_size(bucket, key, version) for bucket, key, version, _ in command.tasks)
     return 2048
 
 

@@ -5,6 +5,8 @@ to the database only occupies space. When the disk is full it is deleted, to mak
 something. All other commands are then refused, until there is space for the file again, or as much free space
 in the database itself. The first command after a start makes the file, and it is deleted when the server
 stops.
+
+A batch job that deletes objects must store its tasks first. It may use most of the reserve for them.
 """
 
 from __future__ import annotations
@@ -20,8 +22,11 @@ from pathlib import Path
 
 from bleepstore.metadata import Refused
 from bleepstore.metadata.commands import Command, DeleteObject, Reserve
+from bleepstore.metadata.job_commands import AddJobTasks, CreateJob
+from bleepstore.metadata.job_records import is_deletion
 from bleepstore.sqlite.apply.key_versions import only_hides
 from bleepstore.sqlite.apply.transaction import Transaction
+from bleepstore.sqlite.command_queue import weight
 
 MOST = 16 * 1024 * 1024
 """Maximum size in bytes: the most that a log can hold for which the database has no pages yet."""
@@ -29,6 +34,8 @@ SHARE = 8
 """On a small disk the file takes at most one part in this many."""
 SLACK = 1024 * 1024
 """Bytes that must be free in addition, before the file is made."""
+LEFT_BY_JOBS = 4
+"""Jobs leave one part in this many of the reserve for the deletions themselves."""
 _FULL = frozenset({errno.ENOSPC, errno.EDQUOT})
 
 
@@ -49,7 +56,39 @@ def spends(command: Command, state: Transaction) -> bool:
             return False  # there is no such bucket: applying the command reports that
         except sqlite3.Error:
             return True
+    elif isinstance(command, CreateJob | AddJobTasks):
+        try:
+            return not (
+                _is_for_deletion(command, state) and weight(command) <= _room_for_jobs(state.connection)
+            )
+        except (sqlite3.Error, OSError):
+            return True
     return not command.frees
+
+
+def _is_for_deletion(command: CreateJob | AddJobTasks, state: Transaction) -> bool:
+    if isinstance(command, CreateJob):
+        return is_deletion(command.request)
+    row = state.connection.execute("SELECT request FROM jobs WHERE seq = ?", (command.job,)).fetchone()
+    return row is not None and is_deletion(row[0])
+
+
+def _room_for_jobs(db: sqlite3.Connection) -> int:
+    """Bytes by which the data in the database may still grow, if the reserve is given up."""
+    path = Path(db.execute("PRAGMA database_list").fetchone()[2])
+    pages, free_pages, page_size = (
+        int(db.execute(f"PRAGMA {name}").fetchone()[0])
+        for name in ("page_count", "freelist_count", "page_size")
+    )
+    disk = os.statvfs(path.parent)
+    room = disk.f_bavail * disk.f_frsize + path.stat().st_size - (pages - free_pages) * page_size
+    with contextlib.suppress(FileNotFoundError):
+        room += path.with_name(f"{path.name}-reserve").stat().st_size
+    return room - _reserve_size(disk) // LEFT_BY_JOBS
+
+
+def _reserve_size(disk: os.statvfs_result) -> int:
+    return min(MOST, disk.f_blocks * disk.f_frsize // SHARE)
 
 
 class DiskReserve:
@@ -79,7 +118,7 @@ class DiskReserve:
             if not self.kept:
                 try:
                     disk = os.statvfs(self._path.parent)
-                    size = min(MOST, disk.f_blocks * disk.f_frsize // SHARE)
+                    size = _reserve_size(disk)
                     if disk.f_bavail * disk.f_frsize < size + SLACK:
                         return False
                     self._make(size)

@@ -102,7 +102,7 @@ class SqliteReads(MetadataEngine):
 
     @property
     def jobs(self) -> JobReads:
-        return SqliteJobReads(self._reader)
+        return SqliteJobReads(self._reader, self._scan)
 
     async def bucket(self, name: str) -> BucketRecord | None:
         return self._reader.bucket(name)

@@ -25,6 +25,7 @@ from bleepstore.metadata import (
     MetadataUnavailable,
     Refused,
 )
+from bleepstore.metadata.job_commands import AddJobTasks, CreateJob
 from bleepstore.sqlite.apply.machine import State
 from bleepstore.sqlite.command_queue import QUEUE_BYTES, CommandQueue, Job
 from bleepstore.sqlite.disk_reserve import DiskReserve, spends
@@ -267,6 +268,8 @@ class Writer(CommandQueue):
                 self._fail(jobs, error)
             return
         self._committed(self._state.seq, self._state.bucket_seq)
+        if not self._reserve.kept and any(isinstance(job.command, CreateJob | AddJobTasks) for job in jobs):
+            self._empty_log()  # so that the new pages get the rest of the disk, and not a growing log
         if self._state.level > self._level:
             self._level = self._state.level
             log_level(self._level)

@@ -13,6 +13,7 @@ from bleepstore.cli.batch.batch_operations import ACTIONS, question
 from bleepstore.cli.batch.batch_output import counts, objects, print_job, task_name, wait_for
 from bleepstore.cli.batch.batch_selection import check_selection, generator_of, manifest_of
 from bleepstore.jobs.job_shapes import CreateJobRequest, JobDescriptor, JobOperation, JobReport
+from bleepstore.jobs.job_values import DRY_RUN
 from bleepstore.terminal import (
     DONE,
     FOUND,
@@ -96,7 +97,7 @@ def _request(jobs: JobClient, options: Namespace, operation: JobOperation) -> Cr
         manifest_generator=generator_of(options) if options.source else None,
         report=report,
         client_request_token=str(uuid.uuid4()),
-        description=f"{'dry run: ' if options.dry_run else ''}{description}"[:MAX_DESCRIPTION],
+        description=f"{DRY_RUN if options.dry_run else ''}{description}"[:MAX_DESCRIPTION],
         priority=options.priority,
         role_arn=f"arn:aws:iam::{ACCOUNT}:role/batch",
     )

@@ -10,6 +10,7 @@ from bleepstore.metadata import job_commands as c
 from bleepstore.metadata.commands import Command, Release, Reserve
 from bleepstore.metadata.job_records import (
     ENDS,
+    EXPIRED_JOBS,
     KEPT_TIME,
     MAX_OPEN_JOBS,
     NEW,
@@ -23,8 +24,6 @@ FORGOTTEN_TASKS = 500
 """Tasks that one command deletes."""
 KEPT_FAILURES = 1000
 """At least this many failed tasks of a job are kept with it."""
-EXPIRED_JOBS = 10
-"""Maximum number of expired jobs that a new job deletes."""
 _CHANGED = ("status", "priority", "tags", "reason", "failure_code", "failure", "manifest_etag")
 _TASK = "job = ? AND number = ?"
 _RANGE = "job = ? AND number > ? AND number <= ?"

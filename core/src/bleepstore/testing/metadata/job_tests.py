@@ -96,3 +96,16 @@ class JobTests(KitBase):
         assert [one.id for one in await _reads(store).open_jobs((), 9)] == [urgent.id, job.id]
         with refused(Reason.JOB_STATE):
             await store.apply(AddJobTasks, job=job.seq, total=0, tasks=(("bucket", "a", "", ""),))
+
+    async def test_queue_and_sizes_of_an_account_equal_those_from_its_records(
+        self, store: Store, job: JobRecord
+    ) -> None:
+        """An engine can replace these two reads by faster ones."""
+        reads, urgent = _reads(store), await _create(store, "urgent", priority=1)
+        await store.apply(AddJobTasks, job=job.seq, total=3, tasks=(("bucket", "ü" * 500, "null", ""),))
+        assert [queued.id for queued in await reads.queue((), OWNER)] == [urgent.id, job.id]
+        assert [*await reads.queue((NEW,))] == await JobReads.queue(reads, (NEW,))
+        assert not [*await reads.queue((), "other"), *await reads.sizes("other", open_tasks=True)]
+        for open_tasks in (False, True):
+            expected = await JobReads.sizes(reads, OWNER, open_tasks=open_tasks)
+            assert [*await reads.sizes(OWNER, open_tasks=open_tasks)] == expected
