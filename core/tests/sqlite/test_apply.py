@@ -24,6 +24,7 @@ from bleepstore.metadata import (
 from bleepstore.metadata import commands as c
 from bleepstore.metadata.codec import decode, encode
 from bleepstore.metadata.commands import Command
+from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.rename_commands import RenameObject
 from bleepstore.metadata.version_ids import version_id
 from bleepstore.sqlite.apply.machine import APPLY, State
@@ -494,6 +495,7 @@ def script_of_everything() -> list[Command]:
         object_annotations.PurgeAnnotations(**common()),
         *script_of_replication(common),
         c.DeleteBucket(**common(), bucket=LOCKED),
+        DropEvents(**common(), seqs=(10, 12)),
     ]
 
 

@@ -17,6 +17,7 @@ from bleepstore.metadata import (
     ObjectProperties,
     codec,
     commands,
+    event_commands,
     job_commands,
     object_annotations,
     rename_commands,
@@ -44,7 +45,14 @@ patient = settings(suppress_health_check=[HealthCheck.too_slow])
 
 COMMANDS = [
     kind
-    for module in (commands, job_commands, object_annotations, rename_commands, replication_commands)
+    for module in (
+        commands,
+        event_commands,
+        job_commands,
+        object_annotations,
+        rename_commands,
+        replication_commands,
+    )
     for kind in vars(module).values()
     if isinstance(kind, type) and issubclass(kind, Command) and kind is not Command
 ]

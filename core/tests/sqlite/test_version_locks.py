@@ -14,6 +14,7 @@ from bleepstore.metadata import job_commands as jobs
 from bleepstore.metadata import object_annotations as a
 from bleepstore.metadata import replication_commands as r
 from bleepstore.metadata.commands import Command
+from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.rename_commands import RenameObject
 from bleepstore.metadata.version_ids import version_id
 from bleepstore.sqlite.apply import key_versions, version_locks
@@ -117,6 +118,7 @@ def attempts(lock: Lock) -> dict[type[Command], Iterable[Command]]:
         c.KeepAccount: [c.KeepAccount(**common, account="o")],
         c.FollowEvents: [c.FollowEvents(**common, sinks=())],
         c.MoveCursor: [c.MoveCursor(**common, sink="s", seq=FAR)],
+        DropEvents: [DropEvents(**common, seqs=(1, 2, 3))],
         r.WalkExisting: [r.WalkExisting(**common, bucket=1, target="t", keys=1)],
         r.QueueVersions: [r.QueueVersions(**common, bucket=1, target="t", versions=(("k", 2, 1),))],
         r.RecordAttempt: [r.RecordAttempt(**key, target="t", seq=2, changed=2)],

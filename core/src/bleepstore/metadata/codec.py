@@ -30,6 +30,7 @@ from typing import Any
 from bleepstore.metadata import (
     commands,
     encryption,
+    event_commands,
     job_commands,
     object_annotations,
     records,
@@ -77,6 +78,7 @@ _RECORDS: dict[str, type] = {
         commands.Source,
         encryption.DataKey,
         encryption.Encryption,
+        event_commands.DropEvents,
         object_annotations.Annotation,
         object_annotations.DeleteAnnotation,
         object_annotations.PurgeAnnotations,

@@ -388,6 +388,22 @@ class MetadataEngine(ABC):
     async def events(self, sink: str, limit: int) -> Sequence[Event]:
         """Events after the sink's cursor (moved by ``MoveCursor``), oldest first."""
 
+    async def later_events(self, sink: str, after: int, limit: int) -> Sequence[Event]:
+        """Like :meth:`events`, but only those after the seq ``after``.
+
+        This default implementation sees only twice ``limit`` events after the cursor. An account with more
+        waiting events then delays the notifications of others.
+        """
+        return [event for event in await self.events(sink, 2 * limit) if event.seq > after][:limit]
+
+    async def event_counts(self) -> Mapping[str, int]:
+        """The number of stored events by the name of their bucket. May scan.
+
+        An engine without this method returns none, and never gets ``event_commands.DropEvents``. If too many
+        events wait, it loses the oldest of all accounts.
+        """
+        return {}
+
     async def last_surplus_event(self, *, before: int, most: int) -> int:
         """The seq of the last event that is older than ``before`` or not among the ``most`` newest, or 0.
 

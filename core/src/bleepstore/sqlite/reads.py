@@ -303,10 +303,13 @@ class SqliteReads(MetadataEngine):
         return await self._reader.long(lambda db: changed_keys(db, bucket, time, prefix, after))
 
     async def events(self, sink: str, limit: int) -> Sequence[Event]:
+        return await self.later_events(sink, 0, limit)
+
+    async def later_events(self, sink: str, after: int, limit: int) -> Sequence[Event]:
         rows = await self._reader.rows(
             "SELECT seq, name, bucket, key, size, etag, at, version, origin, storage_class FROM events "
-            "WHERE seq > (SELECT cursor FROM sinks WHERE name = ?) ORDER BY seq LIMIT ?",
-            (sink, limit),
+            "WHERE seq > (SELECT max(cursor, ?) FROM sinks WHERE name = ?) ORDER BY seq LIMIT ?",
+            (after, sink, limit),
         )
         return [
             Event(
@@ -330,6 +333,9 @@ class SqliteReads(MetadataEngine):
     async def event_backlogs(self) -> Sequence[EventBacklog]:
         rows = await self._reader.rows(_BACKLOGS)
         return [EventBacklog(*row) for row in rows]
+
+    async def event_counts(self) -> Mapping[str, int]:
+        return dict(await self._scan.rows("SELECT bucket, count(*) FROM events GROUP BY bucket", ()))
 
     async def last_surplus_event(self, *, before: int, most: int) -> int:
         return await self._scan.last_surplus_event(before, most)

@@ -46,7 +46,7 @@ from bleepstore.sqlite.file_modes import keep_private
 from bleepstore.sqlite.wal_mismatch import FoldedNote
 
 SCHEMA_VERSION = 2
-FEATURE_LEVEL = 10
+FEATURE_LEVEL = 11
 """The highest ``level`` of the commands, and of the entries in a cluster's log, that this version knows."""
 FIRST_LEVEL = 4
 """The level of a new store: the previous release can also open it, until a newer feature is used."""

@@ -1,8 +1,9 @@
-"""FollowEvents and MoveCursor, which decide which events are stored and for how long."""
+"""FollowEvents, MoveCursor and DropEvents, which decide which events are stored and for how long."""
 
 from __future__ import annotations
 
 from bleepstore.metadata import commands as c
+from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.sqlite.apply.transaction import Transaction
 
 
@@ -27,6 +28,12 @@ def move_cursor(transaction: Transaction, command: c.MoveCursor) -> None:
     transaction.connection.execute(
         "UPDATE sinks SET cursor = max(cursor, ?) WHERE name = ?", (command.seq, command.sink)
     )
+    _trim_events(transaction)
+
+
+def drop_events(transaction: Transaction, command: DropEvents) -> None:
+    transaction.next()
+    transaction.connection.executemany("DELETE FROM events WHERE seq = ?", [(seq,) for seq in command.seqs])
     _trim_events(transaction)
 
 

@@ -12,6 +12,7 @@ from typing import Any
 
 from bleepstore.metadata import commands as c
 from bleepstore.metadata import job_commands, object_annotations, rename_commands, replication_commands
+from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.job_records import TASK_PREFIX
 from bleepstore.sqlite.apply import (
     adopt_object,
@@ -65,6 +66,7 @@ APPLY: dict[type[c.Command], Callable[[Transaction, Any], Any]] = {
     c.Barrier: lambda transaction, command: None,
     c.FollowEvents: event_commands.follow_events,
     c.MoveCursor: event_commands.move_cursor,
+    DropEvents: event_commands.drop_events,
     replication_commands.WalkExisting: replication_progress.walk_existing,
     replication_commands.QueueVersions: replication_progress.queue_versions,
     replication_commands.RecordAttempt: replication_progress.record_attempt,

@@ -1,0 +1,20 @@
+"""The command that deletes single events. ``MoveCursor`` can only delete the oldest of all buckets."""
+
+from __future__ import annotations
+
+from bleepstore.metadata.commands import Command
+from bleepstore.values import dataclass
+
+DROP_LEVEL = 11
+"""Feature level of :class:`DropEvents`."""
+
+
+@dataclass(slots=True, kw_only=True)
+class DropEvents(Command):
+    """Delete these events for all sinks. Missing ones are skipped. Result: None."""
+
+    frees = True
+    level = DROP_LEVEL
+    raises_level = False  # older releases can read the result
+
+    seqs: tuple[int, ...]
