@@ -20,6 +20,7 @@ from bleepstore.metadata import (
     Refused,
 )
 from bleepstore.metadata.commands import Command, DeleteBucket, PutBucketDocument
+from bleepstore.shares import ACCOUNT
 from bleepstore.sqlite import command_forwarding as remote
 from bleepstore.sqlite.command_forwarding import HEAD, SUBMITTED, CommandClient, CommandServer
 from bleepstore.sqlite.packing import pack
@@ -40,7 +41,7 @@ def command(number: int = 1) -> Command:
 
 def packed(given: Any, ago: float = 0.0) -> bytes:
     """The frame of a command that a worker submitted so many seconds ago."""
-    return SUBMITTED.pack(monotonic() - ago) + pack(given)
+    return SUBMITTED.pack(monotonic() - ago, 0) + pack(given)
 
 
 class Submit:
@@ -48,6 +49,7 @@ class Submit:
 
     def __init__(self) -> None:
         self.seen: list[Command] = []
+        self.accounts: list[str] = []
         self.answers: list[asyncio.Future[Any]] = []
         self.outcome: Any = None
         self.held = False
@@ -55,6 +57,7 @@ class Submit:
 
     def __call__(self, given: Command, submitted: float) -> asyncio.Future[Any]:
         self.seen.append(given)
+        self.accounts.append(ACCOUNT.get())
         self.came.set()
         future: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
         self.answers.append(future)
@@ -481,3 +484,17 @@ async def test_path_may_be_longer_than_an_address(
     assert await outcome(client.submit(command())) is None
     await client.close()
     await server.stop()
+
+
+async def test_writer_gets_the_account_of_each_command(
+    tmp_path: Path, server: CommandServer, submit: Submit
+) -> None:
+    client = await CommandClient.connect(tmp_path / "socket")
+
+    async def send(account: str) -> None:
+        ACCOUNT.set(account)
+        await client.submit(command())
+
+    await asyncio.gather(*map(send, ("one", "", "twö")))
+    await client.close()
+    assert submit.accounts == ["one", "", "twö"]

@@ -43,6 +43,7 @@ from bleepstore.metadata import (
     Refused,
 )
 from bleepstore.metadata.commands import Command
+from bleepstore.shares import ACCOUNT
 from bleepstore.sqlite.packing import DIGEST, pack, unpack
 
 HEAD = struct.Struct(">II")
@@ -53,8 +54,8 @@ WRITER = 0
 READY, LEAVING, MARK = b"ready " + DIGEST, b"leaving", b"mark"
 """READY: the writer accepts commands. LEAVING: the writer is stopping. MARK: the writer asks a worker to
 confirm that it has sent all earlier commands, and the worker answers with MARK."""
-SUBMITTED = struct.Struct(">d")
-"""The time of a command's submission, before the packed command."""
+SUBMITTED = struct.Struct(">dH")
+"""The time of a command's submission, and the length of its account. The account and the command follow."""
 LATE = 0.25
 """Seconds from submission to arrival after which a command is late."""
 MARK_TIMEOUT = 1.0
@@ -291,8 +292,9 @@ class _Worker(_End):
                 self._marks.popleft().set_result(None)
             return
         try:
-            (submitted,) = SUBMITTED.unpack_from(payload)
-            command = unpack(payload[SUBMITTED.size :])
+            submitted, length = SUBMITTED.unpack_from(payload)
+            ACCOUNT.set(str(payload[SUBMITTED.size : SUBMITTED.size + length], "utf-8"))
+            command = unpack(payload[SUBMITTED.size + length :])
             if not isinstance(command, Command):
                 raise TypeError("not a command")
             if monotonic() - submitted > LATE:
@@ -350,7 +352,9 @@ class CommandClient(_End):
 
         ``submitted``: when the command was submitted, if it had to wait for a writer.
         """
-        payload = SUBMITTED.pack(monotonic() if submitted is None else submitted) + pack(command)
+        account = ACCOUNT.get().encode()
+        head = SUBMITTED.pack(monotonic() if submitted is None else submitted, len(account))
+        payload = head + account + pack(command)
         if self._sent + len(payload) > FRAME:
             raise MetadataBusy("the command queue is full")
         self._sent += len(payload)

@@ -2,6 +2,8 @@
 
 Of two writes of a key the later one wins, even if this process was paused and then read them in the wrong
 order. A command that arrives after newer ones were passed on is refused. The size of the queue is limited.
+
+If more commands wait than a group takes, accounts take turns. The commands of each account keep their order.
 """
 
 from __future__ import annotations
@@ -9,23 +11,31 @@ from __future__ import annotations
 import asyncio
 import collections
 import time
+from collections.abc import Iterable
 from dataclasses import dataclass
 from operator import attrgetter
 from typing import Any
 
 from bleepstore.metadata import MetadataBusy, MetadataOutage, MetadataUnavailable
-from bleepstore.metadata.commands import Command, CommitObject, CommitPart, RekeyVersion
+from bleepstore.metadata.commands import Barrier, Command, CommitObject, CommitPart, RekeyVersion
 from bleepstore.metadata.job_commands import AddJobTasks
 from bleepstore.metadata.job_records import task_size
 from bleepstore.metadata.object_annotations import PutAnnotation, RekeyAnnotation
+from bleepstore.shares import ACCOUNT
 
 QUEUE_BYTES = 64 * 1024 * 1024
 """Maximum size of the waiting commands, by :func:`weight`."""
+SPARE_SHARE = 16
+"""If the queue is full, an account with less than one part in this many can still add commands, up to twice
+the maximum size."""
+MIN_FOR_TURNS = 64
+"""Number of pending commands from which accounts take turns."""
 GROUP = 512
 """Maximum number of commands in a group."""
 OVERTAKEN = 0.5
 """Seconds after which a command is too old to be applied after a newer one: its client may have given up on
 it and have sent the newer one."""
+_SUBMITTED = attrgetter("submitted")
 
 
 @dataclass(slots=True, eq=False)
@@ -36,6 +46,7 @@ class Job:
     future: asyncio.Future[Any]
     weight: int
     submitted: float
+    account: str = ""
     result: Any = None
     fault: Exception | None = None
 
@@ -51,6 +62,24 @@ def weight(command: Command) -> int:
     if isinstance(command, AddJobTasks):
         return 2048 + sum(task_size(bucket, key, version) for bucket, key, version, _ in command.tasks)
     return 2048
+
+
+def _in_turns(jobs: Iterable[Job]) -> collections.deque[Job]:
+    """The first command of each account, then the second ones, and so on.
+
+    Barriers and commands without an account overtake nothing: the server may rely on their order.
+    """
+    turns: dict[str, int] = {}
+    latest = 0
+
+    def turn_of(job: Job) -> int:
+        nonlocal latest
+        turn = turns.get(job.account, 0) + 1
+        latest = max(latest, turn)
+        turns[job.account] = turn if job.account and not isinstance(job.command, Barrier) else latest
+        return turns[job.account]
+
+    return collections.deque(sorted(jobs, key=turn_of))
 
 
 class CommandQueue:
@@ -75,6 +104,8 @@ class CommandQueue:
         """Groups that have begun and have no answer."""
         self._waiting = 0
         """Bytes of all commands without an answer."""
+        self._waiting_of: dict[str, int] = {}
+        """The same by account, for those that have any."""
         self._newest = 0.0
         """Submission time of the newest command."""
         self._in_order = True
@@ -133,11 +164,12 @@ class CommandQueue:
             raise MetadataBusy(self.refusal)
         if self._ended:
             raise MetadataUnavailable("the metadata engine has been stopped")
-        size = weight(command)
-        if self._waiting + size > self._bound:
+        size, account = weight(command), ACCOUNT.get()
+        total, own = self._waiting + size, self._waiting_of.get(account, 0) + size
+        if total > self._bound and (own > self._bound // SPARE_SHARE or total > 2 * self._bound):
             raise MetadataBusy("the command queue is full")
-        self._waiting += size
-        job = Job(command, self._loop.create_future(), size, submitted)
+        self._waiting, self._waiting_of[account] = total, own
+        job = Job(command, self._loop.create_future(), size, submitted, account)
         self._pending.append(job)
         if submitted < self._newest:
             self._in_order = False
@@ -156,9 +188,10 @@ class CommandQueue:
 
     def give_up(self, before: float) -> None:
         """Time out the commands that were submitted before that time."""
+        self._sort()
         while self._pending and self._pending[0].submitted < before:
             job = self._pending.popleft()
-            self._waiting -= job.weight
+            self._forget(job)
             if not job.future.done():
                 job.future.set_exception(MetadataBusy(self.standstill))
         for jobs in self._under_way:
@@ -185,7 +218,7 @@ class CommandQueue:
         """Answer the callers of a group."""
         self._under_way.remove(jobs)
         for job in jobs:
-            self._waiting -= job.weight
+            self._forget(job)
             if job.future.done():
                 continue  # the caller was cancelled, but the command ran
             if job.fault is not None:
@@ -199,7 +232,7 @@ class CommandQueue:
         self._under_way.remove(jobs)
         for job in reversed(jobs):
             if job.future.done():
-                self._waiting -= job.weight
+                self._forget(job)
             else:
                 self._pending.appendleft(job)
         self.landed()
@@ -222,15 +255,27 @@ class CommandQueue:
         """Begin all groups that may begin."""
         self._called = False
         while self._pending and not self._holds and self._free and self.is_worth_it():
-            if not self._in_order:
-                self._pending = collections.deque(sorted(self._pending, key=attrgetter("submitted")))
-                self._in_order = True
-            jobs = self.take()
+            self._sort()
+            if len(self._pending) >= MIN_FOR_TURNS and len(self._waiting_of) > 1:
+                self._pending, self._in_order = _in_turns(self._pending), False
+                jobs = sorted(self.take(), key=_SUBMITTED)
+            else:
+                jobs = self.take()
             self._handed_on = max(self._handed_on, jobs[-1].submitted)
             self._under_way.append(jobs)
             self._free -= 1
             self.run(jobs)
         self._rest()
+
+    def _sort(self) -> None:
+        if not self._in_order:
+            self._pending = collections.deque(sorted(self._pending, key=_SUBMITTED))
+            self._in_order = True
+
+    def _forget(self, job: Job) -> None:
+        self._waiting -= job.weight
+        if left := self._waiting_of.pop(job.account) - job.weight:
+            self._waiting_of[job.account] = left
 
     def _rest(self) -> None:
         if not self._pending and not self._under_way:
