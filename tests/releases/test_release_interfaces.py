@@ -19,20 +19,22 @@ from releases import read, read_json
 
 ROOT = Path(__file__).parents[2]
 COMPATIBLE = {
-    r"(Object|Upload)Record\.__init__|(CommitObject|CopyObject|CreateUpload)\.__init__": (
-        "bleepstore.commands and bleepstore.operations make them accept the properties one by one"
-    ),
-    r"exchange\.Body\.checksum": "a Checksum can be taken apart as the pair that it was",
-    r"exchange\.Body: is no longer a ABC": "its base is one",
-    r"exchange\.Services.*gateway": "a type that was not published",
-    r"CommandSpec\.(configure|run)|Settings\.cluster: ": "an optional field, which a plugin sets",
-    r"Settings\.__init__\(cluster\)|metadata\.T|testing\.metadata\.PATIENCE": "no plugin has a use for it",
-    r"Settings\.buckets": "the new form is there only where the operator wrote it",
-    r"testing\.\w+\.\w+\.\w+\(names?\)|CloudKit\.\w+\((target|data)\)": "the kits accept names of blobs",
-    r"NameTests\.check": "a test of the kit",
-    r"OperationTable\.rows": "it has the same type, without an annotation",
+    "f5aed7d": {
+        r"(Object|Upload)Record\.__init__|(CommitObject|CopyObject|CreateUpload)\.__init__": (
+            "bleepstore.commands and bleepstore.operations make them accept the properties one by one"
+        ),
+        r"exchange\.Body\.checksum": "a Checksum can be taken apart as the pair that it was",
+        r"exchange\.Body: is no longer a ABC": "its base is one",
+        r"exchange\.Services.*gateway": "a type that was not published",
+        r"CommandSpec\.(configure|run)|Settings\.cluster: ": "an optional field, which a plugin sets",
+        r"Settings\.__init__\(cluster\)|metadata\.T|testing\.metadata\.PATIENCE": "no plugin can use it",
+        r"Settings\.buckets": "the new form is there only where the operator wrote it",
+        r"testing\.\w+\.\w+\.\w+\(names?\)|CloudKit\.\w+\((target|data)\)": "the kits accept names of blobs",
+        r"NameTests\.check": "a test of the kit",
+        r"OperationTable\.rows": "it has the same type, without an annotation",
+    },
 }
-"""Differences that break no plugin, with the reason; ``core/tests/test_version_1.py`` has the tests."""
+"""By release, differences that break no plugin, and why. ``core/tests/test_version_1.py`` tests them."""
 
 
 def test_published_modules_of_a_release_are_compatible(release, monkeypatch):
@@ -42,7 +44,8 @@ def test_published_modules_of_a_release_are_compatible(release, monkeypatch):
     recorded = read_json(release, "api-snapshot.json")
     found = api_snapshot.incompatible(recorded, api_snapshot.as_published(recorded))
     sys.modules.pop("api_snapshot")
-    assert [line for line in found if not any(re.search(known, line) for known in COMPATIBLE)] == []
+    compatible = COMPATIBLE.get(release, ())
+    assert [line for line in found if not any(re.search(known, line) for known in compatible)] == []
 
 
 def documents(schema: dict[str, Any]) -> Iterator[Any]:

@@ -10,16 +10,17 @@ from store_changes import change_all, continue_rights, continue_uploads
 from store_clients import client
 from store_facts import read_facts
 
-CORRECTED: dict[str, str] = {}
-"""Patterns of lines about facts that a release had wrong, with what is right."""
-ADMINISTRATOR = ("rights of first in ", "bucket acls / object 'written by alice'")
+CORRECTED: dict[str, dict[str, str]] = {}
+"""By release, patterns of lines about facts that it had wrong, with what is right."""
+ADMINISTRATOR = {"f5aed7d": ("rights of first in ", "bucket acls / object 'written by alice'")}
 """Access that f5aed7d denied: since then the first account administers the server."""
 
 
-def test_store_of_a_release_reads_the_same(store):
+def test_store_of_a_release_reads_the_same(release, store):
+    corrected, allowed = CORRECTED.get(release, ()), ADMINISTRATOR.get(release, ())
     found = compare(store.manifest["state"], read_facts(store.endpoint, store.manifest))
-    assert [line for line in found.lost if not any(re.search(known, line) for known in CORRECTED)] == []
-    assert [place for place in found.wider if not place.startswith(ADMINISTRATOR)] == []
+    assert [line for line in found.lost if not any(re.search(known, line) for known in corrected)] == []
+    assert [place for place in found.wider if not place.startswith(allowed)] == []
     assert found.compared > 3000
 
 
