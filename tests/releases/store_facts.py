@@ -60,29 +60,29 @@ def ask(s3: Any, operation: str, *, headers: bool = True, **parameters: Any) -> 
     metadata = reply.pop("ResponseMetadata")
     if "Body" in reply:
         reply["Body"] = hashlib.sha256(reply["Body"].read()).hexdigest()
-    facts: Facts = _plain(reply)
+    facts: Facts = plain(reply)
     facts["status"] = metadata["HTTPStatusCode"]
     if headers:
         facts["headers"] = {k: v for k, v in metadata["HTTPHeaders"].items() if k not in VOLATILE}
     return facts
 
 
-def _plain(value: Any) -> Any:
+def plain(value: Any) -> Any:
     """A value of a reply as JSON has it."""
     if isinstance(value, dict):
-        return {str(name): _plain(below) for name, below in value.items()}
+        return {str(name): plain(below) for name, below in value.items()}
     if isinstance(value, list | tuple):
-        return [_plain(below) for below in value]
+        return [plain(below) for below in value]
     return value if isinstance(value, str | int | float | bool | None) else str(value)
 
 
-def _pages(s3: Any, operation: str, *lists: str, **parameters: Any) -> Facts:
+def pages(s3: Any, operation: str, *lists: str, **parameters: Any) -> Facts:
     """All entries of a listing."""
     facts: Facts = {name: [] for name in lists}
     try:
         for page in s3.get_paginator(operation).paginate(**parameters):
             for name in lists:
-                facts[name] += _plain(page.get(name, []))
+                facts[name] += plain(page.get(name, []))
     except ClientError as error:
         return {"code": error.response["Error"]["Code"]}
     return facts
@@ -90,16 +90,16 @@ def _pages(s3: Any, operation: str, *lists: str, **parameters: Any) -> Facts:
 
 def _bucket(s3: Any, bucket: str, *, versions: bool) -> Facts:
     facts = {read: ask(s3, read, headers=read == "head_bucket", Bucket=bucket) for read in BUCKET_READS}
-    facts["v2"] = _pages(s3, "list_objects_v2", "Contents", Bucket=bucket, FetchOwner=True)
-    facts["v1"] = _pages(s3, "list_objects", "Contents", Bucket=bucket)
-    facts["folders"] = _pages(
+    facts["v2"] = pages(s3, "list_objects_v2", "Contents", Bucket=bucket, FetchOwner=True)
+    facts["v1"] = pages(s3, "list_objects", "Contents", Bucket=bucket)
+    facts["folders"] = pages(
         s3, "list_objects_v2", "Contents", "CommonPrefixes", Bucket=bucket, Delimiter="/"
     )
-    facts["versions"] = _pages(s3, "list_object_versions", "Versions", "DeleteMarkers", Bucket=bucket)
-    facts["uploads"] = _pages(s3, "list_multipart_uploads", "Uploads", Bucket=bucket)
+    facts["versions"] = pages(s3, "list_object_versions", "Versions", "DeleteMarkers", Bucket=bucket)
+    facts["uploads"] = pages(s3, "list_multipart_uploads", "Uploads", Bucket=bucket)
     for upload in facts["uploads"].get("Uploads", []):
         which = {"Bucket": bucket, "Key": upload["Key"], "UploadId": upload["UploadId"]}
-        facts[f"parts {upload['Key']}"] = _pages(s3, "list_parts", "Parts", **which)
+        facts[f"parts {upload['Key']}"] = pages(s3, "list_parts", "Parts", **which)
     contents = facts["v2"].get("Contents", [])
     wanted = [(entry["Key"], None) for entry in contents]
     if versions:
