@@ -17,8 +17,8 @@ from pathlib import Path
 
 import pytest
 
-PLACES = {Path(prefix).resolve() / "bin" for prefix in (sys.prefix, sys.base_prefix)}
-"""Programs of this environment, and of the Python that it was made of."""
+ENVIRONMENT, BASE = (Path(prefix).resolve() / "bin" for prefix in (sys.prefix, sys.base_prefix))
+"""All programs of the environment are allowed. Of its base only Python is, because it can be ``/usr/bin``."""
 EVERYWHERE = {"false", "git", "sh", "sleep"}
 """What every system has, and git: griffe asks it where sources belong, and does without the answer."""
 
@@ -34,7 +34,8 @@ _running: list[pytest.Item] = []
 def brought_by_python(program: str, search: str | None = None) -> bool:
     """Whether a program is there wherever these tests can run."""
     path = Path(shutil.which(program, path=search) or program)
-    return path.name in EVERYWHERE or path.parent.resolve() in PLACES
+    folder = path.parent.resolve()
+    return path.name in EVERYWHERE or folder == ENVIRONMENT or (folder == BASE and path.match("python*"))
 
 
 @functools.cache

@@ -79,6 +79,8 @@ def test_marked_tests_are_found_by_the_text_of_their_modules_and_no_other_is_imp
 def test_python_brings_its_own_programs_and_no_others() -> None:
     assert brought_by_python(sys.executable)
     assert brought_by_python("sh")
+    assert brought_by_python(f"{sys.base_prefix}/bin/python3")
+    assert not brought_by_python(f"{sys.base_prefix}/bin/nginx")
     assert not brought_by_python("/usr/bin/nginx")
 
 
