@@ -5,7 +5,7 @@ import threading
 from contextvars import copy_context
 
 import pytest
-from bleepstore.shares import ACCOUNT, SharedThreads, Slots
+from bleepstore.shares import ACCOUNT, SharedThreads, Slots, even_part
 from bleepstore.turns import next_turn
 
 pytestmark = pytest.mark.anyio
@@ -102,6 +102,11 @@ def test_spare_thread_serves_another_account_while_one_blocks_all_threads():
     finally:
         end.set()
         threads.shutdown()
+
+
+def test_even_part_leaves_out_the_last_items_of_the_account_with_the_most():
+    items = ["a1", "a2", "a3", "a4", "b1", "c1", "b2"]
+    assert even_part(items, lambda item: item[0], 5) == ["a1", "a2", "b1", "c1", "b2"]
 
 
 async def test_one_long_task_continues_in_each_round_of_the_loop():

@@ -9,12 +9,13 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections import deque
-from collections.abc import Callable
+from collections import Counter, deque
+from collections.abc import Callable, Iterable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from contextvars import ContextVar
 from functools import partial
+from operator import itemgetter
 from typing import Any, Generic, ParamSpec, TypeVar
 
 __all__ = ["ACCOUNT", "SharedThreads", "Slots"]
@@ -122,6 +123,16 @@ class Slots:
                 self._rota.give_back(account)
             else:
                 granted.set_result(None)
+
+
+def even_part(items: Iterable[_T], account_of: Callable[[_T], str], limit: int) -> list[_T]:
+    """At most ``limit`` items, in their order. The accounts with the most items lose their last ones."""
+    counts, ranked = Counter[str](), []
+    for item in items:
+        account = account_of(item)
+        counts[account] += 1
+        ranked.append((counts[account], len(ranked), item))
+    return [item for *_, item in sorted(sorted(ranked)[:limit], key=itemgetter(1))]
 
 
 _Call = tuple[Future[Any], Callable[[], Any]]

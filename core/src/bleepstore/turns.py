@@ -22,7 +22,10 @@ async def next_turn() -> None:
 
     Accounts take turns. So a hundred long requests delay a short one no more than a single one does.
     """
-    loop, account = asyncio.get_running_loop(), ACCOUNT.get()
+    try:
+        loop, account = asyncio.get_running_loop(), ACCOUNT.get()
+    except RuntimeError:  # a fuzzer steps through the coroutine
+        return await asyncio.sleep(0)
     turns = _TURNS.get(loop) or _TURNS.setdefault(loop, Slots(1))
     await turns.acquire(account)
     try:

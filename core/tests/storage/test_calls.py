@@ -3,8 +3,10 @@
 import asyncio
 import gc
 import threading
+from contextvars import copy_context
 
 import pytest
+from bleepstore.shares import ACCOUNT
 from bleepstore.storage import BackendFailed, StorageFault, Unavailable
 from bleepstore.storage.threads import STATUSES, Buffers, Calls
 from bleepstore.testing.storage import MIB
@@ -63,6 +65,18 @@ async def test_long_calls_keep_no_short_one_waiting_where_they_have_threads_of_t
     assert await calls.run("a call", lambda: 1) == 1
     go.set()
     await long
+    await calls.stop()
+
+
+@pytest.mark.parametrize("method", ["run", "run_long"])
+async def test_account_whose_calls_block_all_threads_keeps_no_other_waiting(method):
+    calls, go, other = Calls("test", 1, faults, long=1), threading.Event(), copy_context()
+    other.run(ACCOUNT.set, "other")
+    run = getattr(calls, method)
+    blocked = [run("a call", go.wait, 30) for _ in range(3)]
+    assert await other.run(run, "a call", go.is_set) is False
+    assert not any(call.done() for call in blocked)
+    go.set()
     await calls.stop()
 
 

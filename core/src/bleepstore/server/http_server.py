@@ -28,6 +28,7 @@ from bleepstore.server.acceptor import Acceptor
 from bleepstore.server.heap_trimmer import HeapTrimmer
 from bleepstore.server.worker_limits import WORKER_EXIT_TIMEOUT
 from bleepstore.settings import Settings
+from bleepstore.shares import SharedThreads
 
 log = logging.getLogger("bleepstore.server")
 
@@ -44,6 +45,8 @@ def run_loop(serving: Coroutine[Any, Any, None]) -> int:
         factory = uvloop.new_event_loop
     try:
         with logs.in_background(), asyncio.Runner(loop_factory=factory) as runner:
+            threads = min(32, (os.cpu_count() or 1) + 4)  # as many as asyncio's own pool has
+            runner.get_loop().set_default_executor(SharedThreads(threads, "asyncio", spare=1))
             runner.run(_ignore_signals_after(serving))
     except KeyboardInterrupt:
         pass  # before the server had signal handlers

@@ -2,7 +2,8 @@
 
 A limited number of threads calls the SDK, always with whole buffers, so no thread waits for a slow client of
 BleepStore. If the service does not answer, all threads may be busy. A call that finds no free thread within
-:data:`START_TIMEOUT` seconds is not made.
+:data:`START_TIMEOUT` seconds is not made. Accounts take turns, and a spare thread serves an account that uses
+no other.
 """
 
 from __future__ import annotations
@@ -11,12 +12,12 @@ import asyncio
 import mmap
 import time
 from collections.abc import Callable, Mapping
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager
 from itertools import count
 from typing import ParamSpec, TypeAlias, TypeVar
 from weakref import WeakSet
 
+from bleepstore.shares import SharedThreads
 from bleepstore.storage.backend import (
     BlobMissing,
     EncryptionRefused,
@@ -92,10 +93,10 @@ class Calls:
         self.readers: WeakSet[object] = WeakSet()
         """Open readers of large objects. They share a limited amount of memory."""
         self._faults = faults
-        self._short = ThreadPoolExecutor(threads, thread_name_prefix=f"bleepstore-{service}")
+        self._short = SharedThreads(threads, f"bleepstore-{service}", spare=1)
         self._long = self._short
         if long:
-            self._long = ThreadPoolExecutor(long, thread_name_prefix=f"bleepstore-{service}-long")
+            self._long = SharedThreads(long, f"bleepstore-{service}-long", spare=1)
 
     def run(
         self, what: str, work: Callable[_P, _T], *args: _P.args, **kwargs: _P.kwargs
@@ -117,7 +118,7 @@ class Calls:
 
     def _submit(
         self,
-        threads: ThreadPoolExecutor,
+        threads: SharedThreads,
         what: str,
         timeout: float,
         work: Callable[_P, _T],

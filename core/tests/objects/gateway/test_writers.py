@@ -9,6 +9,7 @@ from bleepstore.metadata.commands import DeleteObject
 from bleepstore.objects.gateway import engines, writes
 from bleepstore.objects.gateway.engines import LEASE
 from bleepstore.objects.gateway.key_locks import KeyLocks
+from bleepstore.shares import ACCOUNT
 from bleepstore.storage import Unavailable
 from bleepstore.testing.memory_upstream import Pause
 
@@ -65,6 +66,24 @@ async def test_concurrent_writes_and_deletes_leave_metadata_and_upstream_equal(l
         held = servers[0].upstream.objects.get("bucket/key")
         assert (row and row.token) == (held and held.token)
     assert await servers[0].intents() == []
+
+
+async def test_waiting_deletes_of_one_account_do_not_hold_up_that_of_another(server):
+    await server.put("/bucket/two", b"body")
+    bucket = await server.bucket()
+
+    async def delete(account, key, number):
+        ACCOUNT.set(account)
+        await server.gateway.delete(
+            bucket, DeleteObject(id=f"{number:032x}", at=1, bucket=bucket.id, key=key)
+        )
+
+    async with server.gateway.keys.hold((bucket.id, "one")):
+        waiting = [asyncio.create_task(delete("a", "one", n)) for n in range(1, writes.DELETES + 5)]
+        await asyncio.create_task(delete("b", "two", 0))
+        assert not any(task.done() for task in waiting)
+    await asyncio.gather(*waiting)
+    assert await server.row("two") is None
 
 
 async def test_writes_of_different_keys_do_not_wait_for_each_other(server):

@@ -12,11 +12,11 @@ import asyncio
 import re
 import threading
 from collections.abc import Mapping
-from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
 import boto3
 from bleepstore.kms import KeyProvider, KeyUnavailable, UnknownKey, key_name
+from bleepstore.shares import SharedThreads
 from botocore import exceptions
 from botocore.config import Config
 
@@ -48,7 +48,7 @@ class AwsKeyProvider(KeyProvider):
 
     def __init__(self, settings: AwsKmsSettings) -> None:
         self._settings = settings
-        self._threads = ThreadPoolExecutor(THREADS, thread_name_prefix="bleepstore-aws-kms")
+        self._threads = SharedThreads(THREADS, "bleepstore-aws-kms", spare=1)
         self._creating = threading.Lock()
         self._client: Any = None
 
@@ -123,6 +123,6 @@ def _new_client(settings: AwsKmsSettings) -> Any:
             retries={"mode": "standard", "total_max_attempts": ATTEMPTS},
             connect_timeout=seconds,
             read_timeout=seconds,
-            max_pool_connections=THREADS,
+            max_pool_connections=THREADS + 1,
         ),
     )

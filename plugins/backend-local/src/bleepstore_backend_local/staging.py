@@ -18,10 +18,10 @@ import os
 import sys
 import threading
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, ParamSpec, TypeVar
 
+from bleepstore.shares import SharedThreads
 from bleepstore.storage import Blob, Buffer, StagedBlob, Unavailable
 
 from bleepstore_backend_local.faults import faults
@@ -65,7 +65,7 @@ class BlobFolder:
         self._root = root
         self._syncing = threading.Lock()
         """Held while a blob between SMALL and LARGE is synced."""
-        self._writers = ThreadPoolExecutor(WRITERS, thread_name_prefix="bleepstore-write")
+        self._writers = SharedThreads(WRITERS, "bleepstore-write", spare=1)
 
     def path(self, name: str) -> Path:
         """The path of a published blob."""

@@ -34,6 +34,7 @@ from bleepstore.objects.gateway.intent_resolution import resolve, resolve_if_int
 from bleepstore.objects.gateway.key_locks import KeyLocks
 from bleepstore.objects.gateway.upstream_changes import adopt
 from bleepstore.objects.gateway.upstream_encryption import as_reported, result_of
+from bleepstore.shares import Slots
 from bleepstore.storage import (
     AccessRefused,
     OutOfSpace,
@@ -100,7 +101,7 @@ class Gateway:
         self.engines = engines
         self.storage = engines.storage
         self.keys = KeyLocks()
-        self._deletes = asyncio.Semaphore(DELETES)
+        self._deletes = Slots(DELETES, spare=1)
         self._tasks: set[asyncio.Task[Any]] = set()
         self._unknown_results: set[tuple[int, str]] = set()
         self._checker: asyncio.Task[None] | None = None
