@@ -5,14 +5,16 @@ import gzip
 import json
 import os
 import sys
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 
 import pytest
 from botocore.exceptions import ClientError
+from bystander import Bystander
 from encrypting_server import MODES, EncryptingServer, to_read, wait_for
 from select_queries_in_process import HEADER, LINES, PARQUET, PLAIN, parquet
-from server_process import SECOND
+from server_process import SECOND, THIRD
+from signed_wire import Unsigned
 
 ALL = "SELECT * FROM S3Object"
 ROWS = b"".join(b"%d,%b\n" % (number, b"x" * 90) for number in range(60_000))
@@ -180,6 +182,41 @@ def test_query_has_low_priority_holds_its_slot_and_ends_when_the_client_leaves(t
         assert server.read("data", "endless") == BOMB
         events.close()
         wait_for(lambda: not query_processes(server))
+
+
+def test_unsigned_query_of_a_public_object_is_refused(server):
+    server.s3.put_object(Bucket="data", Key="public", Body=b"1\n", ACL="public-read")
+    unsigned = Unsigned(server)
+    assert unsigned.read("/data/public") == b"1\n"
+    reply = unsigned.ask("POST", "/data/public?select&select-type=2", b"<SelectObjectContentRequest/>")
+    assert reply.error() == (403, "AccessDenied")
+
+
+def test_account_that_holds_all_slots_delays_neither_requests_nor_query_of_another(tmp_path):
+    with running(tmp_path, select={"queue_timeout": "10m"}) as server, ExitStack() as stack:
+        bystander, other = Bystander(server), server.client(THIRD)
+        unread = []
+
+        def query_next_to_unread_results():
+            while len(unread) < 2:
+                unread.append(stack.enter_context(closing(start(server.s3, **ENDLESS | {"Expression": ALL}))))
+            assert select(other, Bucket="bystander", Key="key") == b"1,2\n"
+
+        bystander.check(query_next_to_unread_results)
+
+
+def test_client_that_does_not_read_loses_its_slot_to_a_waiting_query(tmp_path):
+    with running(tmp_path, select={"queries": 1, "queue_timeout": "2s"}) as server:
+        server.s3.put_object(Bucket="data", Key="object", Body=b"1\n")
+
+        def gets_slot():
+            with suppress(ClientError):
+                return select(server.client()) == b"1\n"
+
+        with closing(start(server.s3, **ENDLESS | {"Expression": ALL})) as unread:
+            wait_for(gets_slot)
+            with pytest.raises(ClientError, match=r"RequestTimeout.*not read for 1 s"):
+                sum(1 for _ in unread)
 
 
 def test_server_without_the_plugin_says_what_to_install(tmp_path):

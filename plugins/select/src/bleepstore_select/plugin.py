@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from bleepstore.access import AclRight, Permission, Scope
+from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Load, Operation, Reply
 from bleepstore.plugin import Context, SectionSpec, hookimpl
+from bleepstore.shares import Slots
 
 from bleepstore_select.select_settings import SelectSettings
 
@@ -23,12 +25,14 @@ class SelectPlugin:
 
     @hookimpl
     def bleepstore_operations(self, context: Context) -> Iterable[Operation]:
-        import asyncio
-
         settings: SelectSettings = context.settings.sections.get("select") or SelectSettings()
-        slots = asyncio.Semaphore(settings.queries)
+        slots = Slots(settings.queries, spare=1)
 
         async def select_object_content(x: Exchange) -> Reply:
+            if x.identity.anonymous:
+                raise S3Error(
+                    "AccessDenied", "S3 Select does not support anonymous access. Sign the request."
+                )
             from bleepstore_select.running_query import answer
 
             return await answer(x, settings, slots, context.log)

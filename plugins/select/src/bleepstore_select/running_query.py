@@ -18,6 +18,7 @@ from contextlib import ExitStack, aclosing, suppress
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.objects.store import CHANGED
+from bleepstore.shares import ACCOUNT, Slots
 
 from bleepstore_select import event_stream
 from bleepstore_select.event_stream import FAILED, FRAME, LAST, RANGE
@@ -26,6 +27,8 @@ from bleepstore_select.select_settings import SelectSettings
 KEEP_ALIVE = 5.0
 """Seconds without a message after which the client gets ``Cont``."""
 CLIENT_CHECK_INTERVAL = 0.25
+MIN_UNREAD = 1.0
+"""Seconds for which a client can always pause reading its result."""
 SOCKET_BUFFER = 4 * 1024 * 1024
 INHERITED = ("LD_LIBRARY_PATH", "PYTHONHOME", "PYTHONPYCACHEPREFIX", "PYTHONDONTWRITEBYTECODE")
 """The only variables that the query process gets. Others can contain the secrets of the server."""
@@ -39,13 +42,11 @@ class SelectError(S3Error):
         self.code = code
 
 
-async def answer(
-    x: Exchange, settings: SelectSettings, slots: asyncio.Semaphore, log: logging.Logger
-) -> Reply:
+async def answer(x: Exchange, settings: SelectSettings, slots: Slots, log: logging.Logger) -> Reply:
     """Run the query in ``x.document``. Raises S3Error if it fails before its first message."""
     try:
         async with asyncio.timeout(settings.queue_timeout / 1000):
-            await slots.acquire()
+            await slots.acquire(ACCOUNT.get())
     except TimeoutError:
         message = (
             f"The server already runs {settings.queries} queries (its setting select.queries). Try again."
@@ -63,9 +64,7 @@ async def answer(
 class RunningQuery:
     """The body of the reply. It owns one of the slots until its process has ended."""
 
-    def __init__(
-        self, x: Exchange, settings: SelectSettings, slots: asyncio.Semaphore, log: logging.Logger
-    ) -> None:
+    def __init__(self, x: Exchange, settings: SelectSettings, slots: Slots, log: logging.Logger) -> None:
         self._x = x
         self._settings = settings
         self._slots = slots
@@ -120,7 +119,7 @@ class RunningQuery:
         except Exception as error:
             self._error = error
         finally:
-            self._slots.release()
+            self._slots.release(ACCOUNT.get())
             with suppress(asyncio.QueueFull):
                 self._messages.put_nowait(None)
 
@@ -182,7 +181,20 @@ class RunningQuery:
                 raise S3Error("InternalError", "The query process ended without a result.") from None
             if kind == FAILED:
                 raise SelectError(*json.loads(payload))
-            await self._messages.put(payload)
+            await self._pass_on(payload)
+
+    async def _pass_on(self, payload: bytes) -> None:
+        """Wait until the client has room for more. Raises S3Error if it keeps other queries waiting."""
+        patience = max(self._settings.queue_timeout / 2000, MIN_UNREAD)
+        end = self._loop.time() + patience
+        while True:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(CLIENT_CHECK_INTERVAL):
+                    await self._messages.put(payload)
+                return
+            if self._loop.time() >= end and self._slots.wanted:
+                message = f"The result was not read for {patience:g} s while other queries waited. Try again."
+                raise S3Error("RequestTimeout", message)
 
     async def _serve_reads(self, reads: socket.socket) -> None:
         x, record = self._x, self._x.loaded_object

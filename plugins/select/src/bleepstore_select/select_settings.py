@@ -16,7 +16,9 @@ class SelectSettings:
     memory: ByteSize = setting(ByteSize(1024 * MIB), "Maximum memory of one query; at least 256MiB.")
     timeout: Duration = setting(Duration(300_000), "Maximum duration of one query, with sending its result.")
     record_bytes: ByteSize = setting(ByteSize(MIB), "Maximum size of a record in the object or the result.")
-    queries: int = setting(2, "Maximum number of queries that each worker runs at the same time.")
+    queries: int = setting(
+        2, "Queries that each worker runs at once, plus one for an account that runs none."
+    )
     queue_timeout: Duration = setting(Duration(20_000), "How long further queries wait before they get 503.")
     threads: int = setting(0, "Threads of one query. 0: one for each processor, at most 4.")
 
