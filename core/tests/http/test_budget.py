@@ -36,16 +36,28 @@ def head(*, signed: bool) -> bytes:
 def test_unsigned_requests_get_a_quarter_of_the_budget():
     documents = BodyBudget(LARGEST)
     quarter = documents.limit // UNSIGNED_SHARE
-    documents.take(quarter, signed=False)
+    documents.take(quarter, "")
     with pytest.raises(S3Error) as caught:
-        documents.take(1, signed=False)
+        documents.take(1, "")
     assert (caught.value.code, caught.value.status) == ("SlowDown", 503)
-    documents.take(documents.limit - quarter, signed=True)
+    documents.take(documents.limit - quarter, "me")
     with pytest.raises(S3Error):
-        documents.take(1, signed=True)
-    documents.give_back(quarter, signed=False)
-    documents.take(quarter, signed=True)
+        documents.take(1, "me")
+    documents.give_back(quarter, "")
+    documents.take(quarter, "me")
     assert documents.held == documents.limit
+
+
+def test_spare_memory_is_limited_and_only_for_accounts_that_use_little():
+    documents = BodyBudget(LARGEST)
+    documents.take(documents.limit, "me")
+    documents.take(LARGEST, "")
+    for account in ("me", ""):
+        with pytest.raises(S3Error):
+            documents.take(1, account)
+    documents.take(LARGEST, "other")
+    with pytest.raises(S3Error):
+        documents.take(1, "third")
 
 
 @pytest.mark.parametrize("signed", [False, True])

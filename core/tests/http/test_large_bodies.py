@@ -13,8 +13,9 @@ from typing import Any
 
 import pytest
 from bleepstore.exchange import Exchange, Reply
+from bleepstore.http.connection_timeouts import Timeouts
 from bleepstore.http.cycle import MAX_DISCARDED
-from bleepstore.http.protocol import HttpProtocol, Timeouts
+from bleepstore.http.protocol import HttpProtocol
 from bleepstore.http.receiver import MIN_IN_PLACE, PieceMemory, Receiver
 from certificates import Authority
 

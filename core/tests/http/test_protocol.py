@@ -4,7 +4,9 @@ from xml.etree import ElementTree
 
 import pytest
 from bleepstore.exchange import Exchange, Reply
-from bleepstore.http.protocol import MAX_HEADERS, MAX_PIPELINED, Timeouts
+from bleepstore.http.connection_timeouts import Timeouts
+from bleepstore.http.entrance import authenticate
+from bleepstore.http.protocol import MAX_HEADERS, MAX_PIPELINED
 from bleepstore.settings import LimitSettings, ServerSettings, Settings
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
@@ -157,7 +159,12 @@ async def test_a_refusal_keeps_its_place_behind_pipelined_requests(serve: Any) -
 
 async def test_connections_over_the_limit_are_answered_503(serve: Any) -> None:
     one = Settings(server=ServerSettings(limits=LimitSettings(connections=1)))
-    async with serve(echo, one) as wire:
+
+    async def authenticated(x: Exchange) -> Reply:
+        await authenticate(x)
+        return Reply()
+
+    async with serve(authenticated, one) as wire:
         _, idle = await wire.connect()
         idle.write(b"GET / HTTP/1.1\r\n")
         while not wire.state.connections:

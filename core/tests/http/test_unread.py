@@ -5,9 +5,11 @@ import socket
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from bleepstore.exchange import Exchange, Reply
+from bleepstore.http.unread import UnreadReplies
 
 pytestmark = pytest.mark.anyio
 
@@ -61,3 +63,12 @@ async def test_clients_that_read_nothing_are_cut_and_one_that_reads_slowly_is_no
         replies.limit = LIMIT + 2 * PIECE * PIECES
         assert received + len(await reader.read()) == PIECE * PIECES
         writer.close()
+
+
+def test_unread_replies_of_one_account_do_not_end_the_download_of_another() -> None:
+    replies = UnreadReplies(LIMIT)
+    transports = [Mock(get_write_buffer_size=lambda: PIECE, get_extra_info=lambda _: None) for _ in range(6)]
+    for transport, account in zip(transports, "abbbbb", strict=True):
+        replies.add(transport, account)
+    assert [transport.abort.called for transport in transports] == [False, True, True, False, False, False]
+    assert replies.held == LIMIT

@@ -3,7 +3,7 @@
 import time
 
 import pytest
-from bleepstore.http.wildcards import MAX_SHORT, MIN_JOINED, Wildcard
+from bleepstore.http.wildcards import LONG_TEXT, MAX_SHORT, MIN_JOINED, Wildcard
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -20,6 +20,12 @@ def matches(pattern: str, text: str) -> bool:
 @given(st.text("ab*?", max_size=8), st.text("ab", max_size=10))
 def test_wildcards_match_as_the_two_characters_say(pattern, text):
     assert Wildcard(pattern).matches(text) is matches(pattern, text)
+
+
+@given(st.text("ab*?", max_size=8), st.text("ab", max_size=10))
+def test_long_text_matches_as_a_short_one(pattern, text):
+    start = "x" * LONG_TEXT
+    assert Wildcard(start + pattern).matches(start + text) is matches(pattern, text)
 
 
 LONG = st.text("ab?", min_size=MAX_SHORT + 1, max_size=MAX_SHORT + 4)
@@ -42,6 +48,8 @@ def test_many_short_pieces_are_found_one_after_the_other(pieces, between):
     held = [piece.replace("?", "a") for piece in many]
     assert Wildcard(f"*{'*'.join(many)}*").matches(between.join(held))
     assert not Wildcard(f"*{'*'.join([*many, 'c'])}*").matches(between.join([*held, "b"]))
+    assert Wildcard(f"*{'*'.join(many)}*").matches("x" * LONG_TEXT + between.join(held))
+    assert not Wildcard(f"*{'*'.join([*many, 'c'])}*").matches("x" * LONG_TEXT + between.join(held))
 
 
 PATTERNS = {

@@ -18,7 +18,7 @@ def filled(start: bytes, item: bytes, end: bytes = b"") -> bytes:
 
 def pieces_read(reading: Coroutine[Any, Any, Any]) -> tuple[int, str]:
     """The number of parsed pieces, between which the event loop ran, and the error code."""
-    turns = 1
+    turns = 0
     try:
         while True:
             reading.send(None)

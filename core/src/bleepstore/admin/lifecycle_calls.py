@@ -5,6 +5,7 @@ from __future__ import annotations
 from bleepstore.admin.calls import AdminError, Call, Json, Row, iso
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.default_retention import OBJECT_LOCK
+from bleepstore.turns import next_turn
 from bleepstore.upkeep.lifecycle.explanations import explain
 from bleepstore.upkeep.lifecycle.rules import Due, Rule, Rules, next_midnight
 from bleepstore.upkeep.lifecycle.stored_rules import stored_rules
@@ -52,6 +53,7 @@ async def explain_object(call: Call) -> Json:
     async for row, version in aged_versions(call.services, bucket, everything, prefix=key):
         if row.key != key or len(versions) >= MOST_VERSIONS:
             break
+        await next_turn()  # explaining a thousand rules takes milliseconds
         due = rules.expiration(version)
         versions.append(
             {
@@ -91,7 +93,7 @@ async def _rules(call: Call, bucket: BucketRecord) -> Rules:
     stored = await stored_rules(call.services, bucket.id)
     if stored is None:
         raise AdminError("NoSuchLifecycleConfiguration")
-    return stored.read(call.services.settings.lifecycle.day)
+    return await stored.read_in_turns(call.services.settings.lifecycle.day)
 
 
 def _due(due: Due) -> Json:

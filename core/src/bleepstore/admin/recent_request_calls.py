@@ -44,8 +44,9 @@ class Recorder:
         self._batches = ReplyBatches(log(write=processes.record))
         self._failures = ReplyBatches(log(write=partial(processes.record, ring=FAILURES)))
         self._console = ReplyBatches(log(write=lambda lines: processes.record(_marked(lines))))
-        self._recorded: dict[int, int] = {}
-        """Requests that were recorded in this second while no client polls, by status."""
+        self._recorded: dict[int | tuple[int, str], int] = {}
+        """Requests that were recorded in this second while no client polls, by status. Errors are also
+        counted by access key, so that those of one client do not hide all others."""
         self._until = 0
         """The end of this second, in milliseconds since 1970."""
 
@@ -54,10 +55,11 @@ class Recorder:
         if now >= self._numbers[WATCHED]:
             if now >= self._until:
                 self._recorded, self._until = {}, now + 1000
-            count = self._recorded.get(status, 0)
+            kind = status if status < 400 else (status, reply.identity.access_key)
+            count = self._recorded.get(kind, 0)
             if count >= UNWATCHED:
                 return
-            self._recorded[status] = count + 1
+            self._recorded[kind] = count + 1
         if getattr(reply.exchange, "headers", {}).get("user-agent") == CONSOLE:
             self._console(reply)
         elif status == 403 or status >= 500:

@@ -19,13 +19,14 @@ from collections.abc import Awaitable, Callable, MutableMapping
 from http import HTTPStatus
 from typing import Any, Protocol, TypeAlias
 
-from uvicorn.protocols.http.flow_control import FlowControl
 from uvicorn.protocols.utils import get_remote_addr
 from uvicorn.server import ServerState
 
 from bleepstore.errors import S3Error
 from bleepstore.http.receiver import MIN_IN_PLACE, PieceMemory, Receiver
 from bleepstore.http.standstill import Standstill
+from bleepstore.http.unread import Flow
+from bleepstore.turns import next_turn
 
 Message = MutableMapping[str, Any]
 Work: TypeAlias = "Callable[[RequestCycle], Awaitable[None]]"
@@ -46,6 +47,8 @@ POLL_ROUNDS = 3
 """Rounds of the event loop after which it has noticed that a client closed the connection after a request."""
 MAX_JOINED = 64 * 1024
 """Up to this size, headers and body are joined for one write, because a copy costs less than a call."""
+MAX_PIECES = 1024
+"""If more pieces of a body wait, they are tiny chunks. Reading then pauses until the request's next turn."""
 SAFE_METHODS = frozenset(("GET", "HEAD", "OPTIONS"))
 _STATUS_LINES = {s.value: f"HTTP/1.1 {s.value} {s.phrase}\r\n".encode() for s in HTTPStatus}
 
@@ -63,7 +66,7 @@ class Connection(Protocol):
     """The attributes of a connection that a cycle uses."""
 
     transport: asyncio.Transport
-    flow: FlowControl
+    flow: Flow
     receiver: Receiver
     logger: logging.Logger
     server_state: ServerState
@@ -253,6 +256,8 @@ class RequestCycle:
             self._transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
             self.waiting_for_100_continue = False
         while True:
+            if len(self.pieces) > MAX_PIECES:
+                await next_turn()
             if self.failure is not None:
                 raise self.failure
             if self.pieces or not (self.more_body or self.ended):

@@ -19,6 +19,7 @@ from bleepstore.access import ANONYMOUS, Authentication
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Operation, Reply, Services
 from bleepstore.http.budget import BodyBudget
+from bleepstore.http.connection_limit import ADMISSION
 from bleepstore.http.cut_off import CUT_OFF, is_doubtful
 from bleepstore.http.cycle import RequestCycle
 from bleepstore.http.forwarded import TrustedProxies
@@ -82,7 +83,10 @@ def read_head(
 
 
 async def authenticate(x: Exchange) -> Authentication:
-    """The result of the first authenticator that recognizes the request, or anonymous. Raises S3Error."""
+    """The result of the first authenticator that recognizes the request, or anonymous. Raises S3Error.
+
+    From here on, the request counts for the share of its account.
+    """
     if x.method != "GET":
         x.rights_seq = x.services.metadata.iam_seq
     for authenticator in x.services.authenticators:
@@ -92,7 +96,10 @@ async def authenticate(x: Exchange) -> Authentication:
     else:
         finding = _ANONYMOUS
     account = finding.identity.account
-    ACCOUNT.set("" if account is None else account.id)
+    id = "" if account is None else account.id
+    ACCOUNT.set(id)
+    if (admit := ADMISSION.get()) is not None:
+        admit(id)
     return finding
 
 

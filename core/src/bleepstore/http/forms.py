@@ -16,10 +16,17 @@ from bleepstore.exchange import Body
 from bleepstore.http.digests import Digests, read_declared
 from bleepstore.http.framing import PLAIN, Piece
 from bleepstore.http.request_body import MAX_HASHED_INLINE, VerifiedBody
+from bleepstore.turns import in_turns
 
 MAX_FIELD_BYTES = 20 * 1024
 """Maximum size of everything before the file."""
+MAX_TYPE_LENGTH = 1024
+"""The boundary must be in this part of the Content-Type. Parsing thousands of parameters takes long."""
 FILE = "file"
+FILENAME = "${filename}"
+"""In a field, it stands for the name of the file."""
+PARSED_BYTES = 32 * 1024
+"""Bytes that are parsed without a pause. That takes milliseconds if they look like boundaries."""
 
 
 class Form:
@@ -30,7 +37,7 @@ class Form:
         # Imported here because most servers receive no forms.
         from python_multipart.multipart import MultipartParser, parse_options_header
 
-        _, options = parse_options_header(content_type)
+        _, options = parse_options_header(content_type[:MAX_TYPE_LENGTH])
         boundary = options.get(b"boundary", b"")
         if not 1 <= len(boundary) <= 200:
             raise S3Error("MalformedPOSTRequest")
@@ -100,6 +107,8 @@ class Form:
             self._file_state = 1
             name = _text(options.get(b"filename", b""))
             self.filename = name.replace("\\", "/").rpartition("/")[2]
+            uses = sum(value.count(FILENAME) for value in self.fields.values())
+            self._spend(uses * max(len(self.filename) - len(FILENAME), 0))
 
     def _part_data(self, data: bytes, start: int, end: int) -> None:
         if self._file_state == 1:
@@ -126,7 +135,7 @@ class Form:
 
     # --- reading ----------------------------------------------------------------------------------
 
-    def _feed(self, data: bytes) -> None:
+    async def _feed(self, data: bytes) -> None:
         from python_multipart.exceptions import FormParserError
 
         if not self._begun:
@@ -135,7 +144,8 @@ class Form:
             data = data.lstrip(b"\r\n")
             self._begun = bool(data)
         try:
-            self._parser.write(data)
+            async for at in in_turns(range(0, len(data), PARSED_BYTES)):
+                self._parser.write(data[at : at + PARSED_BYTES])
         except FormParserError:
             raise S3Error("MalformedPOSTRequest") from None
 
@@ -145,7 +155,7 @@ class Form:
         Raises S3Error MalformedPOSTRequest, InvalidArgument, MaxPostPreDataLengthExceededError.
         """
         async for data in self._body:
-            self._feed(data)
+            await self._feed(data)
             if self._file_state:
                 return
         message = "POST requires exactly one file upload per request."
@@ -155,7 +165,7 @@ class Form:
         """Yield the file in pieces, and read to the end of the form. Raises S3Error MalformedPOSTRequest."""
         yield self._taken()
         async for data in self._body:
-            self._feed(data)
+            await self._feed(data)
             yield self._taken()
         if not self._ended:
             raise S3Error("MalformedPOSTRequest")

@@ -20,6 +20,8 @@ import asyncio
 import urllib.parse
 from collections import deque
 from collections.abc import Sequence
+from contextvars import copy_context
+from functools import partial
 from typing import Any, Protocol
 
 import httptools
@@ -28,13 +30,14 @@ from uvicorn.protocols.utils import get_local_addr, get_remote_addr, is_ssl
 
 from bleepstore.errors import S3Error
 from bleepstore.http.budget import BodyBudget
-from bleepstore.http.cycle import RequestCycle, Work
+from bleepstore.http.connection_limit import ADMISSION, ConnectionLimit
+from bleepstore.http.connection_timeouts import Timeouts
+from bleepstore.http.cycle import MAX_PIECES, RequestCycle, Work
 from bleepstore.http.receiver import SHARED_BYTES, PieceMemory, Receiver
 from bleepstore.http.request_head import read_framing, split_target
 from bleepstore.http.standstill import Standstill
 from bleepstore.http.unread import Flow, UnreadReplies
 from bleepstore.settings import Settings
-from bleepstore.values import dataclass
 
 
 class Entry(Protocol):
@@ -60,35 +63,16 @@ MAX_BUFFERED = 512 * 1024
 """Reading pauses while more bytes of a body than this wait for the application."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Timeouts:
-    """Timeouts of a connection, in seconds."""
-
-    header: float = 30.0
-    """From the first byte of a request to the end of its headers."""
-    body: float = 60.0
-    """Between two received bytes of a body, while the application waits for it."""
-    reply: float = 300.0
-    """Between two reads of the client, while a reply waits to be read."""
-    linger: float = 30.0
-    """For the client to send the rest of a body that is discarded."""
-    linger_idle: float = 5.0
-    """Between two received bytes of a body that is discarded."""
-    close_notify: float = 1.0
-    """For an idle TLS client to answer the server's close_notify when the server stops."""
-    poll_interval: float = 5.0
-    """Between two checks of these timeouts."""
-
-
 class HttpProtocol(HttpToolsProtocol):
     """One connection. :func:`http_protocol` returns a subclass with the settings of a server."""
 
     header_bytes = 32 * 1024
-    max_connections = 10_000
+    limit = ConnectionLimit(10_000)
     timeouts = Timeouts()
     unread_replies = UnreadReplies()
     input = memoryview(bytearray(SHARED_BYTES))
     """The buffer for request heads and small bodies."""
+    flow: Flow
     entry: Entry
     """Set before the first connection is made."""
     standstill: Standstill | None = None
@@ -129,10 +113,20 @@ class HttpProtocol(HttpToolsProtocol):
         """When the last byte was received."""
         self.unread, self.unread_since = 0, now
         self.timer = self.loop.call_later(self.timeouts.poll_interval, self._check_timeouts)
+        self.limit.add(self)
+
+    @property
+    def account(self) -> str:
+        return self.flow.account
+
+    @property
+    def is_busy(self) -> bool:
+        return self.running is not None and not self.running.response_complete
 
     def connection_lost(self, exc: Exception | None) -> None:
         """End the requests of a closed connection."""
         self.connections.discard(self)
+        self.limit.remove(self)
         self.timer.cancel()
         for cycle in (self.running, *(queued for queued, _ in self.waiting)):
             if cycle is not None and not cycle.response_complete:
@@ -277,7 +271,7 @@ class HttpProtocol(HttpToolsProtocol):
             # The host in the target has precedence over the Host header (RFC 9112 section 3.2.2).
             self.headers[:] = [pair for pair in self.headers if pair[0] != b"host"]
             self.headers.append((b"host", host))
-        if len(self.connections) > self.max_connections or len(self.waiting) >= MAX_PIPELINED:
+        if len(self.waiting) >= MAX_PIPELINED:
             raise S3Error("ServiceUnavailable")
         cycle = RequestCycle(
             self,
@@ -335,6 +329,8 @@ class HttpProtocol(HttpToolsProtocol):
         cycle: Any = self.cycle
         if cycle.body_left is not None:
             cycle.body_left -= len(body)
+        elif len(cycle.pieces) >= MAX_PIECES:
+            self.flow.pause_reading()
         self.add_piece(body)
 
     def add_piece(self, body: bytes | PieceMemory) -> None:
@@ -371,7 +367,10 @@ class HttpProtocol(HttpToolsProtocol):
 
     def _run(self, cycle: RequestCycle, work: Work) -> None:
         self.running = cycle
-        task = self.loop.create_task(cycle.run(work))
+        self.flow.context = context = copy_context()
+        if self in self.limit.guests and not self.limit.admit_if_free(self):
+            context.run(ADMISSION.set, partial(self.limit.admit, self))
+        task = self.loop.create_task(cycle.run(work), context=context)
         self.tasks.add(task)
         task.add_done_callback(self.tasks.discard)
 
@@ -474,7 +473,7 @@ def http_protocol(settings: Settings, timeouts: Timeouts | None = None) -> type[
     limits = settings.server.limits
     attributes: dict[str, Any] = {
         "header_bytes": limits.header_bytes,
-        "max_connections": limits.connections,
+        "limit": ConnectionLimit(limits.connections),
         "timeouts": timeouts or HttpProtocol.timeouts,
         "unread_replies": UnreadReplies(),
         "input": memoryview(bytearray(SHARED_BYTES)),

@@ -13,7 +13,7 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, MutableMapping
 from typing import Any
 
-from bleepstore.access import ANONYMOUS, Authentication, ChunkSigner
+from bleepstore.access import Authentication, ChunkSigner
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Body
 from bleepstore.http.budget import SMALL_PIECE, BodyBudget
@@ -22,6 +22,7 @@ from bleepstore.http.framing import PLAIN, SCHEMES, ChunkDecoder, Piece
 from bleepstore.http.headers import content_length
 from bleepstore.metadata import Checksum
 from bleepstore.objects.checksums import ALGORITHMS
+from bleepstore.turns import next_turn
 
 Receive = Callable[[], Awaitable[MutableMapping[str, Any]]]
 
@@ -70,12 +71,12 @@ class RequestBody(VerifiedBody):
     """The body of an HTTP request."""
 
     __slots__ = (
+        "_account",
         "_begun",
         "_budget",
         "_checksums",
         "_counted",
         "_headers",
-        "_identity",
         "_limit",
         "_method",
         "_receive",
@@ -99,7 +100,8 @@ class RequestBody(VerifiedBody):
         """``limit``: maximum size in bytes if the body is iterated (``limits.put_bytes``)."""
         super().__init__()
         self._budget = budget
-        self._identity = ANONYMOUS
+        self._account: str | None = None
+        """Canonical id; ``""`` for an unsigned request, ``None`` before the authentication."""
         self._counted = False
         self.held = 0
         """Number of bytes of this body in the budget: of a document, or of pieces that are not stored yet."""
@@ -130,7 +132,8 @@ class RequestBody(VerifiedBody):
     def authenticated(self, authentication: Authentication) -> None:
         """Use the result of the authentication. Raises S3Error for an invalid ``x-amz-content-sha256``."""
         self._signer = authentication.chunk_signer
-        self._identity = authentication.identity
+        account = authentication.identity.account
+        self._account = "" if account is None else account.id
         if authentication.payload and not self._sha256:
             self._take({**self._headers, "x-amz-content-sha256": authentication.payload})
         if self._sha256.startswith("STREAMING-"):
@@ -158,7 +161,7 @@ class RequestBody(VerifiedBody):
     def release(self) -> None:
         """Subtract this body from the budget, after the request is answered."""
         if self._counted and self._budget is not None:
-            self._budget.give_back(self.held, signed=not self._identity.anonymous)
+            self._budget.give_back(self.held, self._account or "")
             self.held = 0
         self._keep(0)
         self._budget = None
@@ -326,7 +329,7 @@ class RequestBody(VerifiedBody):
             self._received = not more
             decoder.feed(data)
         # There were many small chunks. Let other requests continue, and check the signatures until here.
-        await asyncio.sleep(0)
+        await next_turn()
         return decoder.take(), True
 
     async def _pull(self) -> tuple[bytes, bool]:
@@ -342,8 +345,10 @@ class RequestBody(VerifiedBody):
         more = message.get("more_body", False)
         if self._budget is not None:
             if self._counted:
-                self._budget.take(len(data), signed=not self._identity.anonymous)
-                self.held += len(data)
+                # Calls to IAM are read before their signature is checked. Unsigned clients cannot block them.
+                if more or self._account is not None or len(data) > SMALL_PIECE:
+                    self._budget.take(len(data), self._account or "")
+                    self.held += len(data)
             elif more and not reserved:
                 self._budget.pieces += len(data)
                 self.held += len(data)

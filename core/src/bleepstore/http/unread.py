@@ -1,9 +1,9 @@
 """Limits the memory for replies that clients have not read yet.
 
 A client that requests large objects and reads nothing keeps a piece of each in memory, and it may use all
-connections. If the sum for a process exceeds a limit, connections are aborted, beginning with the one that
-has waited longest. A connection is kept if its client has read something since the last check, so slow
-clients are not affected.
+connections. If the sum for a process exceeds a limit, connections of the account with the most unread bytes
+are aborted, beginning with the one that has waited longest. A connection is kept if its client has read
+something since the last check, so slow clients are not affected.
 """
 
 from __future__ import annotations
@@ -13,8 +13,11 @@ import os
 import struct
 import sys
 from collections import OrderedDict
+from contextvars import Context
 
 from uvicorn.protocols.http.flow_control import FlowControl
+
+from bleepstore.shares import ACCOUNT
 
 MAX_UNREAD = 1024 * 1024 * 1024
 """Upper bound of the default limit, in bytes."""
@@ -28,31 +31,42 @@ class UnreadReplies:
         self.limit = limit or min(MAX_UNREAD, _memory() // 4)
         self.held = 0
         """Sum of the unread bytes in this process, as measured at the last check of each connection."""
-        self._waiting: OrderedDict[asyncio.Transport, tuple[int, int]] = OrderedDict()
+        self._held: dict[str, int] = {}
+        """The same for each account."""
+        self._waiting: dict[str, OrderedDict[asyncio.Transport, tuple[int, int]]] = {}
+        self._accounts: dict[asyncio.Transport, str] = {}
 
-    def add(self, transport: asyncio.Transport) -> None:
+    def add(self, transport: asyncio.Transport, account: str) -> None:
         """Add a connection whose client reads slowly. If the limit is exceeded, abort the oldest ones."""
-        self._note(transport)
-        for _ in range(len(self._waiting)):
+        self._note(transport, account)
+        if self.held <= self.limit:
+            return
+        account = max(self._held, key=self._held.__getitem__)
+        waiting = self._waiting[account]
+        for _ in range(len(waiting)):
             if self.held <= self.limit:
                 return
-            oldest, before = next(iter(self._waiting.items()))
+            oldest, before = next(iter(waiting.items()))
             if sum(_unsent(oldest)) < sum(before):
-                self._note(oldest)
+                self._note(oldest, account)
                 continue
             self.remove(oldest)
             oldest.abort()
 
     def remove(self, transport: asyncio.Transport) -> None:
         """Remove a connection whose bytes are sent, or that is closed."""
-        noted = self._waiting.pop(transport, None)
-        if noted is not None:
-            self.held -= noted[0]
+        account = self._accounts.pop(transport, None)
+        if account is not None:
+            size, _ = self._waiting[account].pop(transport)
+            self.held -= size
+            self._held[account] -= size
 
-    def _note(self, transport: asyncio.Transport) -> None:
+    def _note(self, transport: asyncio.Transport, account: str) -> None:
         self.remove(transport)
-        self._waiting[transport] = noted = _unsent(transport)
+        self._accounts[transport] = account
+        self._waiting.setdefault(account, OrderedDict())[transport] = noted = _unsent(transport)
         self.held += noted[0]
+        self._held[account] = self._held.get(account, 0) + noted[0]
 
 
 def _memory() -> int:
@@ -89,11 +103,18 @@ class Flow(FlowControl):
     def __init__(self, transport: asyncio.Transport, replies: UnreadReplies) -> None:
         super().__init__(transport)
         self._replies = replies
+        self.context = Context()
+        """The context in which the last request runs."""
+
+    @property
+    def account(self) -> str:
+        """Canonical id of the account of the last request; ``""`` for unsigned clients."""
+        return self.context.get(ACCOUNT, "")
 
     def pause_writing(self) -> None:
         """More bytes than the high-water mark of the transport wait for the client."""
         super().pause_writing()
-        self._replies.add(self._transport)
+        self._replies.add(self._transport, self.account)
 
     def resume_writing(self) -> None:
         """The client has read most of the waiting bytes, or is gone."""

@@ -8,6 +8,8 @@ Each piece is searched once, and its first match is used:
 - A piece with ``?`` between its characters is compared with all positions of the text at once, one bit each.
 - Many short pieces in a row are found by one regular expression. It is slow if there is no match, but a
   policy has space for only few such patterns.
+- In a text that is longer than any key, such as a header, most pieces are compared with all positions at
+  once. Regular expressions would read it again for each of the thousand patterns of a policy.
 """
 
 from __future__ import annotations
@@ -20,6 +22,10 @@ MAX_SHORT = 16
 """Maximum length of a short piece. Comparing it at every position of a text is fast enough."""
 MIN_JOINED = 32
 """Minimum number of short pieces in a row for which one regular expression is used."""
+LONG_TEXT = 1200
+"""Length above which a text is searched by bits. The ARNs of objects are shorter."""
+LONG_PIECE = 256
+"""A literal piece of more characters is always found by a regular expression. A policy has few of them."""
 
 
 class Wildcard:
@@ -77,6 +83,11 @@ class _ShortPieces:
 
     def end(self, text: str, at: int, end: int) -> int:
         """The end of the first match of all pieces after ``at``, or -1."""
+        if len(text) > LONG_TEXT:
+            for piece in self._pieces:
+                if (at := _end_by_bits(piece, text, at, end)) < 0:
+                    break
+            return at
         if self._pattern is None:
             # The groups are atomic, so that a piece that was found is not searched again.
             expression = "".join(f"(?>.*?{_expression(piece)})" for piece in self._pieces)
@@ -107,24 +118,33 @@ class _Piece:
 
     def end(self, text: str, at: int, end: int) -> int:
         """The end of the first match after ``at``, or -1."""
-        if self._literal:
+        if self._literal and (len(text) <= LONG_TEXT or self.size > LONG_PIECE):
             last = end - self.size + self._start + len(self._core)
             found = self._compiled().search(text, at + self._start, last) if at + self.size <= end else None
             return -1 if found is None else found.start() - self._start + self.size
-        places = (1 << max(end - self.size + 1, 0)) - 1 >> at << at
-        if places:
-            bits = _places(text)
-            for offset, character in enumerate(self.text):
-                if character != "?":
-                    places &= bits.get(character, 0) >> offset
-                    if not places:
-                        break
-        return (places & -places).bit_length() - 1 + self.size if places else -1
+        return _end_by_bits(self.text, text, at, end)
 
     def _compiled(self) -> re.Pattern[str]:
         if self._pattern is None:
             self._pattern = re.compile(_expression(self._core), re.DOTALL)
         return self._pattern
+
+
+def _end_by_bits(piece: str, text: str, at: int, end: int) -> int:
+    """The end of the first match of a piece after ``at``, or -1."""
+    if at + len(piece) > end:
+        return -1
+    if "?" not in piece and (near := text.find(piece, at, min(at + 4 * MAX_SHORT, end))) >= 0:
+        return near + len(piece)
+    bits, places = _places(text), -1
+    for offset, character in enumerate(piece):
+        if character != "?":
+            row = bits.get(character, 0) >> (at + offset)
+            places = row if places < 0 else places & row
+            if not places:
+                return -1
+    found = at + (places & -places).bit_length() - 1 + len(piece)
+    return found if found <= end else -1
 
 
 @lru_cache(maxsize=8)

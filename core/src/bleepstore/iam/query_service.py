@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
-from urllib.parse import parse_qsl
+from urllib.parse import unquote_to_bytes
 
 from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.errors import S3Error
@@ -29,9 +30,13 @@ from bleepstore.iam.call import Action, Call
 from bleepstore.iam.call_authorization import authorize
 from bleepstore.iam.iam_errors import FAULTS, IamError, error_document, iam_error
 from bleepstore.metadata import Reason, Refused
+from bleepstore.turns import in_turns
 from bleepstore.xml.document_writer import escape
 
 MAX_FORM_BYTES = 256 * 1024
+MAX_FIELDS = 1000
+_PIECES = re.compile(rb".{1,4096}[^%]*", re.DOTALL).finditer
+"""Splits a long value between its escapes."""
 MAX_ATTEMPTS = 10
 """Maximum number of attempts for a call, if other calls change the same documents."""
 NAMESPACES = {
@@ -76,7 +81,7 @@ class QueryService(Service):
         """The operation for the action in the form. Raises IamError ValidationError."""
         body = await self.read_signed(x)
         try:
-            parameters = dict(parse_qsl(body.decode(), keep_blank_values=True, max_num_fields=1000))
+            parameters = await _parameters(body)
         except ValueError as error:
             raise IamError("ValidationError", "The request body is not a form in UTF-8.") from error
         name = parameters.get("Action", "")
@@ -115,6 +120,21 @@ class QueryService(Service):
                 raise
             return _reply(name, result, NAMESPACES[self._name], x.request_id)
         raise IamError("ConcurrentModification")
+
+
+async def _parameters(form: bytes) -> dict[str, str]:
+    """The fields of a form, decoded in turns, because no signature is checked before. Raises ValueError."""
+    form.decode()
+    if form.count(b"&") >= MAX_FIELDS:
+        raise ValueError("too many fields")
+    fields = filter(None, form.replace(b"+", b" ").split(b"&"))
+    texts = [text for field in fields for text in field.partition(b"=")[::2]]
+    octets = [bytearray() for _ in texts]
+    pieces = ((number, piece[0]) for number, text in enumerate(texts) for piece in _PIECES(text))
+    async for number, piece in in_turns(pieces):
+        octets[number] += unquote_to_bytes(piece)
+    decoded = [text.decode(errors="replace") for text in octets]
+    return dict(zip(decoded[::2], decoded[1::2], strict=True))
 
 
 def _reply(action: str, result: Mapping[str, Any] | None, namespace: str, request_id: str) -> Reply:

@@ -14,18 +14,24 @@ import json
 import logging
 import os
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import chain
+from operator import itemgetter
 
+from bleepstore.access import account_number
 from bleepstore.exchange import EndedReply, Services
 from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataUnavailable
 from bleepstore.monitoring.shared_memory import SharedMemory
-from bleepstore.turns import in_turns
-from bleepstore.xml.configuration_set import METRICS, configurations
+from bleepstore.shares import even_part
+from bleepstore.turns import in_turns, next_turn
+from bleepstore.xml import read
+from bleepstore.xml.configuration_set import METRICS, load
 from bleepstore.xml.object_filter import FilterIndex, ObjectFilter
 from bleepstore.xml.shapes import MetricsConfiguration
 
 MEMORY = SharedMemory("BLEEPSTORE_SERVER_FILTERS", slots=1, slot_bytes=512 * 1024)
 MOST_FILTERS = 1000
-"""Maximum number of configurations of all buckets that are counted: those with the last requests."""
+"""Maximum number of configurations of all buckets that are counted. Of each account, those with the last
+requests stay."""
 INTERVAL = 1.0
 """Seconds between two counts."""
 RECEIVED, SENT, STATUSES = range(3)
@@ -34,6 +40,8 @@ FIELDS = STATUSES + 6
 
 Counts = Mapping[tuple[str, str], Sequence[int]]
 """The numbers by the name of the bucket and the id of the configuration."""
+_Key = tuple[str, str, str]
+"""The same, after the number of the bucket's account."""
 
 log = logging.getLogger("bleepstore.monitoring")
 
@@ -41,9 +49,9 @@ log = logging.getLogger("bleepstore.monitoring")
 class Filters:
     """The metrics configurations of one bucket."""
 
-    def __init__(self, document: bytes | None) -> None:
-        read = configurations(document, MetricsConfiguration)
-        filters = {id: ObjectFilter(configuration.filter) for id, configuration in read.items()}
+    def __init__(self, filters: Mapping[str, ObjectFilter], digest: int = 0) -> None:
+        self.digest = digest
+        """The hash of their document."""
         self.ids = [*filters]
         self._index = FilterIndex(filters)
         self._of_bucket = [id for id, filter in filters.items() if not str(filter)]
@@ -51,6 +59,13 @@ class Filters:
     def matching(self, key: str | None, tags: str) -> Iterable[str]:
         """The ids for a request. As on AWS, filters match only requests for single objects."""
         return self._of_bucket if key is None else self._index.matching(key, tags)
+
+
+async def _read_filters(document: bytes | None) -> Filters:
+    filters = {}
+    async for id, text in in_turns(load(document).items()):
+        filters[id] = ObjectFilter(read(MetricsConfiguration, text.encode()).filter)
+    return Filters(filters, hash(document))
 
 
 class FilterCounts:
@@ -77,8 +92,9 @@ class FilterCounts:
 
     async def _count_soon(self) -> None:
         try:
-            await asyncio.sleep(INTERVAL)
-            await self.flush()
+            while self._waiting:  # also those that end during a count
+                await asyncio.sleep(INTERVAL)
+                await self.flush()
         except Exception:
             log.exception("requests were not counted for the metrics of their buckets")
         finally:
@@ -87,15 +103,20 @@ class FilterCounts:
     async def flush(self) -> None:
         """Count the collected requests now."""
         waiting, self._waiting = self._waiting, []
-        sums: dict[tuple[str, str], list[int]] = {}
+        sums: dict[_Key, list[int]] = {}
         buckets = {bucket.id: bucket for bucket, *_ in waiting}
         filters = {id: await self.filters(bucket) for id, bucket in buckets.items()}
+        owners = {id: account_number(bucket.owner) for id, bucket in buckets.items()}
         async for bucket, key, tags, hundreds, received, sent in in_turns(waiting):
+            owner = owners[bucket.id]
             for id in filters[bucket.id].matching(key, tags):
-                numbers = sums.setdefault((bucket.name, id), [0] * FIELDS)
+                numbers = sums.setdefault((owner, bucket.name, id), [0] * FIELDS)
                 numbers[RECEIVED] += received
                 numbers[SENT] += sent
                 numbers[STATUSES + hundreds] += 1
+            if len(sums) > MOST_FILTERS:  # adding takes no turns
+                self._add(sums)
+                sums = {}
         if sums:
             self._add(sums)
 
@@ -107,9 +128,12 @@ class FilterCounts:
         if known is not None and seq is not None and known[0] == seq:
             return known[1]
         try:
-            filters = Filters(await metadata.bucket_document(bucket.id, METRICS))
+            document = await metadata.bucket_document(bucket.id, METRICS)
         except (MetadataBusy, MetadataUnavailable):
-            return Filters(None)
+            return Filters({})
+        await next_turn()
+        is_same = known is not None and known[1].digest == hash(document)
+        filters = known[1] if known is not None and is_same else await _read_filters(document)
         if len(self._filters) >= MOST_FILTERS:
             self._filters.clear()
         self._filters[bucket.id] = seq, filters
@@ -123,25 +147,27 @@ class FilterCounts:
             counted = self._read()
         finally:
             fcntl.lockf(self._file, fcntl.LOCK_UN)
-        found: dict[tuple[str, str], Sequence[int]] = {}
+        keys: dict[str, list[_Key]] = {}
         for bucket in buckets:
-            if METRICS in bucket.documents:
-                for id in (await self.filters(bucket)).ids[: MOST_FILTERS - len(found)]:
-                    found[bucket.name, id] = counted.get((bucket.name, id), [0] * FIELDS)
-        return found
+            owner = account_number(bucket.owner)
+            if METRICS in bucket.documents and len(own := keys.setdefault(owner, [])) < MOST_FILTERS:
+                own += [(owner, bucket.name, id) for id in (await self.filters(bucket)).ids]
+        shown = even_part(chain.from_iterable(keys.values()), itemgetter(0), MOST_FILTERS)
+        return {key[1:]: counted.get(key, [0] * FIELDS) for key in shown}
 
-    def _read(self) -> Counts:
+    def _read(self) -> dict[_Key, Sequence[int]]:
         rows = json.loads(os.pread(self._file, MEMORY.slot_bytes, 0).strip(b"\0 ") or b"[]")
-        return {(bucket, id): numbers for bucket, id, numbers in rows}
+        return {(owner, bucket, id): numbers for owner, bucket, id, numbers in rows}
 
-    def _add(self, sums: Counts) -> None:
+    def _add(self, sums: Mapping[_Key, Sequence[int]]) -> None:
         fcntl.lockf(self._file, fcntl.LOCK_EX)
         try:
-            totals = dict(self._read())
+            totals = self._read()
             for key, numbers in sums.items():
                 before = totals.pop(key, [0] * FIELDS)  # so that the last rows have the last requests
                 totals[key] = [old + new for old, new in zip(before, numbers, strict=True)]
-            rows = [(*key, numbers) for key, numbers in totals.items()][-MOST_FILTERS:]
+            kept = even_part(reversed(totals), itemgetter(0), MOST_FILTERS)
+            rows = [(*key, totals[key]) for key in reversed(kept)]
             os.pwrite(self._file, json.dumps(rows).encode().ljust(MEMORY.slot_bytes), 0)
         finally:
             fcntl.lockf(self._file, fcntl.LOCK_UN)

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import accumulate
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
 from starlette.requests import Request
@@ -39,6 +40,7 @@ from bleepstore.monitoring.reply_batches import ReplyBatches
 from bleepstore.monitoring.shared_counter import DAMAGED_READS, DROPPED_LOG_LINES
 from bleepstore.monitoring.target_counts import TargetStatus, target_statuses
 from bleepstore.secret import Secret
+from bleepstore.shares import even_part
 from bleepstore.storage import Measure, StorageFault
 
 if TYPE_CHECKING:
@@ -118,15 +120,27 @@ async def _measures(engine: Any) -> Sequence[Measure]:
 
 
 async def _buckets(services: Services) -> Sequence[tuple[BucketRecord, Usage]]:
-    """The first buckets by name, with their usage."""
+    """The first buckets by name, with their usage. If there are too many, the first of each account."""
     metadata = services.metadata
     try:
         page = await metadata.all_buckets(after="", limit=MOST_BUCKETS)
         buckets = [bucket for bucket in page.entries if isinstance(bucket, BucketRecord)]
+        if page.truncated:
+            buckets = even_part(await _of_each_account(services, buckets), attrgetter("owner"), MOST_BUCKETS)
         used = await metadata.usages(buckets)
         return [*zip(buckets, used, strict=True)]
     except (MetadataBusy, MetadataUnavailable):
         return ()
+
+
+async def _of_each_account(services: Services, known: Sequence[BucketRecord]) -> list[BucketRecord]:
+    """``known``, and the first buckets of each configured account, by name."""
+    found = (services.accounts.credentials(user.access_key) for user in services.settings.auth.users)
+    buckets = {bucket.name: bucket for bucket in known}
+    for owner in {services.accounts.first.id, *(pair[0].id for pair in found if pair is not None)}:
+        page = await services.metadata.list_buckets(owner, prefix="", after="", limit=MOST_BUCKETS)
+        buckets |= {bucket.name: bucket for bucket in page.entries if isinstance(bucket, BucketRecord)}
+    return [buckets[name] for name in sorted(buckets)]
 
 
 async def _targets(services: Services) -> Mapping[str, TargetStatus]:

@@ -11,7 +11,6 @@ combined from the CRCs of the parts. COMPOSITE is the checksum of the checksums 
 
 from __future__ import annotations
 
-import asyncio
 import base64
 import binascii
 import hashlib
@@ -22,6 +21,7 @@ from functools import cache
 from typing import Any
 
 from bleepstore.errors import S3Error
+from bleepstore.turns import next_turn
 from bleepstore.values import dataclass
 
 FULL_OBJECT = "FULL_OBJECT"
@@ -206,7 +206,7 @@ async def combine_in_turns(algorithm: str, spans: Sequence[tuple[str, int]]) -> 
     """:func:`combine`, with pauses in which other requests can run."""
     value, size = combine(algorithm, spans[:GROUP_SIZE]), 0
     for at in range(GROUP_SIZE, len(spans), GROUP_SIZE):
-        await asyncio.sleep(0)
+        await next_turn()
         size += sum(length for _, length in spans[at - GROUP_SIZE : at])
         value = combine(algorithm, [(value, size), *spans[at : at + GROUP_SIZE]])
     return value

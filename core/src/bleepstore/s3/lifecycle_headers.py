@@ -10,7 +10,7 @@ from urllib.parse import quote
 from bleepstore.exchange import Exchange
 from bleepstore.http.dates import http_date
 from bleepstore.upkeep.lifecycle import LIFECYCLE
-from bleepstore.upkeep.lifecycle.rules import Rules, Version, read_rules
+from bleepstore.upkeep.lifecycle.rules import Rules, Version, read_rules_in_turns
 
 
 async def expiration_headers(x: Exchange, size: int, modified: int, tags: bytes | None) -> dict[str, str]:
@@ -37,4 +37,4 @@ async def _rules(x: Exchange) -> Rules | None:
     if LIFECYCLE not in bucket.documents:
         return None
     stored = await x.services.metadata.bucket_document(bucket.id, LIFECYCLE)
-    return None if stored is None else read_rules(stored, x.services.settings.lifecycle.day)
+    return None if stored is None else await read_rules_in_turns(stored, x.services.settings.lifecycle.day)

@@ -151,9 +151,10 @@ async def _is_kept_by_rule(services: Services, upload: UploadRecord) -> bool:
     stored = await services.metadata.bucket_document(upload.bucket, LIFECYCLE)
     if stored is None or upload.completed is not None:
         return False
-    from bleepstore.upkeep.lifecycle.rules import read_rules  # here, as most stores have no rules
+    from bleepstore.upkeep.lifecycle.rules import read_rules_in_turns  # here, as most stores have no rules
 
-    due = read_rules(stored, services.settings.lifecycle.day).upload_expiration(upload.key, upload.created)
+    rules = await read_rules_in_turns(stored, services.settings.lifecycle.day)
+    due = rules.upload_expiration(upload.key, upload.created)
     return due is not None and due.at > services.clock()
 
 

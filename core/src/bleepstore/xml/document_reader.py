@@ -8,11 +8,11 @@ limits the size of the document.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Collection
 from typing import Any, TypeVar
 
 from bleepstore.errors import S3Error
+from bleepstore.turns import next_turn
 from bleepstore.xml.elements import CONTROL_NAMESPACE, NAMESPACE, XSI, Element, elements
 
 T = TypeVar("T")
@@ -51,8 +51,8 @@ async def read_in_turns(shape: type[T], data: bytes, skipped: Collection[str] | 
     """
     document = _Document(shape, skipped)
     for at in range(0, len(data), PIECE_BYTES):
-        if at:
-            await asyncio.sleep(0)
+        if len(data) > PIECE_BYTES:
+            await next_turn()
         document.feed(data[at : at + PIECE_BYTES])
     return document.close()  # type: ignore[no-any-return]
 

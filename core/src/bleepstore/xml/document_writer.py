@@ -65,7 +65,11 @@ async def write_items(name: str, items: Iterable[T], shape_of: Callable[[T], S])
 def escape(text: str) -> str:
     """Escape text for the content of an element or an attribute."""
     # Most texts contain at most the quotes of an ETag. This check is faster than translate().
-    return text.translate(_TEXT) if _special(text) else text.replace('"', "&quot;")
+    if not _special(text):
+        return text.replace('"', "&quot;")
+    if not text.isprintable():
+        return text.translate(_TEXT)
+    return text.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;").replace('"', "&quot;")
 
 
 def is_plain(text: str) -> bool:

@@ -3,9 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from functools import lru_cache
+from itertools import islice
 from urllib.parse import parse_qsl
 
 from bleepstore.xml.shapes import AnalyticsFilter, MetricsFilter
+
+MAX_TAGS = 10
+"""An object has no more. The header of a refused request can have thousands."""
+
+
+@lru_cache(maxsize=16)
+def _pairs(tags: str) -> frozenset[tuple[str, str]]:
+    """Cached, because a thousand filters can ask for the tags of one object."""
+    first = islice(filter(None, tags.split("&")), MAX_TAGS)
+    return frozenset(parse_qsl("&".join(first), keep_blank_values=True))
 
 
 class ObjectFilter:
@@ -21,7 +33,7 @@ class ObjectFilter:
 
     def has_tags(self, tags: str) -> bool:
         """``tags``: in the form of the header ``x-amz-tagging``, in which they are stored too."""
-        return not self.tags or self.tags <= {*parse_qsl(tags, keep_blank_values=True)}
+        return not self.tags or self.tags <= _pairs(tags)
 
     def __str__(self) -> str:
         """The text in reports: ``prefix=photos/&tag=team:a``. Empty if all objects match."""

@@ -28,6 +28,7 @@ from bleepstore.metadata.commands import PutBucketDocument, digest
 from bleepstore.s3.documents import XML_TYPE, document, read_document
 from bleepstore.s3.listing.paging import make_token, read_token
 from bleepstore.s3.router import BUCKET, row
+from bleepstore.turns import next_turn
 from bleepstore.values import dataclass
 from bleepstore.xml import Fragment
 from bleepstore.xml.configuration_set import dump, element, load
@@ -105,12 +106,14 @@ class IdentifiedConfigurations:
     async def _stored(self, x: Exchange) -> bytes | None:
         if self.name not in x.loaded_bucket.documents:
             return None
+        await next_turn()  # the document can have megabytes
         return await x.services.metadata.bucket_document(x.loaded_bucket.id, self.name)
 
     async def _change(self, x: Exchange, id: str, text: str | None) -> None:
         """Set or with ``None`` remove one configuration, and keep all changes of simultaneous requests."""
         bucket, metadata = x.loaded_bucket.id, x.services.metadata
         for _ in range(MAX_ATTEMPTS):
+            await next_turn()
             stored = await metadata.bucket_document(bucket, self.name)
             configurations = load(stored)
             if text is not None:

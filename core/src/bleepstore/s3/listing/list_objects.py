@@ -18,7 +18,14 @@ from bleepstore.metadata import Listing, ObjectEntry, VersionEntry
 from bleepstore.metadata.columns import ObjectColumns
 from bleepstore.s3.documents import document
 from bleepstore.s3.listing.owners import owner_element
-from bleepstore.s3.listing.paging import is_unreserved, make_token, name_writer, page_size, read_token
+from bleepstore.s3.listing.paging import (
+    at_its_turn,
+    is_unreserved,
+    make_token,
+    name_writer,
+    page_size,
+    read_token,
+)
 from bleepstore.s3.router import BUCKET, READ, row
 from bleepstore.xml import Fragment, escape, is_plain
 from bleepstore.xml.shapes import CommonPrefix, ListBucketResult, Object
@@ -78,13 +85,14 @@ async def objects_page(x: Exchange, *, after: str) -> Listing[ObjectEntry]:
     limit = page_size(x.query)
     if limit == 0:  # as on AWS, the page is empty and marked as the last
         return Listing(entries=(), truncated=False)
-    return await x.services.metadata.list_objects(
+    page = await x.services.metadata.list_objects(
         x.loaded_bucket.id,
         prefix=x.query.get("prefix", ""),
         delimiter=x.query.get("delimiter", ""),
         after=after,
         limit=limit,
     )
+    return await at_its_turn(page)
 
 
 def last_name(page: Listing[ObjectEntry] | Listing[VersionEntry]) -> str:

@@ -14,9 +14,10 @@ from bleepstore.s3.documents import document
 from bleepstore.s3.encryption_headers import key_of_upload
 from bleepstore.s3.lifecycle_headers import abort_headers
 from bleepstore.s3.listing.owners import initiator_element, owner_element
-from bleepstore.s3.listing.paging import page_size
+from bleepstore.s3.listing.paging import SHORT_PAGE, page_size
 from bleepstore.s3.router import OBJECT, WRITE, row
 from bleepstore.s3.upload.part import pending_upload
+from bleepstore.turns import next_turn
 from bleepstore.xml.shapes import ListPartsResult, Part
 
 
@@ -27,6 +28,8 @@ async def list_parts(x: Exchange) -> Reply:
     limit = page_size(x.query, "max-parts")
     marker = integer(x.query.get("part-number-marker") or "0", "part-number-marker", 0, MAX_INTEGER)
     parts = await x.services.metadata.parts(upload.segments, after=marker, limit=limit + 1)
+    if len(parts) > SHORT_PAGE:
+        await next_turn()
     page = parts[:limit]
     truncated = len(parts) > limit > 0
     reply = document(

@@ -10,7 +10,7 @@ from bleepstore.http.dates import iso_time
 from bleepstore.s3.documents import document
 from bleepstore.s3.listing.list_objects import common_prefixes
 from bleepstore.s3.listing.owners import initiator_element, owner_element
-from bleepstore.s3.listing.paging import name_writer, page_size
+from bleepstore.s3.listing.paging import at_its_turn, name_writer, page_size
 from bleepstore.s3.router import BUCKET, READ, row
 from bleepstore.xml.shapes import ListMultipartUploadsResult, MultipartUpload
 
@@ -27,6 +27,7 @@ async def list_multipart_uploads(x: Exchange) -> Reply:
     page = await x.services.metadata.list_uploads(
         x.loaded_bucket.id, prefix=prefix, delimiter=delimiter, after=(key_marker, upload_marker), limit=limit
     )
+    await at_its_turn(page)
     truncated = page.truncated and limit > 0
     last = page.entries[-1] if truncated else None
     return document(

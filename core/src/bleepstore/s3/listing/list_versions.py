@@ -19,7 +19,7 @@ from bleepstore.metadata.replication import TRACKED
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING, place_id, version_seq
 from bleepstore.s3.documents import document
 from bleepstore.s3.listing.list_objects import Write, checksum_elements, last_name, owner_writer, page_fields
-from bleepstore.s3.listing.paging import name_writer, page_size
+from bleepstore.s3.listing.paging import at_its_turn, name_writer, page_size
 from bleepstore.s3.requested_version import is_version_id
 from bleepstore.s3.router import BUCKET, READ, row
 from bleepstore.xml import Fragment, escape
@@ -53,13 +53,14 @@ async def _page(x: Exchange, after: tuple[str, str]) -> Listing[VersionEntry]:
     limit = page_size(x.query)
     if limit == 0:  # as on AWS, the page is empty and marked as the last
         return Listing(entries=(), truncated=False)
-    return await x.services.metadata.list_versions(
+    page = await x.services.metadata.list_versions(
         x.loaded_bucket.id,
         prefix=x.query.get("prefix", ""),
         delimiter=x.query.get("delimiter", ""),
         after=after,
         limit=limit,
     )
+    return await at_its_turn(page)
 
 
 def _marker(x: Exchange, last: VersionEntry) -> str:

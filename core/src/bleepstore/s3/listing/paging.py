@@ -11,13 +11,19 @@ import base64
 import binascii
 import string
 from collections.abc import Callable, Mapping
+from typing import TypeVar
 from urllib.parse import quote
 
 from bleepstore.errors import invalid_argument
+from bleepstore.metadata import Listing
 from bleepstore.s3.arguments import MAX_INTEGER, integer
+from bleepstore.turns import next_turn
 
+T = TypeVar("T")
 PAGE = 1000
 """Maximum number of entries on a page."""
+SHORT_PAGE = 50
+"""A page with more entries can take milliseconds to write."""
 TOKEN_VERSION = 1
 _UNRESERVED = f"{string.ascii_letters}{string.digits}_.-~/".encode()
 """Characters that :func:`urllib.parse.quote` does not change."""
@@ -33,6 +39,13 @@ def page_size(query: Mapping[str, str], name: str = "max-keys") -> int:
         raise invalid_argument(f"Argument {name} must be an integer between 0 and {MAX_INTEGER}", name, text)
     message = f"Provided {name} not an integer or within integer range"
     return min(integer(text, name, 0, MAX_INTEGER, message), PAGE)
+
+
+async def at_its_turn(page: Listing[T]) -> Listing[T]:
+    """Return the page when it may be written, so that many listings at once do not delay other requests."""
+    if len(page.entries) > SHORT_PAGE:
+        await next_turn()
+    return page
 
 
 def name_writer(query: Mapping[str, str]) -> Callable[[str], str]:

@@ -250,19 +250,36 @@ def _tags(stored: bytes | None) -> frozenset[tuple[str, str]]:
 # --- the document -----------------------------------------------------------------------------------------
 
 
-@lru_cache(maxsize=32)
+MAX_CACHED = 32
+_cached: dict[tuple[bytes, int], Rules] = {}
+
+
 def read_rules(stored: bytes, day: int = DAY) -> Rules:
     """Read a bucket document with rules: the default minimum size for transitions, a line feed, and XML.
 
     ``day``: the setting ``lifecycle.day``.
     """
-    _, _, text = stored.partition(b"\n")
-    configuration = xml.read(LifecycleConfiguration, text)
+    rules = _cached.get((stored, day))
+    return rules or _remember(stored, day, xml.read(LifecycleConfiguration, stored.partition(b"\n")[2]))
+
+
+async def read_rules_in_turns(stored: bytes, day: int) -> Rules:
+    """:func:`read_rules` for the event loop: parsing a thousand rules takes a tenth of a second."""
+    rules = _cached.get((stored, day))
+    if rules is not None:
+        return rules
+    return _remember(stored, day, await xml.read_in_turns(LifecycleConfiguration, stored.partition(b"\n")[2]))
+
+
+def _remember(stored: bytes, day: int, configuration: LifecycleConfiguration) -> Rules:
     enabled, disabled = (
         [_rule(rule) for rule in configuration.rules if rule.status == status]
         for status in ("Enabled", "Disabled")
     )
-    return Rules(enabled, disabled, day=day)
+    if len(_cached) >= MAX_CACHED:
+        _cached.pop(next(iter(_cached)), None)
+    rules = _cached[stored, day] = Rules(enabled, disabled, day=day)
+    return rules
 
 
 def date(text: str) -> int | None:

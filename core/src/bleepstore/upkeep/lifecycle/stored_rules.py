@@ -8,7 +8,7 @@ from bleepstore.exchange import Services
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.upkeep.lifecycle import LIFECYCLE
 from bleepstore.upkeep.lifecycle.keep_deleted import ENABLED, KEEP_DELETED, read_setting, rule_of
-from bleepstore.upkeep.lifecycle.rules import Rules, read_rules
+from bleepstore.upkeep.lifecycle.rules import Rules, read_rules, read_rules_in_turns
 
 DOCUMENTS = frozenset({LIFECYCLE, KEEP_DELETED})
 """Names of the bucket documents with rules."""
@@ -26,6 +26,12 @@ class StoredRules(NamedTuple):
         if self.keep_deleted is None:
             return rules
         return Rules((*rules.all, rule_of(self.keep_deleted)), rules.disabled, day=day)
+
+    async def read_in_turns(self, day: int) -> Rules:
+        """Like :meth:`read`, but other tasks run while a long configuration is parsed."""
+        if self.configuration is not None:
+            await read_rules_in_turns(self.configuration, day)  # `read` finds the result in the cache
+        return self.read(day)
 
 
 async def stored_rules(services: Services, bucket: int, *, ended: bool = False) -> StoredRules | None:

@@ -17,6 +17,7 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import AgedVersion, BucketRecord, MetadataFull, Refused, UploadRecord
 from bleepstore.metadata.commands import AbortUpload, DeleteObject, PutObjectDocument
 from bleepstore.metadata.replication import REPLICATION
+from bleepstore.shares import Slots
 from bleepstore.turns import in_turns
 from bleepstore.upkeep.lifecycle.rules import Action, Due, Rules, Version
 from bleepstore.upkeep.lifecycle.stored_rules import StoredRules, stored_rules
@@ -99,11 +100,13 @@ async def uploads(
 class Walk:
     """Does what is due in a bucket when the walk starts."""
 
-    def __init__(self, services: Services, bucket: BucketRecord, stored: StoredRules) -> None:
+    def __init__(self, services: Services, bucket: BucketRecord, stored: StoredRules, turns: Slots) -> None:
+        """``turns``: one slot for all walks of a process."""
+        self._turns = turns
+        self._turn_since: float | None = None
         self._services = services
         self._bucket = bucket
         self._stored = stored
-        self._rules = stored.read(services.settings.lifecycle.day)
         self._now = services.clock()
         self._waiting: list[Callable[[], Awaitable[Any]]] = []
         self.seen = 0
@@ -118,21 +121,46 @@ class Walk:
 
     async def run(self) -> None:
         """Raises RulesChanged and the errors of the engines."""
-        begun = monotonic()
-        async for row, version in aged_versions(self._services, self._bucket, self._rules):
+        rules = await self._stored.read_in_turns(self._services.settings.lifecycle.day)
+        await self._begin_turn()
+        try:
+            await self._walk(rules)
+        finally:
+            self._end_turn()
+
+    async def _begin_turn(self) -> None:
+        await self._turns.acquire(self._bucket.owner)
+        self._turn_since = monotonic()
+
+    def _end_turn(self) -> None:
+        if self._turn_since is not None:
+            self._turn_since = None
+            self._turns.release(self._bucket.owner)
+
+    async def _pause(self) -> None:
+        """Leave at least half of the time to requests. Then the walk of another account can continue."""
+        assert self._turn_since is not None
+        await asyncio.sleep(min(monotonic() - self._turn_since, LONGEST_PAUSE))
+        self._end_turn()
+        await self._begin_turn()
+
+    async def _walk(self, rules: Rules) -> None:
+        async for row, version in aged_versions(self._services, self._bucket, rules):
             self.seen += 1
-            due = self._rules.due(version, self._now)
+            due = rules.due(version, self._now)
             if due is not None and await self._awaits_replication(row):
                 self.left += 1
             elif due is not None:
                 await self._add(partial(self._act, due, row))
-            if self.seen % PAGE == 0:  # use at most half of the time, and leave the rest to requests
-                await asyncio.sleep(min(monotonic() - begun, LONGEST_PAUSE))
-                begun = monotonic()
+            if self.seen % PAGE == 0:
+                await self._pause()
+        count = 0
         async for upload in uploads(self._services, self._bucket):
-            due = self._rules.upload_expiration(upload.key, upload.created)
+            due = rules.upload_expiration(upload.key, upload.created)
             if due is not None and due.at <= self._now:
                 await self._add(partial(self._abort, upload))
+            if (count := count + 1) % PAGE == 0:
+                await self._pause()
         await self._finish()
 
     async def _awaits_replication(self, row: AgedVersion) -> bool:

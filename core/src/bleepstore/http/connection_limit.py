@@ -1,0 +1,97 @@
+"""Limits the connections of a process, and shares them between accounts.
+
+A connection belongs to the account of its last request; without one, to the unsigned clients. A connection
+beyond the limit is a *guest* until its request is authenticated. Then it replaces a connection of the account
+that has the most, or gets 503 if its own account has about as many.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from contextvars import ContextVar
+from time import monotonic
+from typing import Protocol
+
+from bleepstore.errors import S3Error
+
+MAX_GUESTS = 256
+"""With more guests, the oldest one is closed."""
+COUNT_INTERVAL = 10e-6
+"""Seconds between two counts of the accounts' connections, for each connection."""
+ADMISSION: ContextVar[Callable[[str], None] | None] = ContextVar("admission", default=None)
+"""In the request of a guest: call it with the account. It raises S3Error ServiceUnavailable."""
+
+
+class Counted(Protocol):
+    """A connection."""
+
+    transport: asyncio.Transport
+
+    @property
+    def account(self) -> str:
+        """Canonical id of the account of the last request; ``""`` for unsigned clients."""
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether a request is being answered."""
+
+
+class ConnectionLimit:
+    """The connections of one process."""
+
+    def __init__(self, limit: int) -> None:
+        self._limit = limit
+        self._admitted: dict[Counted, None] = {}
+        self.guests: dict[Counted, None] = {}
+        """Like ``_admitted``, a set with the oldest first."""
+        self._by_account: dict[str, list[Counted]] = {}
+        """The last count. The connection to close next is the last in its list."""
+        self._next_count = 0.0
+
+    def add(self, connection: Counted) -> None:
+        if not self.admit_if_free(connection):
+            self.guests[connection] = None
+            if len(self.guests) > MAX_GUESTS:
+                self._close(next(iter(self.guests)))
+
+    def remove(self, connection: Counted) -> None:
+        self._admitted.pop(connection, None)
+        self.guests.pop(connection, None)
+        if len(self._admitted) < self._limit // 2:
+            self._by_account = {}  # it would keep closed connections in memory
+
+    def admit_if_free(self, connection: Counted) -> bool:
+        """Admit a connection unless the limit is reached."""
+        if len(self._admitted) >= self._limit:
+            return False
+        self.guests.pop(connection, None)
+        self._admitted[connection] = None
+        return True
+
+    def admit(self, connection: Counted, account: str) -> None:
+        """Make room for a guest. Raises S3Error ServiceUnavailable."""
+        while connection in self.guests and not self.admit_if_free(connection):
+            by_account = self._count()
+            most = max(by_account.values(), key=len)
+            if len(most) <= len(by_account.get(account, ())) + 1:
+                raise S3Error("ServiceUnavailable", headers={"connection": "close"})
+            if (replaced := most.pop()) in self._admitted:
+                self._close(replaced)
+                by_account.setdefault(account, []).insert(0, connection)
+
+    def _count(self) -> dict[str, list[Counted]]:
+        """Idle connections are closed first, the oldest of them first. Then the newest busy ones."""
+        if monotonic() >= self._next_count or not self._by_account:
+            busy = [one for one in self._admitted if one.is_busy]
+            idle = [one for one in reversed(self._admitted) if not one.is_busy]
+            self._by_account = {}
+            for connection in (*busy, *idle):
+                self._by_account.setdefault(connection.account, []).append(connection)
+            self._next_count = monotonic() + COUNT_INTERVAL * len(self._admitted)
+        return self._by_account
+
+    def _close(self, connection: Counted) -> None:
+        self._admitted.pop(connection, None)
+        self.guests.pop(connection, None)
+        connection.transport.abort()
