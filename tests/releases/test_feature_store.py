@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 import pytest
+from bleepstore.sqlite.feature_levels import oldest_release
 from encrypting_server import wait_for
 from fact_comparison import compare
 from feature_facts import bucket_facts, delivered_facts, proxied_client, stored_facts
@@ -56,6 +57,10 @@ def test_waiting_events_and_replicas_arrive_and_keep_the_feature_level(store: Fe
     assert {key: len(now[key]) for key in now} == {key: len(before[key]) for key in before}
     assert feature_level_of(store.database) == level
     Command(store.server, "scrub").finish()
+
+
+def test_release_is_named_as_the_oldest_that_opens_its_store(tmp_path: Path) -> None:
+    assert oldest_release(feature_level_of(FeatureStore(tmp_path).database)).endswith(RELEASE)
 
 
 def test_encrypted_objects_read_the_same_after_rotation_and_rekey(tmp_path: Path) -> None:
