@@ -37,6 +37,8 @@ class Pages:
 
     origin: str
     made: dict[str, str] = field(default_factory=dict)
+    headers: list[dict[str, str]] = field(default_factory=list)
+    """Of each request."""
 
     def make(self, content: str = "") -> str:
         """The URL of a new page with this in its body."""
@@ -50,6 +52,7 @@ def _pages() -> Iterator[Pages]:
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
+            pages.headers.append({name.lower(): value for name, value in self.headers.items()})
             page = pages.made.get(self.path.partition("?")[0], "").encode()
             self.send_response(200 if page else 404)
             self.send_header("Content-Type", "text/html; charset=utf-8")

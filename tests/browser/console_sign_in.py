@@ -6,8 +6,8 @@ from server_process import FIRST, Account
 from webdriver import Browser
 
 
-def sign_in(browser: Browser, address: str, account: Account = FIRST) -> None:
-    """Enter the keys of an account, as a person does."""
+def sign_in(browser: Browser, address: str, account: Account = FIRST, to: str = "") -> None:
+    """Enter the keys of an account, as a person does. ``to``: the address afterwards, if it is another."""
     browser.go(f"{address}/sign-in")
     browser.run(
         """
@@ -18,4 +18,4 @@ def sign_in(browser: Browser, address: str, account: Account = FIRST) -> None:
         account.access_key,
         account.secret_key,
     )
-    browser.click_until("form:last-of-type button", f"{address}/", but=f"{address}/sign-in")
+    browser.click_until("form:last-of-type button", f"{to or address}/", but=f"{to or address}/sign-in")

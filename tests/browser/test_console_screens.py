@@ -18,7 +18,7 @@ from warm_server import WarmServer
 pytestmark = pytest.mark.system
 
 AXE = Path(__file__).parents[2] / ".tools/axe/node_modules/axe-core/axe.min.js"
-PICTURES = os.environ.get("CONSOLE_PICTURES")
+PICTURES = Path(folder).resolve() if (folder := os.environ.get("CONSOLE_PICTURES")) else None
 LOOKS = {"light": (1280, False), "dark": (1280, True), "narrow": (390, False)}
 LONG = "a_long_name_without_any_spaces_" * 3 + ".txt"
 SIGN_IN = """

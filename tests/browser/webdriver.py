@@ -108,10 +108,18 @@ class Browser:
         """Load a page."""
         self._post("/url", {"url": url})
 
+    def reload(self) -> None:
+        """Load the page again, as the browser's button does."""
+        self._post("/refresh", {})
+
     @property
     def url(self) -> str:
         """Of the page that is shown."""
         return str(self._ask("GET", self._session + "/url"))
+
+    def cookies(self) -> dict[str, str]:
+        """The cookies of the page that is shown, also those that its scripts cannot read."""
+        return {cookie["name"]: cookie["value"] for cookie in self._ask("GET", f"{self._session}/cookie")}
 
     def run(self, script: str, *arguments: object) -> Any:
         """What the body of an asynchronous function returns, called with ``arguments`` in the page."""

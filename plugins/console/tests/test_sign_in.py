@@ -2,6 +2,7 @@
 
 import httpx
 import pytest
+from bleepstore_console.browser_secret import USER
 from bleepstore_console.static_files import STATIC, digest
 from server_process import FIRST
 
@@ -60,6 +61,35 @@ def test_signing_out_ends_the_session_also_for_a_copied_cookie(visitor):
     assert visitor.get("/", headers=copied).status_code == 200
     visitor.post("/sign-out")
     assert visitor.get("/", headers=copied).status_code == 303
+
+
+def test_cookie_has_the_port_of_the_browsers_address_in_its_name(visitor, server):
+    own = visitor.post("/sign-in", data=keys())
+    mapped = {"Host": "localhost:9101", "Origin": "http://localhost:9101"}
+    assert own.headers["set-cookie"].startswith(f"bleepstore-console-{httpx.URL(server.console).port}=")
+    reply = visitor.post("/sign-in", data=keys(), headers=mapped)
+    assert reply.headers["set-cookie"].startswith("bleepstore-console-9101=")
+
+
+def test_session_needs_the_secret_of_its_sign_in(visitor):
+    visitor.post("/sign-in", data=keys(), auth=(USER, "right"))
+    replies = [visitor.get("/", auth=auth) for auth in (None, (USER, "wrong"), (USER, "right"))]
+    assert [reply.status_code for reply in replies] == [303, 303, 200]
+    assert not any("www-authenticate" in reply.headers for reply in replies)
+
+
+def test_password_of_a_proxy_is_not_a_secret_of_the_session(visitor):
+    visitor.post("/sign-in", data=keys(), auth=("ada", "first"))
+    assert visitor.get("/", auth=("ada", "changed")).status_code == 200
+
+
+def test_only_a_page_of_the_console_is_asked_for_a_secret(visitor):
+    replies = [
+        visitor.put("/sign-in?ask"),
+        visitor.put("/sign-in?ask", headers={"Origin": "http://127.0.0.1:9"}),
+        visitor.get("/sign-in?ask"),
+    ]
+    assert ["www-authenticate" in reply.headers for reply in replies] == [True, False, False]
 
 
 @pytest.mark.parametrize("origin", ["http://evil.test", "http://127.0.0.1:9", "http://[", "null", ""])

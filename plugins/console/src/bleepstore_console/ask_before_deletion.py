@@ -13,10 +13,10 @@ from bleepstore_console.visitor import Visitor, screen
 async def ask(visitor: Visitor) -> Response:
     """Name the chosen objects, with a button that deletes them."""
     bucket = visitor.request.path_params["bucket"]
-    async with visitor.large_form(MAX_CHOSEN) as form:
-        keys, prefix = [str(key) for key in form.getlist("key")], str(form.get("prefix", ""))
-        folders = [str(folder) for folder in form.getlist("folder")]
-        search = form.get("search")
+    form = await visitor.large_form(MAX_CHOSEN)
+    keys, prefix = [str(key) for key in form.getlist("key")], str(form.get("prefix", ""))
+    folders = [str(folder) for folder in form.getlist("folder")]
+    search = form.get("search")
     if not keys and not folders:
         raise ClientError(400, "NothingChosen", "Choose at least one object or folder.")
     return await visitor.page(

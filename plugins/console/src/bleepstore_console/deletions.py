@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from bleepstore.client import Client, ClientError
 
-from bleepstore_console.visitor import Visitor
+from bleepstore_console.allowance import gather
+from bleepstore_console.visitor import FIELD_MEMORY, Visitor
 
 AT_ONCE = 20
+MAX_SMALL_DELETION = 200
+"""Keys. Of all sessions of a person, only one remembers a larger deletion."""
 LAST_DELETION = "last_deletion"
 """Name of the session's note with a :class:`Deletion`."""
 
@@ -49,8 +51,14 @@ async def remember_deletion(visitor: Visitor, bucket: str, prefix: str, keys: Se
         is_kept = bool(keys) and await _marker(visitor.client, bucket, keys[0]) is not None
     except ClientError:  # the visitor may not list versions
         return
-    if is_kept:
-        visitor.session.notes[LAST_DELETION] = Deletion(bucket, prefix, keys)
+    if not is_kept:
+        return
+    if len(keys) > MAX_SMALL_DELETION:
+        for session in visitor.session.person.sessions.values():
+            last = session.notes.get(LAST_DELETION)
+            if isinstance(last, Deletion) and len(last.keys) > MAX_SMALL_DELETION:
+                del session.notes[LAST_DELETION]
+    visitor.session.notes[LAST_DELETION] = Deletion(bucket, prefix, keys)
 
 
 def take_last_deletion(visitor: Visitor, bucket: str) -> Sequence[str]:
@@ -59,13 +67,14 @@ def take_last_deletion(visitor: Visitor, bucket: str) -> Sequence[str]:
     return last.keys if isinstance(last, Deletion) and last.bucket == bucket else ()
 
 
-async def keys_below(client: Client, bucket: str, folders: Iterable[str], most: int) -> list[str]:
+async def keys_below(visitor: Visitor, bucket: str, folders: Iterable[str], most: int) -> list[str]:
     """The keys of all objects in these folders. Raises ClientError if there are too many."""
     keys: list[str] = []
     for folder in folders:
         after = ""
         while True:
-            page = await client.list_objects(bucket, prefix=folder, after=after)
+            page = await visitor.client.list_objects(bucket, prefix=folder, after=after)
+            visitor.memory.reserve(sum(len(found.key) + FIELD_MEMORY for found in page.objects))
             keys += [found.key for found in page.objects]
             if len(keys) > most:
                 message = (
@@ -82,7 +91,7 @@ async def undelete(client: Client, bucket: str, keys: Sequence[str]) -> None:
     """Remove the delete markers of these keys. Objects that exist again stay as they are."""
     for at in range(0, len(keys), AT_ONCE):
         group = keys[at : at + AT_ONCE]
-        markers = await asyncio.gather(*(_marker(client, bucket, key) for key in group))
+        markers = await gather(*(_marker(client, bucket, key) for key in group))
         found = [(key, marker) for key, marker in zip(group, markers, strict=True) if marker is not None]
         for failure in await client.delete_objects(bucket, found):
             raise ClientError(403, failure.code, f"{failure.key} was not restored: {failure.message}")

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     import uvicorn
-    from bleepstore.settings import TlsSettings
+    from bleepstore.settings import Settings
 
 CLOSE_TIMEOUT = 5
 """Seconds for running requests when the server stops."""
@@ -30,9 +30,9 @@ async def first_visitor(sockets: Sequence[socket]) -> None:
             listening.close()
 
 
-async def answer(application: Any, sockets: Sequence[socket], tls: TlsSettings) -> None:
+async def answer(application: Any, sockets: Sequence[socket], settings: Settings) -> None:
     """Serve an ASGI application until cancelled."""
-    server = _server(application, tls)
+    server = _server(application, settings)
     serving = asyncio.create_task(server.serve([listening.dup() for listening in sockets]), name="console")
     try:
         await asyncio.shield(serving)
@@ -41,8 +41,9 @@ async def answer(application: Any, sockets: Sequence[socket], tls: TlsSettings) 
         await asyncio.wait((serving,))
 
 
-def _server(application: Any, tls: TlsSettings) -> uvicorn.Server:
+def _server(application: Any, settings: Settings) -> uvicorn.Server:
     import uvicorn
+    from bleepstore.client.pages import page_options
 
     class Server(uvicorn.Server):
         @contextlib.contextmanager
@@ -55,12 +56,9 @@ def _server(application: Any, tls: TlsSettings) -> uvicorn.Server:
             application,
             lifespan="off",
             log_config=None,
-            access_log=False,
-            server_header=False,
-            proxy_headers=False,  # the S3 server applies its own rules to them
-            ws="none",
             timeout_graceful_shutdown=CLOSE_TIMEOUT,
-            ssl_certfile=tls.certificate,
-            ssl_keyfile=tls.key,
+            ssl_certfile=settings.server.tls.certificate,
+            ssl_keyfile=settings.server.tls.key,
+            **page_options(settings),
         )
     )

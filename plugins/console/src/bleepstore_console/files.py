@@ -44,10 +44,17 @@ async def content(visitor: Visitor) -> Response:
     headers = {name: visitor.request.headers[name] for name in ASKED if name in visitor.request.headers}
     version = {"versionId": visitor.query["version"]} if visitor.query.get("version") else {}
     reply = await visitor.client.request(visitor.request.method, f"/{bucket}/{key}", version, headers)
-    sent = {name: reply.headers[name] for name in PASSED_ON if name in reply.headers}
+    # Starlette writes latin-1, and the content encoding is any text of a client.
+    sent = {
+        name: reply.headers[name].encode().decode("latin-1") for name in PASSED_ON if name in reply.headers
+    }
     pieces = aiter(reply)
     if sent.get("content-encoding", "").lower() == "gzip" and reply.status == 200:
-        start = await anext(pieces, b"")
+        try:
+            start = await anext(pieces, b"")
+        except BaseException:
+            await reply.aclose()
+            raise
         pieces = _joined(start, pieces)
         if not start.startswith(GZIP):  # browsers store nothing if the encoding is wrong
             del sent["content-encoding"]

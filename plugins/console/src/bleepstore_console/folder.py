@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import asyncio
 from urllib.parse import parse_qsl
 
 from bleepstore.client import ClientError, Page
 from starlette.responses import RedirectResponse, Response
 
+from bleepstore_console.allowance import gather
 from bleepstore_console.deletions import deletion_path, keys_below, remember_deletion, versioning
+from bleepstore_console.disconnects import while_connected
 from bleepstore_console.object_panel import object_panel
 from bleepstore_console.object_search import Search
 from bleepstore_console.rendering import address
@@ -17,12 +18,15 @@ from bleepstore_console.visitor import Visitor, screen
 
 PAGE = 200
 """Entries of one page."""
+MAX_KEY = 1024
 MAX_CHOSEN = 100_000
 """Objects that are deleted at once."""
 
 
 def parents(prefix: str) -> list[tuple[str, str]]:
-    """Name and prefix of each folder on the way to a prefix."""
+    """Name and prefix of each folder on the way to a prefix. Raises ClientError if it is too long."""
+    if len(prefix) > MAX_KEY:  # the size of the result is the square of its length
+        raise ClientError(400, "KeyTooLongError", f"The name of a folder can have {MAX_KEY:,} bytes.")
     names = prefix.split("/")[:-1]
     return [(name, "/".join(names[: at + 1]) + "/") for at, name in enumerate(names)]
 
@@ -31,7 +35,7 @@ async def show(visitor: Visitor) -> Response:
     """The folder of the URL."""
     bucket, query = visitor.bucket, visitor.query
     prefix, key = query.get("prefix", ""), query.get("object")
-    listing, panel, versions, allowed = await asyncio.gather(
+    listing, panel, versions, allowed = await gather(
         _listing(visitor, bucket, prefix),
         object_panel(visitor, bucket, key),
         versioning(visitor.client, bucket),
@@ -67,11 +71,11 @@ async def _listing(visitor: Visitor, bucket: str, prefix: str) -> Page | None:
 async def delete(visitor: Visitor) -> Response:
     """Delete the objects and folders that were chosen."""
     bucket = visitor.bucket
-    async with visitor.large_form(MAX_CHOSEN) as form:
-        keys, prefix = [str(key) for key in form.getlist("key")], str(form.get("prefix", ""))
-        folders = [str(folder) for folder in form.getlist("folder") if folder]
-        search = form.get("search")
-    keys += await keys_below(visitor.client, bucket, folders, MAX_CHOSEN)
+    form = await visitor.large_form(MAX_CHOSEN)
+    keys, prefix = [str(key) for key in form.getlist("key")], str(form.get("prefix", ""))
+    folders = [str(folder) for folder in form.getlist("folder") if folder]
+    search = form.get("search")
+    keys += await while_connected(visitor.request.receive, keys_below(visitor, bucket, folders, MAX_CHOSEN))
     failed = await visitor.client.delete_objects(bucket, keys)
     remaining = {one.key for one in failed}
     await remember_deletion(visitor, bucket, prefix, [key for key in keys if key not in remaining])

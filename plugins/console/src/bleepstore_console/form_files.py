@@ -15,6 +15,8 @@ from python_multipart.exceptions import FormParserError
 from python_multipart.multipart import MultipartParser, parse_options_header
 from starlette.requests import Request
 
+from bleepstore_console.forms import form_type, slices
+
 ESCAPED = (("%22", '"'), ("%0D", "\r"), ("%0A", "\n"))
 """The characters that browsers escape in names."""
 FILE_END, FORM_END = "file end", "form end"
@@ -51,11 +53,10 @@ class FormFiles:
 
     def __init__(self, request: Request) -> None:
         """Raises ClientError if the request is not a form with files."""
-        _, options = parse_options_header(request.headers.get("content-type", ""))
-        boundary = options.get(b"boundary", b"")
+        _, boundary = form_type(request)
         if not 1 <= len(boundary) <= 200:
             raise ClientError(400, "MalformedForm", "The request is not a form with files.")
-        self._body = request.stream()
+        self._body = slices(request)
         self._parser = MultipartParser(
             boundary,
             {

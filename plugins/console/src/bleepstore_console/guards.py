@@ -3,6 +3,7 @@
 - **Host**: a name that a stranger can register is refused (DNS rebinding), unless it is configured.
 - **Origin**: cookies ignore ports, so any page of this host could send the visitor's cookie. A write needs an
   ``Origin`` that is the console's own address.
+- **Queries** have few parameters, because they are parsed at once.
 - **Replies**: no scripts but the console's own, no frames, no guessing of types, no caching of pages.
 """
 
@@ -13,6 +14,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from bleepstore.client.hosts import is_private_name
+from bleepstore.errors import S3Error
 from starlette.datastructures import MutableHeaders
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse
@@ -48,6 +50,7 @@ HEADERS = {
 }
 """For replies that do not set them."""
 CACHED = "max-age=31536000, immutable"
+MAX_PARAMETERS = 50
 READS = ("GET", "HEAD")
 USUAL_PORTS = {"http": ":80", "https": ":443"}
 
@@ -79,16 +82,28 @@ class Guards:
             await PlainTextResponse(refusal, 403, HEADERS)(scope, receive, send)
             return
 
+        if scope["query_string"].count(b"&") >= MAX_PARAMETERS:
+            await PlainTextResponse("The address has too many parameters.", 414, HEADERS)(
+                scope, receive, send
+            )
+            return
+
+        async def receive_until_broken() -> MutableMapping[str, Any]:
+            try:
+                return await receive()
+            except S3Error:  # the body is invalid or has stopped
+                return {"type": "http.disconnect"}
+
         async def send_with_headers(message: MutableMapping[str, Any]) -> None:
             if message["type"] == "http.response.start":
                 headers = MutableHeaders(scope=message)
-                if request.url.path.startswith(f"{STATIC}/") and message["status"] in (200, 304):
+                if scope["path"].startswith(f"{STATIC}/") and message["status"] in (200, 304):
                     headers.setdefault("cache-control", CACHED)
                 for name, value in HEADERS.items():
                     headers.setdefault(name, value)
             await send(message)
 
-        await self._application(scope, receive, send_with_headers)
+        await self._application(scope, receive_until_broken, send_with_headers)
 
     def _refusal(self, request: Request) -> str | None:
         host = request.headers.get("host", "")

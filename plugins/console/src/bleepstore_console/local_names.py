@@ -6,6 +6,8 @@ Windows has the strictest rules: https://learn.microsoft.com/windows/win32/filei
 from __future__ import annotations
 
 import re
+import sys
+from collections.abc import Callable
 from unicodedata import normalize
 
 FORBIDDEN = re.compile(r'[\x00-\x1f\x7f<>:"\\|?*]')
@@ -34,7 +36,9 @@ def local_part(name: str) -> str:
 class LocalNames:
     """Chooses a path for each key. No two are equal, also on disks that ignore upper and lower case."""
 
-    def __init__(self) -> None:
+    def __init__(self, reserve: Callable[[int], None] = lambda _: None) -> None:
+        """``reserve`` is called with the bytes that each new path needs in memory."""
+        self._reserve = reserve
         self._folders: dict[str, str] = {}
         """The path of each folder, by its prefix. Both end with a slash."""
         self._taken: dict[str, int] = {}
@@ -51,11 +55,11 @@ class LocalNames:
         for name in prefix.split("/")[:-1]:
             known += name + "/"
             if known not in self._folders:
-                self._folders[known] = self._free(path, local_part(name)) + "/"
+                self._folders[known] = self._free(path, local_part(name), is_folder=True) + "/"
             path = self._folders[known]
         return path
 
-    def _free(self, parent: str, name: str) -> str:
+    def _free(self, parent: str, name: str, *, is_folder: bool = False) -> str:
         """A path that is not taken yet."""
         first = path = parent + name
         number = self._taken.get(_compared(first), 0)
@@ -63,6 +67,7 @@ class LocalNames:
         while _compared(path) in self._taken:
             number += 1
             path = f"{parent}{stem or name} ({number}){dot + ending if stem else ''}"
+        self._reserve(3 * sys.getsizeof(path) if is_folder else sys.getsizeof(path))
         self._taken[_compared(first)] = number
         self._taken.setdefault(_compared(path), 0)
         return path

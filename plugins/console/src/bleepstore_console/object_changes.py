@@ -13,6 +13,7 @@ from starlette.routing import Route
 
 from bleepstore_console import folder
 from bleepstore_console.files import file_name
+from bleepstore_console.forms import KIB, FormLimits
 from bleepstore_console.multipart_copy import copy_in_parts
 from bleepstore_console.object_panel import FailedChange, panel_address
 from bleepstore_console.object_properties import SYSTEM_METADATA, Properties, acl_headers
@@ -22,7 +23,7 @@ from bleepstore_console.visitor import Visitor, screen
 
 MAX_COPY = 5 * 1024**3
 """Maximum size of an object that S3 copies with one request."""
-MAX_FIELDS = 300
+FORM = FormLimits(fields=300, size=256 * KIB)
 XMLNS = "http://s3.amazonaws.com/doc/2006-03-01/"
 _METADATA_NAME = re.compile(r"[a-z0-9!#$%&'*+.^_`|~-]+")
 
@@ -125,7 +126,7 @@ def _route(action: str, change: Change) -> Route:
             return RedirectResponse(panel_address(visitor, bucket), 303)
         if not key:  # the path of a request would be that of the bucket
             raise invalid("The address of this page has no object.")
-        form = await visitor.request.form(max_files=0, max_fields=MAX_FIELDS)
+        form = await visitor.fields(FORM)
         try:
             key = await change(visitor, bucket, key, form)
         except ClientError as error:

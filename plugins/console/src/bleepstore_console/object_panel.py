@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -10,6 +9,7 @@ from urllib.parse import quote, urlencode
 
 from bleepstore.client import ClientError
 
+from bleepstore_console.allowance import gather
 from bleepstore_console.object_properties import SYSTEM_METADATA, Properties, read_tags
 from bleepstore_console.object_query import object_query
 from bleepstore_console.previews import preview
@@ -51,7 +51,7 @@ async def object_panel(visitor: Visitor, bucket: str, key: str | None) -> dict[s
         if error.status in (404, 405):  # 405 is the answer for a delete marker
             return {"object": None, "notice": f"{key} is not there any more."}
         raise
-    shown, tags, readers = await asyncio.gather(
+    shown, tags, readers = await gather(
         preview(client, bucket, found, version),
         read_tags(client, bucket, key, version),
         who_can_read(client, bucket, key, version),

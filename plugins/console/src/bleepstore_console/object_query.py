@@ -57,6 +57,7 @@ async def _run(visitor: Visitor, bucket: str, key: str, text: str, source: Objec
     is_cut = False
     async with aclosing(visitor.client.select_object_content(bucket, key, text, source)) as result:
         async for row in result_rows(result):
+            await asyncio.sleep(0)  # one piece of the result can have many wide rows
             if len(rows) == MAX_ROWS:
                 is_cut = True
                 break

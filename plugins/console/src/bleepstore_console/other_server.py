@@ -7,7 +7,7 @@ import socket
 from argparse import ArgumentParser, Namespace
 
 from bleepstore.client import ClientError, HttpTransport, Request, Transport
-from bleepstore.settings import TlsSettings
+from bleepstore.settings import Settings
 from bleepstore.terminal import DONE, CommandFailed, print_result
 from starlette.requests import Request as VisitorRequest
 
@@ -53,7 +53,7 @@ async def _serve(endpoint: str, region: str, listening: socket.socket) -> None:
     port = listening.getsockname()[1]
     print_result(f"console of {endpoint}: http://{HOST}:{port}", "Ctrl-C stops it")
     try:
-        await answer(create_console(server), [listening], TlsSettings())
+        await answer(create_console(server), [listening], Settings())
     finally:
         await transport.aclose()
 

@@ -12,7 +12,9 @@ from bleepstore.exchange import Services
 from bleepstore.secret import Secret
 from bleepstore.settings import DEFAULT_ACCESS_KEY, DEFAULT_SECRET_KEY
 from starlette.requests import Request
+from starlette.types import Receive, Scope, Send
 
+from bleepstore_console.allowance import in_allowance
 from bleepstore_console.application import create_console
 from bleepstore_console.console_server import ConsoleServer
 
@@ -40,11 +42,15 @@ class OwnServer(ConsoleServer):
         if FORWARDED_HOST in request.headers:  # the default key pair does not work through a proxy
             headers.setdefault("via", "1.1 proxy")
         return AsgiTransport(
-            self._application,
+            self._answer,
             client=request.client.host if request.client else "",
             scheme=request.url.scheme,
             headers=headers,
         )
+
+    async def _answer(self, scope: Scope, receive: Receive, send: Send) -> None:
+        # Its time counts for the visitor. It does not pause, because it may hold locks that others need.
+        await in_allowance(self._application(scope, receive, send), pauses=False)
 
     def address(self, request: Request) -> str:
         return self._proxies.origin(super().address(request), "", dict(request.headers))[0]

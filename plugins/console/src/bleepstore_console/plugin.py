@@ -18,7 +18,7 @@ async def serve(services: Services, sockets: Sequence[socket]) -> None:
     from bleepstore_console.embedded_uvicorn import answer
     from bleepstore_console.own_server import own_server
 
-    await answer(own_server(services), sockets, services.settings.server.tls)
+    await answer(own_server(services), sockets, services.settings)
 
 
 class ConsolePlugin:

@@ -9,7 +9,16 @@ from dataclasses import dataclass, replace
 
 from bleepstore.client import Client, ClientError, Object
 
-from bleepstore_console.content_types import GZIP, TEXT, UNKNOWN, charset, detect, essence, kind_of
+from bleepstore_console.content_types import (
+    GZIP,
+    TEXT,
+    UNKNOWN,
+    charset,
+    detect,
+    essence,
+    is_text_encoding,
+    kind_of,
+)
 from bleepstore_console.text_formats import indented, table
 
 START = 64 * 1024
@@ -103,11 +112,12 @@ def _text(content: bytes, declared: str, *, is_cut: bool) -> tuple[str, str] | N
     encoding = next((name for mark, name in _MARKS if content.startswith(mark)), charset(declared))
     if not encoding.startswith("utf-16") and not _BINARY.isdisjoint(content):
         return None
-    for name in (encoding, "windows-1252") if declared.startswith("text/") else (encoding,):
+    names = (encoding, "windows-1252") if declared.startswith("text/") else (encoding,)
+    for name in filter(is_text_encoding, names):
         try:
             text = codecs.getincrementaldecoder(name)().decode(content, final=not is_cut)
             return text.removeprefix("\ufeff"), name
-        except (UnicodeError, LookupError):
+        except UnicodeError:
             continue
     return None
 

@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+from collections.abc import AsyncIterator
 from datetime import UTC, datetime
 from typing import Any
 from urllib.parse import quote, urlencode
 
 import jinja2
+from bleepstore.client.pages import in_turns
+from starlette.responses import HTMLResponse, Response, StreamingResponse
 
 from bleepstore_console.static_files import STATIC
 
 UNITS = ("bytes", "KB", "MB", "GB", "TB", "PB")
 SPANS = ((86_400, "day"), (3600, "hour"), (60, "minute"))
 """Units of time in seconds, and their names."""
+PIECE = 1024 * 1024
+"""Bytes of a page that are sent together. Most pages are smaller."""
 
 
 def size(count: int | None) -> str:
@@ -56,7 +61,7 @@ def day(time: datetime | None, now: datetime | None = None) -> str:
     return "yesterday" if days == 1 else f"{days} days ago" if days <= 7 else f"{time:%-d %b %Y}"
 
 
-def address(path: str, **query: Any) -> str:
+def address(path: str, /, **query: Any) -> str:
     """A URL below the console: the path's parts are quoted, and arguments without value are left out."""
     given = {name: value for name, value in query.items() if value not in (None, "", False)}
     text = quote(path, safe="/")
@@ -81,4 +86,32 @@ _templates = _environment()
 
 def render(template: str, **values: Any) -> str:
     """The text of a template."""
-    return _templates.get_template(template).render(values)
+    return _encoded(_templates.get_template(template).render(values)).decode()
+
+
+async def page_response(template: str, status: int, /, **values: Any) -> Response:
+    """A page that is rendered in turns. A long one is sent while it is rendered."""
+    stream = _templates.get_template(template).stream(values)
+    stream.enable_buffering(100)
+    texts = in_turns(stream)
+
+    async def next_piece() -> bytes:
+        piece = bytearray()
+        while len(piece) < PIECE and (text := await anext(texts, None)) is not None:
+            piece += _encoded(text)
+        return bytes(piece)
+
+    async def pieces(piece: bytes) -> AsyncIterator[bytes]:
+        while piece:
+            yield piece
+            piece = await next_piece()
+
+    first = await next_piece()
+    if len(first) < PIECE:
+        return HTMLResponse(first, status)
+    return StreamingResponse(pieces(first), status, media_type="text/html")
+
+
+def _encoded(text: str) -> bytes:
+    """Metadata and JSON can have halves of surrogate pairs, which UTF-8 does not have."""
+    return text.encode(errors="replace")

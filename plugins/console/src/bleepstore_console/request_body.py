@@ -18,7 +18,7 @@ async def receive(
     Raises its ClientError.
     """
     length = request.headers.get("content-length", "")
-    if not length.isdecimal():
+    if not length.isdecimal() or len(length) > 20:
         raise ClientError(411, "MissingContentLength", "The request has no Content-Length.")
     try:
         response = await store(request.stream(), int(length))

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import re
 from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
@@ -38,6 +39,8 @@ META = "x-amz-meta-"
 MAX_SHOWN = 20
 MAX_ETAGS = MIB
 """Bytes of the ETags of all parts, as JSON."""
+_NUMBER = re.compile(r"[0-9]{1,18}")
+_DATE = re.compile(r"-?[0-9]{1,18}(\.[0-9]{1,18})?")
 
 
 @dataclass(frozen=True)
@@ -99,7 +102,7 @@ async def _continuable(client: Client, bucket: str, upload: Upload) -> Sequence[
     query = {"uploadId": upload.id, "max-parts": "1"}
     async with await client.request("GET", f"/{bucket}/{upload.key}", query) as reply:
         date, size = reply.headers.get(META + DATE, ""), reply.headers.get(META + SIZE, "")
-    if not date or not size.isdecimal():
+    if not _DATE.fullmatch(date) or not _NUMBER.fullmatch(size):  # any client can write metadata
         return ()
     parts = await _stored_parts(client, bucket, upload.key, upload.id, int(size))
     return (Unfinished(upload.key, upload.id, upload.begun, int(size), date, parts),)
@@ -128,7 +131,7 @@ async def show(visitor: Visitor) -> Response:
 def _file(visitor: Visitor) -> tuple[int, str]:
     """The size and the date of the file in the query."""
     size, date = visitor.query.get("size", ""), date_of(visitor)
-    if not size.isdecimal() or date is None:
+    if not _NUMBER.fullmatch(size) or date is None:
         raise ClientError(400, "InvalidArgument", "The query needs the size and the date of the file.")
     return int(size), date
 
@@ -158,7 +161,7 @@ async def put_part(visitor: Visitor) -> Response:
     """Store a part. Returns its ETag."""
     bucket, query = visitor.bucket, visitor.query
     number = query.get("number", "")
-    if not number.isdecimal():
+    if not _NUMBER.fullmatch(number):
         raise ClientError(400, "InvalidArgument", "The query needs the number of the part.")
 
     async def store(body: AsyncIterator[bytes], length: int) -> Response:
@@ -200,10 +203,12 @@ async def _sent_parts(visitor: Visitor, size: int) -> dict[int, Part]:
     if length.isdecimal() and len(length) < 15 and int(length) <= MAX_ETAGS:
         with contextlib.suppress(ValueError, RecursionError):
             etags = json.loads(await visitor.request.body())
-    if not isinstance(etags, dict):
+    if not isinstance(etags, dict) or not all(
+        isinstance(tag, str) and tag.isascii() for tag in etags.values()
+    ):
         raise ClientError(400, "InvalidArgument", "The body needs the ETags of the parts.")
     return {
-        number: Part(number=number, etag=str(etags[str(number)]))
+        number: Part(number=number, etag=etags[str(number)])
         for number in expected_parts(size)
         if str(number) in etags
     }

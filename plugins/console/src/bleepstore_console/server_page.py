@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from typing import NamedTuple
 
 from starlette.responses import Response
 
+from bleepstore_console.allowance import gather
 from bleepstore_console.rendering import duration
 from bleepstore_console.sections import replication_rules
 from bleepstore_console.visitor import Visitor, screen
@@ -44,9 +44,7 @@ class Disk(NamedTuple):
 
 async def show(visitor: Visitor) -> Response:
     """The server, for administrators. In a cluster, the node that answers."""
-    node, running = await asyncio.gather(
-        visitor.client.admin("GET", "server"), visitor.client.admin("GET", "tasks")
-    )
+    node, running = await gather(visitor.client.admin("GET", "server"), visitor.client.admin("GET", "tasks"))
     engines = (node["storage"], node["metadata"])
     measures: Mapping[str, float] = node["storage"]["measures"]
     return await visitor.page(

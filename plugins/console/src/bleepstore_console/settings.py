@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any, NamedTuple
 
@@ -10,6 +9,8 @@ from bleepstore.client import Client, ClientError
 from starlette.datastructures import FormData
 from starlette.responses import RedirectResponse, Response
 
+from bleepstore_console.allowance import gather
+from bleepstore_console.forms import SMALL_FORM, FormLimits
 from bleepstore_console.rendering import address
 from bleepstore_console.rights import rights
 from bleepstore_console.sections import (
@@ -39,9 +40,9 @@ from bleepstore_console.sections.documents import (
 from bleepstore_console.sections.form_values import MAX_DAYS
 from bleepstore_console.visitor import Visitor, screen
 
-MAX_FIELDS = 200
 MAX_TEXT = 1024 * 1024
 """Maximum size of a document in a form, in bytes."""
+FORM = FormLimits(fields=200, size=2 * MAX_TEXT, field_size=MAX_TEXT)
 
 
 class Section(NamedTuple):
@@ -111,24 +112,24 @@ async def save(visitor: Visitor) -> Response:
     section = next((section for section in SECTIONS if section.name == name), None)
     if section is None or section.change is None:
         return RedirectResponse(address(f"/buckets/{bucket}/settings"), 303)
-    async with visitor.request.form(max_files=0, max_fields=MAX_FIELDS, max_part_size=MAX_TEXT) as form:
-        try:
-            if section.document is not None and "document" in form:
-                await write_text(visitor.client, bucket, section.document, str(form["document"]))
-            else:
-                await section.change(visitor.client, bucket, form)
-        except ClientError as error:
-            return await _page(visitor, problem=error, at=name, written=str(form.get("document", "")))
+    form = await visitor.fields(FORM)
+    try:
+        if section.document is not None and "document" in form:
+            await write_text(visitor.client, bucket, section.document, str(form["document"]))
+        else:
+            await section.change(visitor.client, bucket, form)
+    except ClientError as error:
+        return await _page(visitor, problem=error, at=name, written=str(form.get("document", "")))
     return RedirectResponse(address(f"/buckets/{bucket}/settings", saved=name) + f"#{name}", 303)
 
 
 async def delete(visitor: Visitor) -> Response:
     """Delete the bucket."""
-    async with visitor.request.form(max_files=0, max_fields=MAX_FIELDS) as form:
-        try:
-            await deletion.delete(visitor.client, visitor.bucket, form)
-        except ClientError as error:
-            return await _page(visitor, problem=error, at="delete")
+    form = await visitor.fields(SMALL_FORM)
+    try:
+        await deletion.delete(visitor.client, visitor.bucket, form)
+    except ClientError as error:
+        return await _page(visitor, problem=error, at="delete")
     return RedirectResponse("/", 303)
 
 
@@ -138,7 +139,7 @@ async def _page(
     """``problem``: why the section ``at`` was not changed. ``written``: the text that the visitor sent."""
     bucket, client = visitor.bucket, visitor.client
     edited = at if written else visitor.query.get("edit", "")
-    states = await asyncio.gather(*(_state(section, client, bucket) for section in SECTIONS))
+    states = await gather(*(_state(section, client, bucket) for section in SECTIONS))
     shown = [(section, state) for section, state in zip(SECTIONS, states, strict=True) if state is not None]
     source = next((section.document for section, _ in shown if section.name == edited), None)
     document = None if source is None else written or await read_text(client, bucket, source)

@@ -2,19 +2,26 @@
 
 from __future__ import annotations
 
-from bleepstore.client import ClientError
+import re
+from contextlib import suppress
+
+from bleepstore.client import Client, ClientError
 from bleepstore.secret import Secret
-from starlette.requests import Request
+from starlette.requests import ClientDisconnect, Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
+from bleepstore_console.browser_secret import browser_secret, check
 from bleepstore_console.console_server import ConsoleServer
+from bleepstore_console.forms import KIB, FormLimits, read_form
 from bleepstore_console.rendering import render
-from bleepstore_console.sessions import COOKIE, FailedSignIns, Sessions
+from bleepstore_console.session_cookie import delete_cookie, set_cookie, tokens
+from bleepstore_console.sessions import FailedSignIns, Sessions
 
 WRONG_KEYS = ("InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "AuthorizationHeaderMalformed")
 """Errors of a server for unknown keys. A visitor is not told which of the two was wrong."""
-MAX_FORM = 16 * 1024
+FORM = FormLimits(fields=10, size=16 * KIB)
+CALLER_IDENTITY = b"Action=GetCallerIdentity&Version=2011-06-15"
 
 
 def following(request: Request, text: str) -> str:
@@ -43,43 +50,61 @@ async def sign_in(request: Request) -> Response:
     """Check the keys with a call to the server, and begin a session."""
     server: ConsoleServer = request.app.state.server
     failures: FailedSignIns = request.app.state.failures
-    address = server.address(request)
-    async with request.form(max_files=0, max_fields=10, max_part_size=MAX_FORM) as form:
-        access_key, secret_key = str(form.get("access_key", "")).strip(), str(form.get("secret_key", ""))
-        keys = server.default_keys() if "default" in form else (access_key, Secret(secret_key.strip()))
+    try:
+        form = await read_form(request, FORM)
+    except ClientError as error:
+        return page(request, error.message, error.status)
+    except ClientDisconnect:
+        return Response(status_code=400)
+    access_key, secret_key = str(form.get("access_key", "")).strip(), str(form.get("secret_key", ""))
+    keys = server.default_keys() if "default" in form else (access_key, Secret(secret_key.strip()))
     if keys is None or not all(keys):
         return page(request, "Enter both keys.", 400, access_key)
-    if wait := failures.wait(address):
+    attempt, client = (server.address(request), keys[0]), server.client(request, *keys)
+    if wait := failures.wait(attempt):
         return page(request, f"Too many wrong sign-ins. Try again in {wait:.0f} seconds.", 429)
-    failures.add(address)  # before the answer is known, because requests can come at the same time
+    failures.add(attempt)  # before the answer is known, because requests can come at the same time
     try:
-        await server.client(request, *keys).list_buckets()
+        await client.document("GET", "/", {"max-buckets": "1"} if server.is_bleepstore else None)
     except ClientError as error:
         if error.code in WRONG_KEYS:
             return page(request, "These keys are not known to the server.", 403, access_key)
-        failures.forgive(address)
+        failures.forgive(attempt)
         if error.status != 403 or "default" in form:
             return page(request, error.message, error.status, access_key)
         # A user of one bucket may not list all.
     else:
-        failures.forgive(address)
+        failures.forgive(attempt)
     sessions: Sessions = request.app.state.sessions
+    session = sessions.open(await _person(server, client), *keys, browser_secret(request))
     response = RedirectResponse(following(request, request.query_params.get("next", "/")), 303)
-    # Behind a proxy, only the browser knows whether it uses HTTPS.
-    secure = request.headers.get("origin", "").startswith("https:")
-    response.set_cookie(COOKIE, sessions.open(*keys), httponly=True, samesite="strict", secure=secure)
+    set_cookie(request, response, session.token)
     return response
 
 
+async def _person(server: ConsoleServer, client: Client) -> str:
+    """The id of the account or user, who could otherwise pass all limits with new keys; or else the key."""
+    if server.is_bleepstore:
+        with suppress(ClientError):
+            headers = {"content-type": "application/x-www-form-urlencoded"}
+            reply = await client.request("POST", "/", None, headers, CALLER_IDENTITY, service="sts")
+            if user := re.search(r"<UserId>([^<]+)", (await reply.read()).decode(errors="replace")):
+                return f"user {user[1]}"
+    return f"key {client.access_key}"
+
+
 async def sign_out(request: Request) -> Response:
-    request.app.state.sessions.close(request.cookies.get(COOKIE, ""))
+    sessions: Sessions = request.app.state.sessions
+    if session := sessions.find(tokens(request), browser_secret(request)):
+        sessions.close(session)
     response = RedirectResponse("/sign-in", 303)
-    response.delete_cookie(COOKIE, httponly=True, samesite="strict")
+    delete_cookie(request, response)
     return response
 
 
 routes = [
-    Route("/sign-in", show, name="sign-in"),
+    Route("/sign-in", show),
     Route("/sign-in", sign_in, methods=["POST"]),
+    Route("/sign-in", check, methods=["PUT"]),
     Route("/sign-out", sign_out, methods=["POST"]),
 ]

@@ -24,7 +24,7 @@ from bleepstore_console.sent_files import (
     name_is_taken,
     object_headers,
 )
-from bleepstore_console.visitor import Visitor, screen
+from bleepstore_console.visitor import FIELD_MEMORY, Visitor, screen
 
 
 async def put(visitor: Visitor) -> Response:
@@ -50,8 +50,10 @@ async def put_form(visitor: Visitor) -> Response:
     bucket, prefix = visitor.bucket, visitor.query.get("prefix", "")
     stored: list[str] = []
     refused: list[tuple[str, str]] = []
+    visitor.memory.reserve(4 * MIN_PART_SIZE)  # two parts, the next one, and its copy
     try:
         async for file in FormFiles(visitor.request):
+            visitor.memory.reserve(2 * (len(prefix) + len(file.name) + FIELD_MEMORY))  # for the report
             try:
                 await _store(visitor, bucket, prefix + file.name, file)
                 stored.append(file.name)

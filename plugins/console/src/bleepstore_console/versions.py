@@ -73,9 +73,9 @@ async def show_deleted(visitor: Visitor) -> Response:
 async def restore_deleted(visitor: Visitor) -> Response:
     """Bring chosen deleted objects back, or those that were just deleted."""
     bucket = visitor.bucket
-    async with visitor.large_form(MAX_CHOSEN) as form:
-        keys, prefix = [str(key) for key in form.getlist("key")], str(form.get("prefix", ""))
-        is_undo = "undo" in form
+    form = await visitor.large_form(MAX_CHOSEN)
+    keys, prefix = [str(key) for key in form.getlist("key")], str(form.get("prefix", ""))
+    is_undo = "undo" in form
     await undelete(visitor.client, bucket, take_last_deletion(visitor, bucket) if is_undo else keys)
     return RedirectResponse(address(f"/buckets/{bucket}", prefix=prefix), 303)
 

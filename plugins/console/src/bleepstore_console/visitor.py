@@ -3,27 +3,39 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from contextlib import AbstractAsyncContextManager
+from contextlib import ExitStack, suppress
 from functools import cached_property
 from typing import Any
-from urllib.parse import urlsplit
+from urllib.parse import urlencode, urlsplit
 
 from bleepstore.client import Client, ClientError
 from starlette.datastructures import FormData
-from starlette.exceptions import HTTPException
-from starlette.requests import Request
-from starlette.responses import HTMLResponse, JSONResponse, RedirectResponse, Response
+from starlette.requests import ClientDisconnect, Request
+from starlette.responses import JSONResponse, PlainTextResponse, RedirectResponse, Response, StreamingResponse
 from starlette.routing import Route
+from starlette.types import Receive, Scope, Send
 
+from bleepstore_console.allowance import Memory
+from bleepstore_console.browser_secret import browser_secret
 from bleepstore_console.console_server import ConsoleServer
-from bleepstore_console.rendering import render
-from bleepstore_console.sessions import COOKIE, Session, Sessions
+from bleepstore_console.disconnects import while_connected
+from bleepstore_console.forms import KIB, SMALL_FORM, FormLimits, read_form
+from bleepstore_console.guards import READS
+from bleepstore_console.rendering import page_response
+from bleepstore_console.session_cookie import tokens
+from bleepstore_console.sessions import Session
 from bleepstore_console.sidebar import frame, places
 
 MAX_LARGE_FORM = 64 * 1024 * 1024
 """Bytes of a form with many names."""
 MORE_FIELDS = 10
 """Fields of such a form that are not names."""
+MAX_NAME_FIELD = 16 * KIB
+"""Bytes of one of its fields: a key, or the query of a search, with each byte encoded."""
+FIELD_MEMORY = 200
+"""Bytes that a field needs in addition to its text."""
+MAX_PARAMETER = 4096
+"""Characters of a parameter in a URL."""
 SIGNED_OUT = ("InvalidAccessKeyId", "SignatureDoesNotMatch")
 """Errors after which the keys of a session are worth nothing."""
 
@@ -31,10 +43,11 @@ SIGNED_OUT = ("InvalidAccessKeyId", "SignatureDoesNotMatch")
 class Visitor:
     """A person who is signed in, and the request."""
 
-    def __init__(self, request: Request, session: Session, server: ConsoleServer) -> None:
+    def __init__(self, request: Request, session: Session, memory: Memory) -> None:
         self.request = request
         self.session = session
-        self.server = server
+        self.memory = memory
+        self.server: ConsoleServer = request.app.state.server
 
     @cached_property
     def client(self) -> Client:
@@ -55,21 +68,25 @@ class Visitor:
         """A page with the frame that all have."""
         links = await places(self.client, self.session.notes) if self.server.is_bleepstore else ()
         values = {**await frame(self.client, self.query.get("bucket", ""), links), **values}
-        text = render(template, visitor=self, server=self.server, **values)
-        return HTMLResponse(text, status)
+        return await page_response(template, status, visitor=self, server=self.server, **values)
 
     async def form(self) -> dict[str, str]:
         """The texts of a small form."""
-        async with self.request.form(max_files=0, max_fields=10) as form:
-            return {name: text for name, text in form.items() if isinstance(text, str)}
+        return {name: str(text) for name, text in (await self.fields(SMALL_FORM)).items()}
 
-    def large_form(self, most: int) -> AbstractAsyncContextManager[FormData]:
+    async def fields(self, limits: FormLimits) -> FormData:
+        """The fields of a form. Raises ClientError if it is too large."""
+        return await read_form(self.request, limits, self.memory.reserve)
+
+    async def large_form(self, most: int) -> FormData:
         """A form with the names of up to ``most`` objects. Raises ClientError if it needs too much memory."""
         length = self.request.headers.get("content-length", "")
         if not length.isdecimal() or len(length) > 15 or int(length) > MAX_LARGE_FORM:
             message = f"A form can have at most {MAX_LARGE_FORM // 1024**2} MB. Choose fewer objects."
             raise ClientError(413, "EntityTooLarge", message)
-        return self.request.form(max_files=0, max_fields=most + MORE_FIELDS)
+        form = await self.fields(FormLimits(most + MORE_FIELDS, MAX_LARGE_FORM, MAX_NAME_FIELD))
+        self.memory.reserve(FIELD_MEMORY * len(form.multi_items()))
+        return form
 
     def wants_data(self) -> bool:
         """Whether a script of the console asks, and not the browser for a page."""
@@ -86,25 +103,58 @@ Handler = Callable[[Visitor], Awaitable[Response]]
 
 def screen(path: str, handler: Handler, methods: Sequence[str] = ("GET",)) -> Route:
     """A route for people who are signed in. Others sign in first, and come back to the same page."""
+    return Route(path, _Screen(handler), methods=list(methods))
 
-    async def answer(request: Request) -> Response:
-        sessions: Sessions = request.app.state.sessions
-        session = sessions.find(request.cookies.get(COOKIE, ""))
+
+class _Screen:
+    """Answers within the allowance of the visitor, which covers the sending of the response."""
+
+    def __init__(self, handler: Handler) -> None:
+        self._handler = handler
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        # With this version, Starlette sends a stream in this task and does not watch the connection.
+        request = Request({**scope, "asgi": {"version": "3.0", "spec_version": "2.4"}}, receive)
+        session = request.app.state.sessions.find(tokens(request), browser_secret(request))
         if session is None:
-            return sign_in_first(request)
-        visitor = Visitor(request, session, request.app.state.server)
+            await sign_in_first(request)(scope, receive, send)
+            return
+        allowance = session.person.allowance
+        with ExitStack() as running:
+            try:
+                _check_query(request)
+                memory = running.enter_context(allowance.request())
+            except ClientError as error:
+                await _plain_error(request, error)(scope, receive, send)
+                return
+            await allowance.run(self._answer(Visitor(request, session, memory), send))
+
+    async def _answer(self, visitor: Visitor, send: Send) -> None:
+        request = visitor.request
         try:
-            return await handler(visitor)
-        except HTTPException as error:  # a form that is too large
-            message = f"Nothing was changed, because the form is too large. {error.detail}"
-            return await error_page(visitor, ClientError(error.status_code, "InvalidRequest", message))
+            work = self._response(visitor)
+            response = await (while_connected(request.receive, work) if request.method in READS else work)
+        except ClientDisconnect:
+            response = Response(status_code=400)
+        sending = response(request.scope, request.receive, send)
+        with suppress(ClientDisconnect):
+            is_stream = isinstance(response, StreamingResponse)
+            await (while_connected(request.receive, sending) if is_stream else sending)
+
+    async def _response(self, visitor: Visitor) -> Response:
+        try:
+            return await self._handler(visitor)
         except ClientError as error:
             if error.code in SIGNED_OUT:
-                sessions.close(request.cookies.get(COOKIE, ""))
-                return sign_in_first(request)
+                visitor.request.app.state.sessions.close(visitor.session)
+                return sign_in_first(visitor.request)
             return await error_page(visitor, error)
 
-    return Route(path, answer, methods=list(methods))
+
+def _check_query(request: Request) -> None:
+    """Raises ClientError for a long parameter: a page repeats some of them in each of its links."""
+    if any(len(name) + len(text) > MAX_PARAMETER for name, text in request.query_params.items()):
+        raise ClientError(414, "InvalidArgument", "A parameter in the address of this page is too long.")
 
 
 def sign_in_first(request: Request) -> Response:
@@ -112,14 +162,22 @@ def sign_in_first(request: Request) -> Response:
     if wants_data(request):
         return JSONResponse({"message": "You are signed out."}, 401)
     # A form is not sent again. The visitor comes back to the page that has it.
-    page = urlsplit(str(request.url) if request.method == "GET" else request.headers.get("referer", ""))
-    here = (page.path or "/") + (f"?{page.query}" if page.query else "")
-    address = request.url_for("sign-in").include_query_params(next=here)
-    return RedirectResponse(f"{address.path}?{address.query}", 303)
+    here = "/"
+    with suppress(ValueError):
+        page = urlsplit(str(request.url) if request.method == "GET" else request.headers.get("referer", ""))
+        here = (page.path or "/") + (f"?{page.query}" if page.query else "")
+    return RedirectResponse(f"/sign-in?{urlencode({'next': here})}", 303)
 
 
 async def error_page(visitor: Visitor, error: ClientError) -> Response:
     """The server's answer as a sentence."""
-    if visitor.wants_data():
+    if not visitor.wants_data():
+        with suppress(ClientError):  # the frame needs the server too
+            return await visitor.page("error.html", error.status, error=error)
+    return _plain_error(visitor.request, error)
+
+
+def _plain_error(request: Request, error: ClientError) -> Response:
+    if wants_data(request):
         return JSONResponse({"code": error.code, "message": error.message}, error.status)
-    return await visitor.page("error.html", error.status, error=error)
+    return PlainTextResponse(error.message, error.status)

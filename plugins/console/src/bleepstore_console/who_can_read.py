@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
 from urllib.parse import quote
 
 from bleepstore.client import Client, ClientError, Request
 
+from bleepstore_console.allowance import gather
 from bleepstore_console.object_properties import read_grants
 from bleepstore_console.sections.documents import (
     EVERYONE,
@@ -29,7 +29,7 @@ async def who_can_read(client: Client, bucket: str, key: str, version: str | Non
     it is: a policy can be about other objects, and Block Public Access can override both.
     """
     try:
-        (_, grants), policy = await asyncio.gather(
+        (_, grants), policy = await gather(
             read_grants(client, bucket, key, version), _has_public_policy(client, bucket)
         )
     except ClientError as error:

@@ -9,9 +9,10 @@ from bleepstore.client import Client
 from starlette.datastructures import FormData
 
 from bleepstore_console.sections.documents import CORS, new_element, read_element, texts, write_element
-from bleepstore_console.sections.form_values import text
+from bleepstore_console.sections.form_values import invalid, text
 
 METHODS = ("DELETE", "GET", "HEAD", "POST", "PUT")
+MAX_ORIGINS = 2000
 
 
 class Origins(NamedTuple):
@@ -31,7 +32,9 @@ async def read(client: Client, bucket: str) -> Origins:
 
 async def change(client: Client, bucket: str, form: FormData) -> None:
     """Replace all rules."""
-    origins = text(form, "origins").split()
+    origins = text(form, "origins").split(maxsplit=MAX_ORIGINS)
+    if len(origins) > MAX_ORIGINS:
+        raise invalid(f"Enter at most {MAX_ORIGINS:,} origins.")
     if not origins:
         await write_element(client, bucket, CORS, Element("CORSConfiguration"))
         return
