@@ -7,7 +7,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from server_process import FIRST
+from server_process import FIRST, Account
 from sigv4_by_hand import Signer
 
 PATIENCE = 120.0
@@ -51,10 +51,10 @@ class Answer:
 class S3Client:
     """Signs and asks, one request at a time; a connection that was lost is made anew by the next."""
 
-    def __init__(self, port: int) -> None:
+    def __init__(self, port: int, account: Account = FIRST) -> None:
         self._host = f"127.0.0.1:{port}"
         self._connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)
-        self._signer = Signer(FIRST.access_key, FIRST.secret_key)
+        self._signer = Signer(account.access_key, account.secret_key)
 
     def __enter__(self) -> S3Client:
         return self
