@@ -227,7 +227,7 @@ async def test_finished_upload_of_an_old_store_answers_again(old):
     """With what its completion answered, which the older version encoded."""
     async with serving(old, accounts("founder")) as client:
         _, found = await client.services.metadata.object("ledger", "parts")
-        with sqlite3.connect(old / "metadata.db") as db:
+        with contextlib.closing(sqlite3.connect(old / "metadata.db")) as db:
             (upload,) = db.execute("SELECT id FROM uploads WHERE completed IS NOT NULL").fetchone()
         parts = await client.services.metadata.parts(found.segments)
         body = "".join(
