@@ -34,7 +34,7 @@ from bleepstore.s3.requested_version import check_version_id, version_id
 from bleepstore.s3.router import BUCKET, OBJECT, WRITE, row
 from bleepstore.s3.version_headers import DELETE_MARKER, VERSION_ID
 from bleepstore.storage import AccessRefused
-from bleepstore.turns import in_turns
+from bleepstore.turns import in_turns, next_turn
 from bleepstore.upkeep.reports import LOGGING
 from bleepstore.xml.shapes import Delete, DeletedObject, DeleteResult, Error, ObjectIdentifier
 
@@ -86,7 +86,7 @@ async def delete_objects(x: Exchange) -> Reply:
     results: list[DeletedObject | Error] = []
     for at in range(0, len(request.objects), GROUP_SIZE):
         if at:
-            await asyncio.sleep(0)
+            await next_turn()
         results += await _delete_group(x, request.objects[at : at + GROUP_SIZE])
     if LOGGING in x.loaded_bucket.documents:
         x.deletions = [(one.key or "", one.version_id, getattr(one, "code", None) or "") for one in results]
