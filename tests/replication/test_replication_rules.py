@@ -185,7 +185,10 @@ def test_source_itself_and_destination_without_object_lock_are_refused(s3, sourc
 def test_user_cannot_have_objects_copied_that_it_may_not_read_or_write(server, source, copy):
     rights = [
         allow("PutReplicationConfiguration", source),
-        allow("GetObject", f"{source}/in/*"),
+        *(
+            allow(f"GetObject{part}", f"{source}/in/*")
+            for part in ("", "Version", "Tagging", "VersionTagging", "Acl", "VersionAcl", "Annotation")
+        ),
         allow("ReplicateObject", f"{copy}/*"),
         allow("ReplicateDelete", f"{copy}/*"),
     ]

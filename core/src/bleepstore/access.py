@@ -63,6 +63,17 @@ class User:
     tags: Mapping[str, str] = field(default_factory=dict, compare=False)
 
 
+class ServiceCaller(NamedTuple):
+    """The server, when it writes replicas, reports or logs for the configuration of a bucket."""
+
+    bucket: str
+    """Name of the bucket with the configuration."""
+    owner: str
+    """Canonical id of its owner."""
+    names: tuple[str, ...] = ("s3.amazonaws.com",)
+    """The names of the service in policies."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Identity:
     """Who sent a request. ``account`` is ``None`` for anonymous requests."""
@@ -76,6 +87,8 @@ class Identity:
     iam_seq: int | None = None
     """User and access key are valid while the ``iam_seq`` of the metadata engine has this value; ``None``:
     until the server stops."""
+    service: ServiceCaller | None = None
+    """Set if the server writes for the configuration of a bucket. ``account`` is then the first one."""
 
     @property
     def anonymous(self) -> bool:

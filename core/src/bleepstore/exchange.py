@@ -96,6 +96,10 @@ class Access:
     rule: str = ""
     """The reason for the decision, for operators: ``statement 2 of the bucket policy denies s3:GetObject``.
     Authorizers may set it when they vote."""
+    key_prefix: str | None = None
+    """Set if a configuration will read or write all objects whose keys have this prefix. Deny if any of them
+    could be denied, and allow only if all are allowed. ``key`` is the prefix followed by ``*``. Without
+    ``facts``, nothing is known about the objects."""
 
 
 class Authorizer(ABC):

@@ -25,7 +25,7 @@ from bleepstore.storage import StorageBackend
 from bleepstore.values import dataclass
 
 PROJECT = "bleepstore"
-API_VERSION = (2, 4)
+API_VERSION = (2, 5)
 """Version of the published modules. Set ``requires_api`` of a plugin to the version it was written for."""
 OLDEST_API_VERSION = (1, 0)
 """Oldest ``requires_api`` that the server accepts. The newest is :data:`API_VERSION`."""

@@ -86,6 +86,14 @@ async def test_export_has_objects_by_age_and_filter(services, store, bucket, con
     }
 
 
+async def test_id_and_filter_are_no_formulas_in_a_spreadsheet(services, bucket, configure, read) -> None:
+    analyses = await configure(**{"-A1": element("-A1", "<Filter><Prefix>a;=A1\t@b</Prefix></Filter>")})
+    await write_exports(services, bucket, analyses)
+    assert {(row["ConfigId"], row["Filter"]) for row in await read("-A1")} == {
+        ("%2DA1", "prefix=a%3B%3DA1%09%40b")
+    }
+
+
 async def test_each_day_adds_rows_once(services, store, configure, read) -> None:
     await configure(all=element("all"))
     schedule = AnalyticsSchedule()
@@ -108,7 +116,12 @@ async def test_failed_destination_affects_no_other(services, store, bucket, conf
     assert [await schedule.round(services) for _ in range(2)] == [1, 0]
     assert await read("all")
     assert "the destination bucket missing does not exist" in caplog.text
-    assert caplog.text.count("the destination bucket foreign belongs to another account") == 1
+    assert (
+        caplog.text.count(
+            "the destination bucket foreign refuses the write: the bucket belongs to another account"
+        )
+        == 1
+    )
 
 
 def row(date: str, group: str = "ALL") -> list[str]:

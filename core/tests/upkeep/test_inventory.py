@@ -133,6 +133,14 @@ async def test_odd_keys_are_url_encoded_in_csv(services, store, bucket, reports,
     assert all(row["Key"].isascii() and " " not in row["Key"] for row in rows)
 
 
+async def test_key_is_no_formula_in_a_spreadsheet(services, store, bucket, reports, rows_of):
+    keys = ["\t=A1", "+A1", "-A1", "=A1", "@A1"]
+    for key in keys:
+        await store.put(bucket, key)
+    rows = await rows_of(await write_report(services, bucket, inventory()))
+    assert [(row["Key"][0], unquote(row["Key"])) for row in rows] == [("%", key) for key in keys]
+
+
 async def test_duckdb_and_pyarrow_read_parquet(services, store, bucket, read, tmp_path):
     """Wire trap 147"""
     for key in ODD:

@@ -1,5 +1,7 @@
 """When inventory reports are written, with a clock that the tests control."""
 
+import asyncio
+
 import pytest
 from bleepstore.metadata.commands import DeleteBucket, PutBucketDocument
 from bleepstore.testing.metadata.kit_store import START
@@ -134,16 +136,28 @@ async def test_deleted_configuration_is_not_tried_again(services, store, configu
     assert not schedule._failed
 
 
+async def test_accounts_take_turns(services, store, configure, caplog):
+    await configure(*(configuration(f"daily-{number}") for number in range(3)))
+    other = await store.make_bucket("other", owner="another")
+    own = element(configuration()).replace(":::reports", ":::other")
+    await store.apply(PutBucketDocument, bucket=other.id, name=INVENTORY, body=dump({"daily": own}))
+    await InventorySchedule().round(services)
+    store.now = MIDNIGHT
+    with caplog.at_level("INFO", "bleepstore.upkeep"):
+        assert await InventorySchedule().round(services) == 4
+    assert any("daily of other" in message for message in caplog.messages[:2])
+
+
 async def test_interrupted_report_is_written_again(services, store, configure, manifests, monkeypatch):
     await configure(configuration())
     await InventorySchedule().round(services)
     store.now = MIDNIGHT
 
     async def killed(*arguments):
-        raise KeyboardInterrupt
+        raise asyncio.CancelledError
 
     monkeypatch.setattr(reports_module, "_run", killed)
-    with pytest.raises(KeyboardInterrupt):
+    with pytest.raises(asyncio.CancelledError):
         await InventorySchedule().round(services)
     assert await manifests() == []
     monkeypatch.undo()

@@ -12,8 +12,7 @@ from bleepstore.admin.processes import Processes
 from bleepstore.auth.decision import is_allowed
 from bleepstore.errors import CODES, S3Error
 from bleepstore.exchange import Access, Exchange, Services
-from bleepstore.metadata import BucketRecord, ObjectRecord
-from bleepstore.metadata.version_ids import NULL_VERSION
+from bleepstore.metadata import BucketRecord
 from bleepstore.values import dataclass
 
 Json: TypeAlias = "dict[str, Any]"
@@ -88,20 +87,17 @@ class Call:
         permission: Permission,
         bucket: BucketRecord,
         key: str | None,
-        record: ObjectRecord | None = None,
         facts: Mapping[str, str | None] | None = None,
     ) -> bool:
         """Whether the caller has a permission of S3 for a key, or for the bucket without a key.
 
-        ``record``: an older version that the caller would name by its id. ``facts``: see ``exchange.Access``.
+        ``facts``: see ``exchange.Access``.
         """
         access = Access(
             identity=self.identity,
             permission=permission,
             bucket=bucket,
-            object=record,
             key=key,
-            version=None if record is None else record.version or NULL_VERSION,
             exchange=self.exchange,
             facts=facts,
         )

@@ -8,31 +8,19 @@ from __future__ import annotations
 import logging
 from dataclasses import asdict
 from datetime import UTC, datetime
-from urllib.parse import parse_qsl
 
 from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.admin.bucket_rights import authorize
 from bleepstore.admin.calls import AdminError, Call, Json, Row, iso
-from bleepstore.auth import acl
-from bleepstore.auth.condition_keys import request_tag_facts
-from bleepstore.auth.controls import public_access
+from bleepstore.admin.undo_rights import UndoRights
+from bleepstore.errors import S3Error
 from bleepstore.events import NOTIFICATION, Origin
-from bleepstore.metadata import BucketRecord, ChangedKey
-from bleepstore.metadata.object_annotations import ANNOTATED
+from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
 from bleepstore.upkeep.undo import Stopped, Undo
 
 PAGE = 1000
 LIST_VERSIONS = Permission(action="s3:ListBucketVersions", right=AclRight.READ, on=Scope.BUCKET)
-READ = Permission(action="s3:GetObject", right=AclRight.READ, on=Scope.OBJECT)
-READ_TAGS = Permission(action="s3:GetObjectTagging", right=AclRight.OWNER, on=Scope.OBJECT)
-READ_ACL = Permission(action="s3:GetObjectAcl", right=AclRight.READ_ACP, on=Scope.OBJECT)
-WRITE = Permission(action="s3:PutObject", right=AclRight.WRITE, on=Scope.BUCKET)
-WRITE_TAGS = Permission(action="s3:PutObjectTagging", right=AclRight.WRITE, on=Scope.BUCKET)
-WRITE_ACL = Permission(action="s3:PutObjectAcl", right=AclRight.WRITE, on=Scope.BUCKET)
-READ_ANNOTATIONS = Permission(action="s3:GetObjectAnnotation", right=AclRight.OWNER, on=Scope.OBJECT)
-WRITE_ANNOTATIONS = Permission(action="s3:PutObjectAnnotation", right=AclRight.WRITE, on=Scope.BUCKET)
-DELETE = Permission(action="s3:DeleteObject", right=AclRight.WRITE, on=Scope.BUCKET)
 
 log = logging.getLogger("bleepstore.admin")
 
@@ -82,11 +70,7 @@ async def undo(call: Call) -> Json:
         who = call.identity.user or call.identity.account
         assert who is not None
         origin = Origin(requester=who.id, address=x.client, request_id=x.request_id).dump()
-
-    async def may(change: ChangedKey) -> bool:
-        return await _may(call, bucket, change)
-
-    work = Undo(call.services, bucket, time, prefix, may, origin)
+    work = Undo(call.services, bucket, time, prefix, UndoRights(x, bucket).may, origin)
     planned, stopped = await work.plan(), None
     times = {"to": _precise(time), "before": _precise(call.services.clock() - 1)}
     if dry_run:
@@ -97,6 +81,8 @@ async def undo(call: Call) -> Json:
         await work.run()
     except Stopped as reason:
         stopped = str(reason)
+    except S3Error as error:  # the caller's access key was deleted
+        stopped = error.message
     done = work.done
     log.info(
         "%s has undone changes in %s since %s: %d objects restored, %d deleted",
@@ -143,43 +129,6 @@ def _time(call: Call, bucket: BucketRecord, text: object, name: str) -> int:
         )
         raise AdminError("InvalidArgument", message)
     return time
-
-
-async def _may(call: Call, bucket: BucketRecord, change: ChangedKey) -> bool:
-    """Whether the caller may make a change with a DeleteObject or a CopyObject."""
-    key = change.key
-    if not change.seq:
-        return await call.may(DELETE, bucket, key)
-    _, record = await call.services.metadata.object(bucket.name, key, change.version or NULL_VERSION)
-    if record is None:
-        return True  # it has just been deleted permanently, and nothing will be restored
-    account, properties = call.identity.account, record.properties
-    if account is None or not account.acts_as(properties.owner):
-        return False  # a copy by this caller would not belong to that account
-    if not (await call.may(READ, bucket, key, record) and await call.may(WRITE, bucket, key)):
-        return False
-    if properties.tags is not None:
-        tags = request_tag_facts(dict(parse_qsl(properties.tags.decode(), keep_blank_values=True)))
-        if not (
-            await call.may(READ_TAGS, bucket, key, record)
-            and await call.may(WRITE_TAGS, bucket, key, facts=tags)
-        ):
-            return False
-    reads = call.services.metadata.annotation_reads if ANNOTATED in bucket.documents else None
-    if (
-        reads is not None
-        and await reads.page(record, limit=1)
-        and not (
-            await call.may(READ_ANNOTATIONS, bucket, key, record)
-            and await call.may(WRITE_ANNOTATIONS, bucket, key)
-        )
-    ):
-        return False
-    if properties.acl is None:
-        return True
-    if acl.is_public(properties.acl) and (await public_access(call.services, bucket)).block_public_acls:
-        return False
-    return await call.may(READ_ACL, bucket, key, record) and await call.may(WRITE_ACL, bucket, key)
 
 
 def _missing(objects: int, size: int) -> str:

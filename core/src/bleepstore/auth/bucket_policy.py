@@ -85,7 +85,14 @@ def _statement(item: dict[str, Any], bucket: str, principals: _Principals) -> St
         resources=resources,
         conditions=conditions,
         excepts_user_alone=principals.binding is None or principals.binding.older,
+        services=_services(principal),
     )
+
+
+def _services(principal: Any) -> frozenset[str]:
+    """The services in a valid ``Principal`` or ``NotPrincipal``."""
+    names = principal.get("Service") if isinstance(principal, dict) else None
+    return frozenset(() if names is None else read_texts(names, "Principal"))
 
 
 def _about(actions: PatternSet, resources: PatternSet, bucket: str) -> set[str]:
@@ -117,7 +124,7 @@ class _Principals:
         for kind, names in value.items():
             for name in read_texts(names, "Principal"):
                 if _SERVICE.fullmatch(name) if kind == "Service" else is_service_account(name):
-                    continue  # an AWS service, which sends no requests here
+                    continue  # a service, and not an account
                 found = EVERYONE if name == EVERYONE and kind == "AWS" else self._find(name)
                 if found is not None:
                     yield found

@@ -15,8 +15,8 @@ from itertools import islice
 from typing import TypeAlias
 from urllib.parse import parse_qsl
 
-from bleepstore.access import account_number
-from bleepstore.auth.actions import OF_VERSIONS
+from bleepstore.access import ServiceCaller, account_number
+from bleepstore.auth.actions import ARN, OF_VERSIONS
 from bleepstore.auth.regions import default_region, region_of
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access
@@ -66,6 +66,8 @@ def value_of(key: str, access: Access) -> Value:
         return None
     if access.facts is not None and key in access.facts:
         return access.facts[key]
+    if access.identity.service is not None and name in _OF_SERVICE:
+        return _OF_SERVICE[name](access.identity.service)
     return None if known.read is None else known.read(access, tag)
 
 
@@ -75,12 +77,12 @@ def normalized(key: str) -> str:
     return name.lower() + slash + tag
 
 
-def is_pending(key: str, access: Access) -> bool:
-    """Whether the value is in the body of the request, which has not been read yet.
+def is_unknown(key: str, access: Access) -> bool:
+    """Whether the value is in the unread body of the request, or depends on objects that it does not name.
 
     When the handler has read the body, it authorizes the request again with ``access.facts``.
     """
-    names = _OF_BODIES.get(access.exchange.operation.name)
+    names = _OF_BODIES.get(access.exchange.operation.name) if access.key_prefix is None else _OF_OBJECTS
     if names is None or access.facts is not None:
         return False
     name = key.partition("/")[0]
@@ -298,17 +300,19 @@ _TAG = _actions("CreateBucket TagResource") | {
 }
 _UNTAG = _actions("UntagResource") | {"iam:UntagPolicy", "iam:UntagUser"}
 _OF_OBJECT = _actions("""
-    DeleteObjectTagging DeleteObjectVersionTagging GetObject GetObjectAcl GetObjectAttributes
-    GetObjectLegalHold GetObjectRetention GetObjectTagging GetObjectVersion GetObjectVersionAcl
-    GetObjectVersionAttributes GetObjectVersionTagging PutObjectAcl PutObjectLegalHold PutObjectRetention
-    PutObjectTagging PutObjectVersionAcl PutObjectVersionTagging
+    DeleteObjectAnnotation DeleteObjectTagging DeleteObjectVersionTagging GetObject GetObjectAcl
+    GetObjectAnnotation GetObjectAttributes GetObjectLegalHold GetObjectRetention GetObjectTagging
+    GetObjectTorrent GetObjectVersion GetObjectVersionAcl GetObjectVersionAttributes
+    GetObjectVersionForReplication GetObjectVersionTagging GetObjectVersionTorrent ListObjectAnnotations
+    PutObjectAcl PutObjectAnnotation PutObjectLegalHold PutObjectRetention PutObjectTagging
+    PutObjectVersionAcl PutObjectVersionTagging RestoreObject UpdateObjectEncryption
 """)
-"""The actions of AWS's list, and the actions on object locks. PutObject and DeleteObject do not have the key,
-so existing tags cannot protect an object from being replaced or deleted."""
+"""All actions that read or change a part of an existing object. As on AWS, PutObject and DeleteObject do not
+have the key, so existing tags cannot protect an object from being replaced or deleted."""
 _OF_VERSION = _actions("""
-    DeleteObjectVersion DeleteObjectVersionTagging GetObjectVersion GetObjectVersionAcl
-    GetObjectVersionAttributes GetObjectVersionTagging GetObjectVersionTorrent PutObjectVersionAcl
-    PutObjectVersionTagging
+    DeleteObjectAnnotation DeleteObjectVersion DeleteObjectVersionTagging GetObjectAnnotation GetObjectVersion
+    GetObjectVersionAcl GetObjectVersionAttributes GetObjectVersionTagging GetObjectVersionTorrent
+    ListObjectAnnotations PutObjectAnnotation PutObjectVersionAcl PutObjectVersionTagging
 """)
 
 # For these keys, calls to IAM set the values in ``access.facts``.
@@ -429,6 +433,29 @@ OF_PROPERTIES = frozenset(
     if name.startswith(("s3:x-amz-", "s3:object-lock-")) and "s3:PutObject" in key.actions
 )
 """Condition keys for the headers that set the properties of a new object."""
+_OF_OBJECTS = OF_ENTRIES | OF_PROPERTIES | {OBJECT_TAG, _OBJECT_TAG_KEYS}
+"""Condition keys that describe an object, and not the request."""
+_OF_SERVICE: dict[str, Callable[[ServiceCaller], Value]] = {
+    "aws:sourcearn": lambda service: ARN + service.bucket,
+    "aws:sourceaccount": lambda service: account_number(service.owner),
+    "s3:authtype": lambda _: "REST-HEADER",
+    "s3:signatureversion": lambda _: "AWS4-HMAC-SHA256",
+    "aws:principalisawsservice": lambda _: "true",
+    "aws:principalservicename": lambda service: service.names[0],
+    "aws:principalservicenameslist": lambda service: service.names,
+    **dict.fromkeys(
+        (
+            "aws:principalaccount",
+            "aws:principalarn",
+            "aws:principaltype",
+            "aws:sourceip",
+            "aws:username",
+            USER_ID,
+        ),
+        lambda _: None,
+    ),
+}
+"""The keys that have other values if the server writes replicas, reports or logs."""
 _OF_BODIES = {
     "RenameObject": OF_PROPERTIES | {OBJECT_TAG, _OBJECT_TAG_KEYS},
     "CreateBucket": frozenset({LOCATION, RESOURCE_TAG, _TAG_KEYS}),

@@ -18,40 +18,53 @@ async def vote(access: Access) -> Decision:
     """Ask all authorizers: an explicit deny wins, then any allow."""
     answer = _ABSTAIN
     for authorizer in access.exchange.services.authorizers:
+        earlier_rule = access.rule
         decision = await authorizer.authorize(access)
         if decision is _ALLOW:
             answer = _ALLOW
         elif decision is not _ABSTAIN:  # also a wrong return value, such as `False`
+            if access.rule is earlier_rule:
+                access.rule = f"the authorizer {type(authorizer).__name__} denies {_action(access)}"
             return _DENY
     return answer
 
 
-async def is_allowed(access: Access) -> bool:
-    """Whether the identity may do this. The default is no. Sets ``access.rule`` to the rule that decided."""
+async def decide(access: Access) -> Decision:
+    """ALLOW, DENY for an explicit deny, or ABSTAIN if nothing allows the access.
+
+    Sets ``access.rule`` to the rule that decided. It is a text for people: use only the result in code.
+    """
     decision, user = await vote(access), access.identity.user
     if user is None or decision is _DENY:
-        return decision is _ALLOW
+        return decision
     # Imported here, because it takes 1 MB and most servers have no users.
     from bleepstore.auth.user_policy import user_decision
 
     access.rule = ""
-    # The policies of a user can only give rights that its account has.
     given = await user_decision(access, user)
-    if given is not _ABSTAIN:
-        if given is _ALLOW and decision is not _ALLOW:
+    if given is _DENY:
+        return given
+    if given is _ALLOW:
+        # The policies of a user can only give rights that its account has.
+        if decision is not _ALLOW:
             access.rule = f"{access.rule}, but the account of user {user.name} does not have this right"
-        return given is _ALLOW and decision is _ALLOW
+        return decision
     # The bucket policy and ACLs can also allow it to this user, or to everyone.
     outside = replace(access, identity=replace(access.identity, account=None), rule="")
     if await vote(outside) is _ALLOW:
         access.rule = outside.rule
-        return True
+        return _ALLOW
     access.rule = access.rule or f"no policy of user {user.name} allows {_action(access)}"
-    return False
+    return _ABSTAIN
+
+
+async def is_allowed(access: Access) -> bool:
+    """Whether the identity may do this. The default is no. Sets ``access.rule``."""
+    return await decide(access) is _ALLOW
 
 
 def refusal(access: Access) -> str:
-    """Why :func:`is_allowed` returned false."""
+    """Why :func:`decide` did not allow the access."""
     return access.rule or f"neither a policy nor an ACL allows {_action(access)}"
 
 

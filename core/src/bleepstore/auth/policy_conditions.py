@@ -18,7 +18,7 @@ from bleepstore.auth.condition_keys import (
     KEYS,
     OF_ENTRIES,
     USER_ID,
-    is_pending,
+    is_unknown,
     normalized,
     value_of,
 )
@@ -67,10 +67,10 @@ class Condition:
         """Whether the result can differ between the objects and versions that one request names."""
         return self.name in OF_ENTRIES
 
-    def holds(self, access: Access, *, unread: bool = False) -> bool:
-        """Whether the request meets the condition. ``unread``: the result if that needs the unread body."""
-        if is_pending(self.key, access):
-            return unread
+    def holds(self, access: Access, *, if_unknown: bool = False) -> bool:
+        """Whether the request meets the condition. ``if_unknown``: the result if its value is unknown."""
+        if is_unknown(self.key, access):
+            return if_unknown
         found = value_of(self.key, access)
         if found is None:
             return self.result_if_missing

@@ -52,9 +52,26 @@ class PatternSet:
 
     def has_prefix(self, prefix: str) -> bool:
         """Whether everything with this prefix is included. False if that is not certain."""
-        return not self.negated and any(
-            pattern.text.endswith("*") and pattern.matches(prefix) for pattern in self.patterns
-        )
+        if self.negated:
+            return not any(_matches_some(pattern, prefix) for pattern in self.patterns)
+        return any(_matches_all(pattern, prefix) for pattern in self.patterns)
+
+    def touches_prefix(self, prefix: str) -> bool:
+        """Whether anything with this prefix is included. True if that is not certain."""
+        return not PatternSet(self.patterns, not self.negated).has_prefix(prefix)
+
+
+def _matches_all(pattern: Wildcard, prefix: str) -> bool:
+    """Whether a pattern matches all texts with a prefix."""
+    return pattern.text.endswith("*") and pattern.matches(prefix)
+
+
+def _matches_some(pattern: Wildcard, prefix: str) -> bool:
+    """Whether a pattern matches any text with a prefix. Its first ``*`` can take the rest of the prefix."""
+    head, star, _ = pattern.text.partition("*")
+    if not star and len(head) < len(prefix):
+        return False
+    return all(wanted in ("?", character) for wanted, character in zip(head, prefix, strict=False))
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,9 +92,15 @@ class Statement:
     """``statement 2 (Private) of the bucket policy``"""
     excepts_user_alone: bool = False
     """``NotPrincipal`` excepts a user even if the list lacks its account, as in older releases."""
+    services: frozenset[str] = frozenset()
+    """The services among the principals, such as ``s3.amazonaws.com``."""
 
     def names(self, access: Access) -> bool:
-        """Whether the statement is about the caller."""
+        """Whether the statement is about the caller. An allow for everyone is not about the service."""
+        service = access.identity.service
+        if service is not None:
+            is_listed = not self.services.isdisjoint(service.names)
+            return (is_listed or (EVERYONE in self.principals and not self.allow)) is not self.not_principal
         if EVERYONE in self.principals:
             return not self.not_principal
         account, user = access.identity.account, access.identity.user
@@ -89,7 +112,7 @@ class Statement:
             return not has_account
         if user.boundary is not None:
             return True
-        # The list must have the user and its account. `is_allowed` removes the account when it asks again.
+        # The list must have the user and its account. `decide` removes the account when it asks again.
         return not (has_user and (has_account or account is None or self.excepts_user_alone))
 
     def may_hold(self, access: Access) -> bool:
@@ -103,13 +126,20 @@ class Statement:
         )
 
     def applies(self, access: Access, action: str, resource: str) -> bool:
-        """Whether the statement is about this request."""
-        return (
-            self.names(access)
-            and self.actions.has(action)
-            and self.resources.has(resource)
+        """Whether the statement is about this request.
+
+        With ``access.key_prefix``, an allow must be about all these objects, and a deny about any of them.
+        """
+        if not (self.names(access) and self.actions.has(action)):
+            return False
+        if access.key_prefix is None:
             # Before the body is read, a condition about it is met for an allow, and not met for a deny.
-            and all(condition.holds(access, unread=self.allow) for condition in self.conditions)
+            matches, if_unknown = self.resources.has(resource), self.allow
+        else:
+            has = self.resources.has_prefix if self.allow else self.resources.touches_prefix
+            matches, if_unknown = has(resource.removesuffix("*")), not self.allow
+        return matches and all(
+            condition.holds(access, if_unknown=if_unknown) for condition in self.conditions
         )
 
 

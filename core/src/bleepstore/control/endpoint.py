@@ -15,13 +15,14 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
-from bleepstore.access import AclRight, Permission, Scope
+from bleepstore.access import AclRight, Decision, Permission, Scope
+from bleepstore.auth.decision import decide
 from bleepstore.control import job_calls, job_rights, resource_tags
 from bleepstore.errors import S3Error
-from bleepstore.exchange import Exchange, ExchangeWrapper, Handler, Operation, Reply
+from bleepstore.exchange import Access, Exchange, ExchangeWrapper, Handler, Operation, Reply
 from bleepstore.http.entrance import Service
 from bleepstore.http.headers import percent_decode
-from bleepstore.s3.authorization import authorize, authorize_bucket, load
+from bleepstore.s3.authorization import authorize, load
 from bleepstore.s3.error_replies import FAULTS, s3_error
 from bleepstore.s3.pipeline import CONTROL_PATH, wrapped
 
@@ -60,9 +61,8 @@ class S3Control(Service):
 
 async def _authorize(x: Exchange) -> None:
     """Raises S3Error AccessDenied. The right to read the tags through S3 is also valid here."""
-    try:
-        await authorize(x)
-    except S3Error:
-        if x.operation.name != "ListTagsForResource" or " denies " in getattr(x, "refusal", ""):
-            raise
-        await authorize_bucket(x, _READ_TAGGING)
+    if x.operation.name == "ListTagsForResource":
+        access = Access(identity=x.identity, permission=x.operation.permission, bucket=x.bucket, exchange=x)
+        if await decide(access) is Decision.ABSTAIN:
+            x.operation = replace(x.operation, permission=_READ_TAGGING)
+    await authorize(x)

@@ -24,7 +24,7 @@ from bleepstore.access import (
 )
 from bleepstore.auth.actions import ARN, OF_VERSIONS
 from bleepstore.auth.condition_keys import ELSEWHERE, KEYS, normalized
-from bleepstore.auth.decision import is_allowed, refusal
+from bleepstore.auth.decision import decide, refusal
 from bleepstore.auth.user_policy import read_user_policy, user_decision
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange, Load, Operation
@@ -171,10 +171,10 @@ async def _request(
     elif needed != action:
         latest = access.object.version if access.object else None
         access.version = facts.get("s3:versionid") or latest or NULL_VERSION
-    if await is_allowed(access):
-        return "allowed", access.rule or "the owner has all rights, or an ACL grants this"
-    rule = refusal(access)
-    return "explicitDeny" if rule.endswith(f" denies {action}") else "implicitDeny", rule
+    decision = await decide(access)
+    if decision is Decision.ALLOW:
+        return _DECISIONS[decision], access.rule or "the owner has all rights, or an ACL grants this"
+    return _DECISIONS[decision], refusal(access)
 
 
 async def _access(call: Call, identity: Identity, operation: Operation, resource: str) -> Access:

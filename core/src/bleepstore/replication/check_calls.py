@@ -86,7 +86,7 @@ async def _merge(
     destination = await open_destination(services, request.bucket, target.target)
     try:
         if target.target not in replication_settings(services.settings).targets:
-            # The first account signs these requests, and the bucket can have another owner.
+            # The server sends these requests with its own rights, and the bucket can have another owner.
             local = await services.metadata.bucket(target.target)
             if local is not None:
                 await require_listing(call, local)

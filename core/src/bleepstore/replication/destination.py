@@ -1,22 +1,26 @@
 """The bucket that a rule names: a configured target on another server, or a bucket of this server.
 
-Both are written by S3 requests. Those to this server use no socket, and are signed by the first account.
+Both are written by S3 requests. Those to this server use no socket, and their caller is the service
+(:mod:`bleepstore.auth.service_writes`).
 """
 
 from __future__ import annotations
 
 import ssl
-from collections.abc import AsyncIterable, Mapping
+from collections.abc import AsyncIterable, Mapping, MutableMapping
+from functools import partial
+from typing import Any
 from xml.etree.ElementTree import Element
 
 from bleepstore import __version__
+from bleepstore.access import ServiceCaller
 from bleepstore.auth.named_buckets import is_named
 from bleepstore.auth.regions import default_region
-from bleepstore.auth.report_destinations import accepts_replicas
-from bleepstore.client import AsgiTransport, Client, ClientError, HttpTransport, Transport
+from bleepstore.auth.service_writes import as_service, may_accept_replicas
+from bleepstore.client import AsgiTransport, Client, ClientError, HttpTransport
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
-from bleepstore.replication.replica_protocol import IDENTITY, identity
+from bleepstore.replication.replica_protocol import IDENTITY, SCOPE_SERVICES, identity
 from bleepstore.replication.target_settings import ReplicationTarget, replication_settings
 
 USER_AGENT = f"BleepStore-replication/{__version__}"
@@ -107,32 +111,31 @@ def unusable(message: str) -> ClientError:
     return ClientError(400, UNUSABLE, message)
 
 
-async def open_destination(
-    services: Services, source: BucketRecord, name: str, transport: Transport | None = None
-) -> Destination:
-    """The destination with this name, if ``source`` may use it. It sends no request. Raises ClientError.
-
-    ``transport``: reaches this server from a command, which has no ``services.application``.
-    """
+async def open_destination(services: Services, source: BucketRecord, name: str) -> Destination:
+    """The destination with this name, if ``source`` may use it. It sends no request. Raises ClientError."""
     own = identity(services.metadata.store_id, source.id)
     target = replication_settings(services.settings).targets.get(name)
     if target is not None:
         _check_source(services, source, name, target)
         client = _remote_client(services, name, target)
         return Destination(client, target.bucket or name, source=own, keep_encryption=target.keep_encryption)
-    bucket = await services.metadata.bucket(name)
-    if bucket is None or not await accepts_replicas(services.metadata, source, bucket):
+    bucket, caller = await services.metadata.bucket(name), ServiceCaller(source.name, source.owner)
+    if bucket is None or not await may_accept_replicas(services, caller, bucket):
         raise unusable(
             f"Destination bucket must exist: {name} is neither in replication.targets of this server, nor a "
             "bucket that has the same owner or a policy that allows s3:ReplicateObject to s3.amazonaws.com."
         )
-    if transport is None:
-        assert services.application is not None
-        transport = AsgiTransport(services.application, scheme="https")  # for policies that require TLS
+    transport = AsgiTransport(partial(_call, as_service(services, caller)), scheme="https")
     auth, region = services.settings.auth, default_region(services.settings)
     client = Client(transport, auth.access_key, auth.secret_key, region, user_agent=USER_AGENT)
     # Another account could create a bucket with the same name after this one was deleted.
     return Destination(client, name, source=own, headers={"x-amz-expected-bucket-owner": bucket.owner})
+
+
+async def _call(services: Services, scope: MutableMapping[str, Any], receive: Any, send: Any) -> None:
+    """An ASGI application: this server with other authenticators and authorizers."""
+    assert services.application is not None
+    await services.application({**scope, SCOPE_SERVICES: services}, receive, send)
 
 
 def _check_source(services: Services, source: BucketRecord, name: str, target: ReplicationTarget) -> None:

@@ -18,6 +18,8 @@ REPLICA = "x-amz-bleepstore-replica"
 """``VERSION MODIFIED [ETAG]`` in a write, and :data:`CHANGE` in a change of tags, ACL or lock. It begins with
 ``x-amz-``, so it must be signed."""
 CHANGE = "change"
+SCOPE_SERVICES = "bleepstore.services"
+"""Key in the ASGI scope of a request that this server sends to itself: the ``Services`` for the request."""
 EXISTS = "ReplicaExists"
 """Code of the error if the bucket has the version already."""
 MULTIPART_ETAG = re.compile(r"[0-9a-f]{32}-[1-9][0-9]{0,4}")

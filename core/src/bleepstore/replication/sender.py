@@ -48,8 +48,19 @@ BUSY = (MetadataBusy, MetadataUnavailable, MetadataFull, Refused)
 log = logging.getLogger("bleepstore.replication")
 
 
+class Share:
+    """What all senders of one account share, so that more rules do not give it more of the server."""
+
+    def __init__(self, services: Services) -> None:
+        self.local_slots = asyncio.Semaphore(replication_settings(services.settings).parallel)
+        """For the keys that are being sent to buckets of this server."""
+        self.walk = asyncio.Lock()
+
+
 class Sender:
-    def __init__(self, services: Services, reads: ReplicationReads, target: TargetState) -> None:
+    def __init__(
+        self, services: Services, reads: ReplicationReads, target: TargetState, share: Share
+    ) -> None:
         settings = replication_settings(services.settings)
         self._services = services
         self._reads = reads
@@ -58,7 +69,9 @@ class Sender:
         self._link = TargetLink(services, target)
         self._pacing = Pacing(settings.retry_interval / 1000)
         self._tasks = asyncio.TaskGroup()
-        self._slots = asyncio.Semaphore(settings.parallel)
+        is_remote = target.target in settings.targets
+        self._slots = asyncio.Semaphore(settings.parallel) if is_remote else share.local_slots
+        self._walk_turn = share.walk
         self._has_work, self._has_walk, self._reconfigured = asyncio.Event(), asyncio.Event(), asyncio.Event()
         self._has_walked = target.walked != ""
         """Whether the walk has left its start. If it is there again, the bucket has a new configuration."""
@@ -128,26 +141,31 @@ class Sender:
                 await self._copier.record(queued, state=FAILED, error=failures.message(error))
 
     async def _walk(self) -> None:
-        """Queue the existing versions after each new configuration. It uses at most half of the time."""
-        services, target = self._services, self._target
+        """Queue the existing versions after each new configuration."""
         while True:
             await self._has_walk.wait()
             self._has_walk.clear()
             with contextlib.suppress(*BUSY):
-                begun, has_more = monotonic(), True
-                while has_more:
-                    await asyncio.sleep(min(monotonic() - begun, 1))
-                    begun = monotonic()
-                    has_more = await services.metadata.apply(
-                        WalkExisting(
-                            id=services.new_id(),
-                            at=services.clock(),
-                            bucket=target.bucket,
-                            target=target.target,
-                            keys=WALKED_KEYS,
-                        )
-                    )
-                    self._has_walked = True
+                while await self._walk_step():
+                    pass
+
+    async def _walk_step(self) -> bool:
+        """Returns whether more keys follow. The walks of an account use at most half of the time."""
+        services, target = self._services, self._target
+        async with self._walk_turn:
+            begun = monotonic()
+            has_more: bool = await services.metadata.apply(
+                WalkExisting(
+                    id=services.new_id(),
+                    at=services.clock(),
+                    bucket=target.bucket,
+                    target=target.target,
+                    keys=WALKED_KEYS,
+                )
+            )
+            self._has_walked = True
+            await asyncio.sleep(min(monotonic() - begun, 1))
+        return has_more
 
     # --- the keys -----------------------------------------------------------------------------------
 

@@ -7,10 +7,12 @@ import logging
 from typing import TYPE_CHECKING
 
 from bleepstore.exchange import Services
-from bleepstore.metadata.replication import WORKING, TargetState
+from bleepstore.metadata.replication import WORKING, ReplicationReads, TargetState
+from bleepstore.shares import ACCOUNT
+from bleepstore.turns import in_turns
 
 if TYPE_CHECKING:
-    from bleepstore.replication.sender import Sender
+    from bleepstore.replication.sender import Sender, Share
 
 POLL_INTERVAL = 0.2
 """Seconds between two checks for queued versions. Other processes and nodes queue them, too."""
@@ -26,21 +28,16 @@ async def run_senders(services: Services) -> None:
     """Start, wake and stop senders until cancelled. Raises the errors of the engine."""
     reads = services.metadata.replication
     running: dict[tuple[int, str], tuple[Sender, asyncio.Task[None]]] = {}
+    shares: dict[str, Share] = {}
     try:
         while reads is not None:
             targets = {(state.bucket, state.target): state for state in await reads.targets()}
             for place, (_, task) in list(running.items()):
                 if task.done() or place not in targets:
                     await _stop([running.pop(place)[1]])
-            for place, state in targets.items():
+            async for place, state in in_turns(targets.items()):
                 if place not in running:
-                    from bleepstore.replication.sender import Sender  # most servers never need a client
-
-                    sender = Sender(services, reads, state)
-                    running[place] = (
-                        sender,
-                        asyncio.create_task(_run(sender, state), name=f"replication {place}"),
-                    )
+                    running[place] = await _start(services, reads, state, shares)
                 running[place][0].wake(state)
             working = sum(state.state == WORKING for state in targets.values())
             services.report(
@@ -51,8 +48,21 @@ async def run_senders(services: Services) -> None:
         await _stop([task for _, task in running.values()])
 
 
-async def _run(sender: Sender, target: TargetState) -> None:
+async def _start(
+    services: Services, reads: ReplicationReads, target: TargetState, shares: dict[str, Share]
+) -> tuple[Sender, asyncio.Task[None]]:
+    from bleepstore.replication.sender import Sender, Share  # most servers never need a client
+
+    bucket = await services.metadata.bucket(target.bucket_name)
+    owner = "" if bucket is None else bucket.owner
+    sender = Sender(services, reads, target, shares.setdefault(owner, Share(services)))
+    name = f"replication {(target.bucket, target.target)}"
+    return sender, asyncio.create_task(_run(sender, target, owner), name=name)
+
+
+async def _run(sender: Sender, target: TargetState, owner: str) -> None:
     """An error of one sender does not stop the others."""
+    ACCOUNT.set(owner)
     try:
         await sender.run()
     except Exception:

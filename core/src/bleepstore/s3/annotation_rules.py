@@ -5,7 +5,7 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/annotations-ove
 
 from __future__ import annotations
 
-from bleepstore.access import AclRight, Permission, Scope
+from bleepstore.auth.object_permissions import READ_ANNOTATIONS, SET_NEW_ANNOTATIONS
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import CopySource, Exchange
 from bleepstore.metadata import BucketRecord, Committed, Encryption, ObjectRecord
@@ -16,9 +16,6 @@ from bleepstore.s3.authorization import denied, may
 
 MAX_NAME_BYTES = 512
 DIRECTIVE = "x-amz-object-annotation-directive"
-READ_ANNOTATIONS = Permission(action="s3:GetObjectAnnotation", right=AclRight.OWNER, on=Scope.OBJECT)
-SET_NEW_ANNOTATIONS = Permission(action="s3:PutObjectAnnotation", right=AclRight.WRITE, on=Scope.BUCKET)
-"""Needed to write a copy with annotations. ACLs grant it together with the right to write."""
 
 
 def requested_name(x: Exchange) -> str:

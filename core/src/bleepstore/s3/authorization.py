@@ -1,4 +1,4 @@
-"""Authorization of requests. No other module of ``s3/`` calls the authorizers.
+"""Authorization of requests. Handlers ask the authorizers through this module.
 
 The row of an operation contains the permissions that it needs: ``permission`` for the requested resource, and
 ``source`` for the copy source. The pipeline authorizes each request before it calls the handler. A handler
@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, TypeVar
 from bleepstore.access import AclRight, Decision, Permission, Scope, account_number
 from bleepstore.auth.actions import POLICY_ACTIONS
 from bleepstore.auth.decision import is_allowed, refusal, vote
+from bleepstore.auth.object_permissions import READ_TAGS
 from bleepstore.auth.refusal_reasons import access_denied
 from bleepstore.auth.regions import region_of
 from bleepstore.auth.signers import renewed_identity
@@ -36,8 +37,6 @@ T = TypeVar("T")
 
 MAY_LIST = Permission(action="s3:ListBucket", right=AclRight.READ, on=Scope.BUCKET)
 """The permission of ListObjects. If a key is missing, clients with it get a 404, and others a 403."""
-READ_TAGS = Permission(action="s3:GetObjectTagging", right=AclRight.OWNER, on=Scope.OBJECT)
-"""The permission of GetObjectTagging. Also needed to copy tags, and to see their number in a reply."""
 _OF_MARKERS = frozenset(
     f"{verb}Object{noun}"
     for verb in ("Get", "Put", "Delete")
@@ -49,8 +48,6 @@ _MARKER_AS_SOURCE = (
 )
 READ_RETENTION = Permission(action="s3:GetObjectRetention", right=AclRight.OWNER, on=Scope.OBJECT)
 READ_HOLD = Permission(action="s3:GetObjectLegalHold", right=AclRight.OWNER, on=Scope.OBJECT)
-SET_NEW_TAGS = Permission(action="s3:PutObjectTagging", right=AclRight.WRITE, on=Scope.BUCKET)
-"""Needed to write an object with tags. ACLs grant it together with the right to write."""
 # Without a policy only the bucket's owner may set and bypass locks, also for objects of other accounts.
 SET_RETENTION = Permission(action="s3:PutObjectRetention", right=AclRight.OWNER, on=Scope.BUCKET)
 SET_HOLD = Permission(action="s3:PutObjectLegalHold", right=AclRight.OWNER, on=Scope.BUCKET)
@@ -353,6 +350,8 @@ def denied(x: Exchange, headers: Mapping[str, str] | None = None, hidden: str = 
     user, message = x.identity.user, None
     if user is not None:
         message = f"User: {user.arn} is not authorized to perform this operation: {x.refusal}"
+    elif x.identity.service is not None:
+        message = f"The destination refuses the replica: {x.refusal}"
     error = S3Error("AccessDenied", message, headers=headers)
     error.add_note(hidden + x.refusal)
     return error

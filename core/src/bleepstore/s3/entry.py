@@ -32,6 +32,7 @@ from bleepstore.http.mounting import below_root
 from bleepstore.http.reply_writer import AsgiWriter, ReplyWriter, Send
 from bleepstore.monitoring.shared_counter import DAMAGED_READS
 from bleepstore.objects.body import BodyStream
+from bleepstore.replication.replica_protocol import SCOPE_SERVICES
 from bleepstore.s3.console_redirect import redirect_to_console
 from bleepstore.s3.error_replies import FAULTS, error_reply
 from bleepstore.s3.reply_observers import call_observers, fast_call
@@ -127,6 +128,7 @@ class S3Entry:
             await self._other(scope, receive, send)
             return
         x = self._exchange(scope["method"], path, scope["query_string"], client, scope["scheme"], root)
+        x.services = scope.get(SCOPE_SERVICES, x.services)
         await self._serve(x, scope["headers"], receive, AsgiWriter(send))
 
     def _is_outside_s3(self, raw_path: bytes, headers: Sequence[tuple[bytes, bytes]], client: str) -> bool:

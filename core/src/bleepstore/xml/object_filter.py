@@ -7,6 +7,7 @@ from functools import lru_cache
 from itertools import islice
 from urllib.parse import parse_qsl
 
+from bleepstore.csv_cells import encoded_cell
 from bleepstore.xml.shapes import AnalyticsFilter, MetricsFilter
 
 MAX_TAGS = 10
@@ -36,9 +37,10 @@ class ObjectFilter:
         return not self.tags or self.tags <= _pairs(tags)
 
     def __str__(self) -> str:
-        """The text in reports: ``prefix=photos/&tag=team:a``. Empty if all objects match."""
-        parts = [f"prefix={self.prefix}"] if self.prefix else []
-        return "&".join([*parts, *sorted(f"tag={key}:{value}" for key, value in self.tags)])
+        """The text in reports: ``prefix=photos/&tag=team:a``, percent-encoded. Empty if all objects match."""
+        parts = [f"prefix={encoded_cell(self.prefix)}"] if self.prefix else []
+        tags = sorted(f"tag={encoded_cell(key)}:{encoded_cell(value)}" for key, value in self.tags)
+        return "&".join([*parts, *tags])
 
 
 class FilterIndex:

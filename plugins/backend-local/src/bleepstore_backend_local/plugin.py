@@ -30,7 +30,7 @@ class LocalPlugin:
     """Blobs on the local disk."""
 
     name = "local"
-    requires_api = (2, 0)
+    requires_api = (2, 5)
 
     @hookimpl
     def bleepstore_storage_backends(self) -> Iterable[StorageSpec]:

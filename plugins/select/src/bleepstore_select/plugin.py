@@ -17,7 +17,7 @@ class SelectPlugin:
     """SQL queries on CSV, JSON and Parquet objects."""
 
     name = "select"
-    requires_api = (2, 4)
+    requires_api = (2, 5)
 
     @hookimpl
     def bleepstore_sections(self) -> Iterable[SectionSpec]:

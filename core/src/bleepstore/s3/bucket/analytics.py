@@ -8,9 +8,11 @@ from __future__ import annotations
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
+from bleepstore.s3.bucket.author_rights import Author
 from bleepstore.s3.bucket.configuration_checks import check_destination, check_filter
 from bleepstore.s3.bucket.identified_configurations import IdentifiedConfigurations
 from bleepstore.xml.configuration_set import ANALYTICS
+from bleepstore.xml.object_filter import ObjectFilter
 from bleepstore.xml.shapes import AnalyticsConfiguration, ListBucketAnalyticsConfigurationResult
 
 
@@ -25,7 +27,13 @@ async def _check(x: Exchange, requested: AnalyticsConfiguration) -> None:
     assert destination is not None
     if export.output_schema_version != "V_1" or destination.format != "CSV":
         raise S3Error("MalformedXML")
-    await check_destination(x, destination.bucket or "", destination.prefix)
+    from bleepstore.upkeep.reports.analytics_export import export_key
+
+    source, author, filter = x.loaded_bucket, Author(x), ObjectFilter(requested.filter)
+    key = export_key(destination.prefix, source.name, requested.id or "")
+    await check_destination(x, destination.bucket or "", key, is_prefix=False)
+    await author.require_listing(source, filter.prefix, versions=False)
+    await author.require_objects(source, filter.prefix, ["s3:GetObjectTagging"] if filter.tags else [])
 
 
 ANALYTICS_CONFIGURATIONS = IdentifiedConfigurations(

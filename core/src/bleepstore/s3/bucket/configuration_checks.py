@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
-from bleepstore.access import AclRight, Permission, Scope
+from bleepstore.access import AclRight, Permission, Scope, ServiceCaller
 from bleepstore.auth.actions import ARN
-from bleepstore.auth.report_destinations import accepts_reports
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
+from bleepstore.metadata import Encryption
 from bleepstore.objects.name_rules import check_key
-from bleepstore.s3.authorization import may
+from bleepstore.s3.bucket.author_rights import Author
 from bleepstore.s3.tags import object_tags
 from bleepstore.xml.shapes import AnalyticsFilter, IntelligentTieringFilter, MetricsFilter, Tag
 
-LONGEST_NAME = 160
-"""Maximum number of bytes that the key of a report has after the prefix and the name of the source bucket."""
+LONGEST_NAME = 94
+"""Maximum number of bytes that the key of an inventory's object has after its folder."""
 PUT_REPORTS = Permission(action="s3:PutObject", right=AclRight.WRITE, on=Scope.BUCKET)
-"""The permission that the client needs for the destination. On AWS, the S3 service needs it instead."""
 
 
 def check_filter(filter: AnalyticsFilter | IntelligentTieringFilter | MetricsFilter | None) -> None:
@@ -37,26 +36,21 @@ def check_filter(filter: AnalyticsFilter | IntelligentTieringFilter | MetricsFil
         check_key(prefix)
 
 
-async def check_destination(x: Exchange, arn: str, prefix: str | None) -> None:
-    """Check the bucket of a report. Raises S3Error InvalidS3DestinationBucket, KeyTooLongError.
+async def check_destination(
+    x: Exchange, arn: str, key: str, *, is_prefix: bool, encryption: Encryption | None = None
+) -> None:
+    """Check the bucket of a report, and the rights to write ``key``, or all keys with this prefix, into it.
 
-    If it belongs to the owner of the source, the client must be allowed to write objects into it: otherwise
-    the server would do this for clients that may not. The policy of another owner's bucket must allow the
-    reports.
+    Raises S3Error InvalidS3DestinationBucket, KeyTooLongError.
     """
+    code, source = "InvalidS3DestinationBucket", x.loaded_bucket
     if not arn.startswith(ARN):
-        message = f"Bucket must be an ARN such as {ARN}reports, not {arn[:100]}."
-        raise S3Error("InvalidS3DestinationBucket", message)
-    source = x.loaded_bucket
-    key = f"{prefix}/{source.name}" if prefix else source.name  # the beginning of all keys
-    check_key(key + "-" * LONGEST_NAME)
+        raise S3Error(code, f"Bucket must be an ARN such as {ARN}reports, not {arn[:100]}.")
+    check_key(key + "-" * LONGEST_NAME * is_prefix)
     destination = await x.services.metadata.bucket(arn.removeprefix(ARN))
-    if destination is None or not await accepts_reports(x.services.metadata, source, destination, f"{key}/"):
-        message = (
-            "The destination bucket does not exist, or belongs to another account and has no policy that "
-            "allows s3.amazonaws.com to write these reports."
-        )
-        raise S3Error("InvalidS3DestinationBucket", message)
-    if destination.owner == source.owner and not await may(x, PUT_REPORTS, key, bucket=destination):
-        message = "You are not allowed to write objects into the destination bucket."
-        raise S3Error("InvalidS3DestinationBucket", message)
+    if destination is None:
+        raise S3Error(code, "The destination bucket does not exist.")
+    caller = ServiceCaller(source.name, source.owner)
+    await Author(x, code).require_reports(
+        caller, destination, key, is_prefix=is_prefix, encryption=encryption
+    )

@@ -9,9 +9,16 @@ from __future__ import annotations
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.objects.name_rules import check_key
+from bleepstore.s3.bucket.author_rights import Author, with_versions
 from bleepstore.s3.bucket.configuration_checks import check_destination
 from bleepstore.s3.bucket.identified_configurations import IdentifiedConfigurations
-from bleepstore.upkeep.reports.inventory_configuration import NEEDS_PYARROW, can_write, report_encryption
+from bleepstore.upkeep.reports.inventory_configuration import (
+    NEEDS_PYARROW,
+    Inventory,
+    can_write,
+    inventory_of,
+    report_encryption,
+)
 from bleepstore.xml.configuration_set import INVENTORY
 from bleepstore.xml.shapes import (
     InventoryConfiguration,
@@ -29,6 +36,17 @@ ObjectLockEventHoldDuration IntelligentTieringAccessTier BucketKeyStatus Checksu
 ObjectAccessControlList ObjectOwner LifecycleExpirationDate IntelligentTieringReferenceDate
 """
 FIELDS = frozenset(_FIELDS.split())
+_READ_BY = {
+    "ObjectAccessControlList": "s3:GetObjectAcl",
+    "ObjectLockRetainUntilDate": "s3:GetObjectRetention",
+    "ObjectLockMode": "s3:GetObjectRetention",
+    "ObjectLockLegalHoldStatus": "s3:GetObjectLegalHold",
+    **dict.fromkeys(
+        ("ReplicationStatus", "EncryptionStatus", "BucketKeyStatus", "LifecycleExpirationDate"),
+        "s3:GetObject",
+    ),
+}
+"""The action that a client needs to read a field. Listings have the other fields."""
 
 
 async def _check(x: Exchange, requested: InventoryConfiguration) -> None:
@@ -52,7 +70,21 @@ async def _check(x: Exchange, requested: InventoryConfiguration) -> None:
     if requested.filter is not None:
         check_key(requested.filter.prefix or "")
     _check_encryption(x, destination.encryption)
-    await check_destination(x, destination.bucket or "", destination.prefix)
+    inventory = inventory_of(requested)
+    folder = inventory.folder(x.loaded_bucket.name)
+    await check_destination(
+        x, destination.bucket or "", folder, is_prefix=True, encryption=inventory.encryption
+    )
+    await _authorize_reads(x, inventory)
+
+
+async def _authorize_reads(x: Exchange, inventory: Inventory) -> None:
+    """The client must be allowed to read all that a report shows. Raises S3Error AccessDenied."""
+    author, actions = Author(x), [_READ_BY[field] for field in inventory.fields if field in _READ_BY]
+    await author.require_listing(x.loaded_bucket, inventory.prefix, versions=inventory.older)
+    await author.require_objects(
+        x.loaded_bucket, inventory.prefix, with_versions(*actions) if inventory.older else actions
+    )
 
 
 def _check_encryption(x: Exchange, encryption: InventoryEncryption | None) -> None:

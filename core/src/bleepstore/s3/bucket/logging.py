@@ -6,12 +6,11 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketLogging.
 
 from __future__ import annotations
 
-from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.auth.regions import region_of
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.objects.name_rules import check_key
-from bleepstore.s3.authorization import may
+from bleepstore.s3.bucket.author_rights import Author
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.upkeep.reports import LOGGING
 from bleepstore.upkeep.reports.access_log_collector import AccessLog
@@ -19,8 +18,6 @@ from bleepstore.upkeep.reports.access_log_target import DATE_SOURCES, Target, ac
 from bleepstore.xml.shapes import BucketLoggingStatus
 
 GRANTS = ("FULL_CONTROL", "READ", "WRITE")
-PUT_LOGS = Permission(action="s3:PutObject", right=AclRight.WRITE, on=Scope.BUCKET)
-"""Needed for the target. On AWS the owner of the target grants it to the log-delivery group."""
 
 
 async def _check(x: Exchange, requested: BucketLoggingStatus) -> BucketLoggingStatus | None:
@@ -45,12 +42,12 @@ async def _check(x: Exchange, requested: BucketLoggingStatus) -> BucketLoggingSt
     target = await x.services.metadata.bucket(enabled.target_bucket or "")
     if target is None or target.owner != source.owner:
         raise S3Error("InvalidTargetBucketForLogging", TargetBucket=enabled.target_bucket or "")
-    region = region_of(x.services.settings, source)
-    key = Target(source.name, source.owner, region, enabled).key(x.now, x.now, x.request_id)
-    check_key(key)
-    if not await may(x, PUT_LOGS, key, bucket=target):
-        raise S3Error("InvalidTargetBucketForLogging", TargetBucket=target.name)
-    await acl_of_logs(x.services, target, enabled.target_grants or ())
+    logs = Target(source.name, source.owner, region_of(x.services.settings, source), enabled)
+    check_key(logs.key(x.now, x.now, x.request_id))
+    acl = await acl_of_logs(x.services, target, enabled.target_grants or ())
+    await Author(x, "InvalidTargetBucketForLogging").require_reports(
+        logs.caller, target, logs.prefix, acl=acl
+    )
     return requested
 
 

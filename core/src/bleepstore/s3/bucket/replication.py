@@ -8,25 +8,32 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections.abc import Collection, Sequence
 
-from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
+from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.metadata.replication import REPLICATION
 from bleepstore.metadata.replication_rules import ENABLED, Rule, rule_of
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.replication.target_settings import replication_settings
-from bleepstore.s3.authorization import authorize_again, denied, may
+from bleepstore.s3.authorization import authorize_again, may_have_changed
+from bleepstore.s3.bucket.author_rights import Author, with_versions
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.s3.bucket.replication_checks import check_rules
 from bleepstore.s3.documents import read_document
-from bleepstore.s3.replica_headers import REPLICATE_DELETE, REPLICATE_OBJECT, stores_replicas
+from bleepstore.s3.replica_headers import stores_replicas
+from bleepstore.turns import in_turns
 from bleepstore.xml.shapes import ReplicationConfiguration
 
 PROBE_TIMEOUT = 5.0
 """Seconds to wait for a target. If it does not answer, the configuration is accepted."""
-READ_OBJECTS = Permission(action="s3:GetObject", right=AclRight.OWNER, on=Scope.BUCKET)
+_CHANGES = (
+    *with_versions("s3:PutObject", "s3:PutObjectTagging", "s3:DeleteObjectTagging"),
+    *("s3:ReplicateTags", "s3:PutObjectAnnotation", "s3:DeleteObjectAnnotation"),
+)
+_LOCK_CHANGES = ("s3:PutObjectRetention", "s3:PutObjectLegalHold", "s3:BypassGovernanceRetention")
 
 log = logging.getLogger("bleepstore.replication")
 
@@ -48,28 +55,55 @@ async def _check(x: Exchange, requested: ReplicationConfiguration) -> Replicatio
     for element in requested.rules:
         element.id = element.id or x.services.new_id()
     rules = [rule_of(rule) for rule in requested.rules if rule.status == ENABLED]
-    for rule in rules:
-        await _authorize(x, rule)
-    names = dict.fromkeys(rule.target for rule in rules)
-    for result in await asyncio.gather(*(_check_target(x, name) for name in names), return_exceptions=True):
-        if result is not None:
-            raise result
-    await authorize_again(x)  # a target can take seconds to answer
+    await _authorize(x, rules)
+    await _check_targets(x, dict.fromkeys(rule.target for rule in rules))
+    if may_have_changed(x):  # a target can take seconds to answer
+        await authorize_again(x)
+        await _authorize(x, rules)
     return requested
 
 
-async def _authorize(x: Exchange, rule: Rule) -> None:
-    """The server must not read or write objects for a client that may not. Raises S3Error AccessDenied."""
-    keys = f"{rule.prefix}*"
-    if not await may(x, READ_OBJECTS, keys):
-        raise denied(x)
-    if rule.target in replication_settings(x.services.settings).targets:
-        return
-    destination = await x.services.metadata.bucket(rule.target)
-    if destination is not None and destination.owner == x.loaded_bucket.owner:
-        for permission in (REPLICATE_OBJECT, REPLICATE_DELETE) if rule.markers else (REPLICATE_OBJECT,):
-            if not await may(x, permission, keys, bucket=destination):
-                raise denied(x)
+async def _authorize(x: Exchange, rules: Sequence[Rule]) -> None:
+    """The client must be allowed to read and write all that the rules copy. Raises S3Error AccessDenied."""
+    author, source = Author(x), x.loaded_bucket
+    targets = replication_settings(x.services.settings).targets
+    async for rule in in_turns(rules):
+        reads = with_versions("s3:GetObject", "s3:GetObjectTagging", "s3:GetObjectAnnotation")
+        if rule.acls:
+            reads += with_versions("s3:GetObjectAcl")
+        if OBJECT_LOCK in source.documents:
+            reads += ("s3:GetObjectRetention", "s3:GetObjectLegalHold")
+        await author.require_objects(
+            source, rule.prefix, reads, ("s3:GetObjectVersionForReplication", "s3:ListObjectAnnotations")
+        )
+        await author.require_listing(source, rule.prefix, versions=True, needs_allow=False)
+        destination = None if rule.target in targets else await x.services.metadata.bucket(rule.target)
+        if destination is not None:
+            await _authorize_writes(author, rule, destination, is_own=destination.owner == source.owner)
+
+
+async def _authorize_writes(author: Author, rule: Rule, destination: BucketRecord, *, is_own: bool) -> None:
+    """``is_own``: the buckets have the same owner. Otherwise the destination's policy allows the service."""
+    needed, changes = ["s3:ReplicateObject"], [*_CHANGES]
+    if rule.markers:
+        needed.append("s3:ReplicateDelete")
+        changes.append("s3:DeleteObject")
+    if rule.acls:
+        changes += with_versions("s3:PutObjectAcl")
+    if OBJECT_LOCK in destination.documents:
+        changes += _LOCK_CHANGES
+    await author.require_objects(destination, rule.prefix, needed if is_own else (), [*needed, *changes])
+
+
+async def _check_targets(x: Exchange, names: Collection[str]) -> None:
+    """Ask all other servers at once, and the buckets of this server one after the other."""
+    targets = replication_settings(x.services.settings).targets
+    async for name in in_turns(name for name in names if name not in targets):
+        await _check_target(x, name)
+    probes = [_check_target(x, name) for name in names if name in targets]
+    for result in await asyncio.gather(*probes, return_exceptions=True):
+        if result is not None:
+            raise result
 
 
 async def _check_target(x: Exchange, name: str) -> None:

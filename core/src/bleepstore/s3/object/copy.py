@@ -10,6 +10,7 @@ from functools import partial
 
 from bleepstore.auth.condition_keys import request_tag_facts
 from bleepstore.auth.controls import owner_and_acl
+from bleepstore.auth.object_permissions import SET_NEW_TAGS
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import CopySource, Exchange, Reply
 from bleepstore.http.conditions import write_condition
@@ -23,7 +24,6 @@ from bleepstore.objects.encryption.customer_keys import CustomerKey
 from bleepstore.objects.store import DEFAULT_ALGORITHM, NewObject
 from bleepstore.s3.annotation_rules import copies_annotations, rekey_copied_annotations
 from bleepstore.s3.authorization import (
-    SET_NEW_TAGS,
     authorize_received,
     denied,
     load_source,

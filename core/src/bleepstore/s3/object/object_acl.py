@@ -8,7 +8,7 @@ from __future__ import annotations
 from bleepstore.auth.controls import acl_document, reject_disabled_acls, requested_acl
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.s3.documents import document, read_body
-from bleepstore.s3.object.object_changes import put_object_document
+from bleepstore.s3.object.object_changes import authorize_facts, put_object_document
 from bleepstore.s3.router import OBJECT, READ_ACP, WRITE_ACP, row
 
 
@@ -21,7 +21,20 @@ async def put_object_acl(x: Exchange) -> Reply:
     """The ACL is a canned ACL, grants in headers, or a document."""
     await reject_disabled_acls(x)
     body = await read_body(x)
-    await put_object_document(x, "acl", lambda: requested_acl(x, body))
+
+    async def allowed_acl() -> bytes | None:
+        stored = await requested_acl(x, body)
+        if (
+            x.identity.service is not None
+        ):  # replicas get their ACL as a document, which has no condition keys
+            from bleepstore.auth.object_facts import acl_facts
+
+            await authorize_facts(
+                x, acl_facts(stored, x.loaded_object.properties.owner, x.loaded_bucket.owner)
+            )
+        return stored
+
+    await put_object_document(x, "acl", allowed_acl)
     return Reply()
 
 

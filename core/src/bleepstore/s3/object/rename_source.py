@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from bleepstore.auth.exact_copies import READ_SOURCE
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange
 from bleepstore.http.headers import percent_decode
@@ -16,7 +17,6 @@ from bleepstore.metadata import ObjectRecord
 from bleepstore.metadata.rename_commands import SOURCE_HEADER
 from bleepstore.objects.name_rules import check_key
 from bleepstore.s3.authorization import denied, may, may_list
-from bleepstore.s3.object.rename_rights import READ_SOURCE
 
 EXACT = "x-amz-bleepstore-exact-source"
 """With the value ``true``, the source is a URL-encoded key, and no other reading is tried."""

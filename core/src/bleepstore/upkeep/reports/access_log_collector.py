@@ -11,6 +11,7 @@ import asyncio
 import hashlib
 import json
 import logging
+from collections import Counter
 from collections.abc import Mapping
 from typing import Any
 
@@ -25,7 +26,7 @@ from bleepstore.upkeep.reports.access_log_line import complete, lines
 INTERVAL = 0.5
 """Seconds between two writes."""
 MOST_WAITING = 4 * 1024 * 1024
-"""Characters after which lines are dropped, because the disk is too slow."""
+"""Characters after which the lines of an account are dropped, because the disk is too slow."""
 
 log = logging.getLogger("bleepstore.upkeep")
 
@@ -37,7 +38,8 @@ class AccessLog:
         self._services = services
         self.files = files
         self._waiting: list[tuple[int, BucketRecord | str, str]] = []
-        self._size = 0
+        self._sizes = Counter[str]()
+        """Characters of the waiting lines, by the owner of their bucket, if it is known."""
         self._dropped = 0
         """Lines that were dropped since the last write."""
         self._targets: dict[int, tuple[int | None, str, Mapping[str, Any]]] = {}
@@ -59,10 +61,11 @@ class AccessLog:
                 if self._finding is None and (isinstance(of, str) or of.id not in self._targets):
                     # At once: the next request may delete the bucket, or the server stops.
                     self._finding = asyncio.create_task(self._find_targets(), name="targets of access logs")
-                if self._size > MOST_WAITING:
+                owner = "" if isinstance(of, str) else of.owner
+                if self._sizes[owner] > MOST_WAITING:
                     self._dropped += 1
                     continue
-                self._size += len(text)
+                self._sizes[owner] += len(text)
                 self._waiting.append((x.now, of, text))
         if self._writing is None:
             self._writing = asyncio.create_task(self._write_soon(), name="access log")
@@ -133,7 +136,7 @@ class AccessLog:
     def _take(self) -> tuple[list[Line], dict[str, Any], int]:
         """The waiting lines whose target is known, the targets, and how many lines were dropped."""
         waiting, dropped = self._waiting, self._dropped
-        self._waiting, self._size, self._dropped = [], 0, 0
+        self._waiting, self._sizes, self._dropped = [], Counter(), 0
         taken, targets = [], {}
         for at, of, text in waiting:
             if isinstance(of, str) or of.id not in self._targets:

@@ -9,18 +9,22 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
+from functools import lru_cache
 from hashlib import sha256
 from pathlib import Path
+from typing import Any
 
 from bleepstore import xml
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable, Refused
 from bleepstore.storage import StorageFault
+from bleepstore.turns import in_turns
 from bleepstore.upkeep.reports.access_log_collector import note_dropped
-from bleepstore.upkeep.reports.access_log_files import LogFiles, read
+from bleepstore.upkeep.reports.access_log_files import Line, LogFiles, read
 from bleepstore.upkeep.reports.access_log_target import Target
+from bleepstore.upkeep.reports.refused_logs import RefusedLogs, full_name
 from bleepstore.xml.shapes import BucketLoggingStatus
 
 POLL_INTERVAL = 1.0
@@ -35,17 +39,19 @@ def delivery(files: LogFiles, interval: float) -> Callable[[Services], Awaitable
     """The background task. ``interval``: seconds after which files are delivered that are not full."""
 
     async def run(services: Services) -> None:
-        next_time, written, failed = 0.0, set[str](), False
+        work = Delivery(services, await asyncio.to_thread(RefusedLogs, files))
+        next_time, retried_at, failed = 0.0, services.metadata.iam_seq, False
         while True:
-            now = time.monotonic()
+            now, seq = time.monotonic(), services.metadata.iam_seq
             due = now >= next_time
             if due:
                 next_time = now + interval
             try:
+                if due or seq != retried_at:  # a policy may have changed
+                    await work.retry_refused()
+                    retried_at = seq
                 for path in await asyncio.to_thread(files.full, services.clock(), all=due):
-                    count = await deliver_file(services, path, written)
-                    services.report("access-log", f"{count} lines in the last file")
-                    written.clear()
+                    await work.deliver(path)
                 failed = False
             except OUTAGES as error:
                 if not failed:
@@ -56,39 +62,104 @@ def delivery(files: LogFiles, interval: float) -> Callable[[Services], Awaitable
     return run
 
 
-async def deliver_file(services: Services, path: Path, written: set[str]) -> int:
-    """Write the lines of a file into their buckets and delete it. Returns the number of lines.
+class Delivery:
+    """Delivers files. All methods raise :data:`OUTAGES`, and can then be called again."""
 
-    ``written``: the keys that an earlier call has written before it failed. Raises :data:`OUTAGES`.
-    """
-    lines, described = await asyncio.to_thread(read, path)
-    targets = {digest: _target(**fields) for digest, fields in described.items()}
-    delivered, _, name = path.name.partition("-")
-    # The digest separates the logs of two buckets with the same target and prefix.
-    unique = {digest: sha256(f"{name} {digest}".encode()).hexdigest()[:16].upper() for digest in targets}
-    objects: dict[tuple[str, str], list[str]] = {}
-    for line in lines:
-        key = targets[line.target].key(line.at, int(delivered), unique[line.target])
-        objects.setdefault((line.target, key), []).append(f"{line.text}\n")
-    for (digest, key), texts in objects.items():
-        if key in written:
-            continue
-        target = targets[digest]
-        try:
-            await target.put(services, key, "".join(texts).encode())
-        except OUTAGES:
-            raise
-        except Exception as error:
-            note_dropped(len(texts), f"bucket {target.bucket} does not accept them: {_reason(error)}")
-        written.add(key)
-    await asyncio.to_thread(path.unlink)
-    return len(lines)
+    def __init__(self, services: Services, refused: RefusedLogs) -> None:
+        self._services = services
+        self._refused = refused
+        self._written = set[tuple[str, str]]()
+        """Target and key of the objects that were written from files that still exist."""
+        self._refusals: dict[str, str] = {}
+        """Why lines wait, by target."""
+        self._count = 0
+        """Lines in the last file."""
+
+    async def deliver(self, path: Path) -> None:
+        """Write the lines of a full file into their buckets, and delete it. Refused lines are kept."""
+        lines, described = await asyncio.to_thread(read, path)
+        by_target: dict[str, list[Line]] = {}
+        async for line in in_turns(lines):
+            by_target.setdefault(line.target, []).append(line)
+        for digest, own in by_target.items():
+            if not await self._write(path.name, own, _target(**described[digest])):
+                dropped = await asyncio.to_thread(self._refused.add, path.name, own, described[digest])
+                if dropped:
+                    note_dropped(
+                        dropped, "refused lines have the maximum size (half of bucket_logging.backlog)"
+                    )
+        await asyncio.to_thread(path.unlink)
+        self._written.clear()
+        self._count = len(lines)
+        self._report()
+
+    async def retry_refused(self) -> None:
+        """Write the refused files of each target, until it refuses one."""
+        waiting = self._refused.by_target()
+        for paths in waiting.values():
+            for path in paths:
+                lines, described = await asyncio.to_thread(_read_if_present, path)
+                if lines and not await self._write(
+                    full_name(path), lines, _target(**described[lines[0].target])
+                ):
+                    break
+                await asyncio.to_thread(self._refused.remove, path)
+                self._written.clear()
+        if waiting:
+            self._report()
+
+    async def _write(self, name: str, lines: Iterable[Line], target: Target) -> bool:
+        """Write the lines of one target from the full file ``name``. Returns ``False`` if they must wait."""
+        delivered, _, unique = name.partition("-")
+        objects: dict[tuple[str, str], list[str]] = {}
+        async for line in in_turns(lines):
+            # The digest separates the logs of two buckets with the same target and prefix.
+            key = target.key(line.at, int(delivered), _unique(unique, line.target))
+            objects.setdefault((line.target, key), []).append(f"{line.text}\n")
+        for (digest, key), texts in objects.items():
+            if (digest, key) in self._written:
+                continue
+            try:
+                await target.put(self._services, key, "".join(texts).encode())
+            except OUTAGES:
+                raise
+            except Exception as error:
+                if isinstance(error, S3Error) and error.code == "AccessDenied":
+                    self._note_refusal(digest, f"the access log of {target.source} waits: {_reason(error)}")
+                    return False
+                note_dropped(len(texts), f"bucket {target.bucket} does not accept them: {_reason(error)}")
+            self._written.add((digest, key))
+        return True
+
+    def _note_refusal(self, digest: str, text: str) -> None:
+        if self._refusals.get(digest) != text:
+            log.warning("%s", text)
+        self._refusals[digest] = text
+
+    def _report(self) -> None:
+        waiting = self._refused.by_target()
+        self._refusals = {digest: text for digest, text in self._refusals.items() if digest in waiting}
+        text = next(iter(self._refusals.values()), f"{self._count} lines in the last file")
+        others = len(self._refusals) - 1
+        self._services.report("access-log", f"{text} (and {others} other logs)" if others > 0 else text)
+
+
+@lru_cache(maxsize=16)
+def _unique(name: str, digest: str) -> str:
+    return sha256(f"{name} {digest}".encode()).hexdigest()[:16].upper()
+
+
+def _read_if_present(path: Path) -> tuple[list[Line], dict[str, Any]]:
+    """An operator can delete the files of refused lines."""
+    return read(path) if path.exists() else ([], {})
 
 
 def _reason(error: Exception) -> str:
     if isinstance(error, Refused):
         return error.detail or error.reason.value
-    return error.message if isinstance(error, S3Error) else repr(error)
+    if isinstance(error, S3Error):
+        return str(getattr(error, "__notes__", [error.message])[0])
+    return repr(error)
 
 
 def _target(*, bucket: str, owner: str, region: str, document: str) -> Target:

@@ -4,6 +4,7 @@
 
     current           all processes of this node append to it
     TIME-UNIQUE       a full file, which waits for its delivery
+    refused/          lines that a policy has refused: see ``refused_logs``
 
 A file has one JSON array a line: ``[TIME, TARGET, LINE]`` for a line of a log, and before the lines of each
 write ``["target", TARGET, {...}]``. A killed process can leave an incomplete line at
@@ -24,6 +25,7 @@ from bleepstore.http.identifiers import random_digits
 from bleepstore.values import dataclass
 
 CURRENT = "current"
+REFUSED = "refused"
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,19 +42,18 @@ class LogFiles:
 
     def __init__(self, folder: Path, *, file_bytes: int, most_bytes: int) -> None:
         """``file_bytes``: size at which a file is full. ``most_bytes``: maximum size of all files."""
-        self._folder = folder
+        self.folder = folder
         self._file_bytes = file_bytes
         self._most_bytes = most_bytes
+        self.most_refused_bytes = most_bytes // 2
 
     def append(self, lines: Sequence[Line], targets: Mapping[str, Any], now: int) -> bool:
         """Append lines whose targets are in ``targets``. Raises OSError.
 
         Returns ``True``, without any effect, if the files would exceed their maximum size.
         """
-        rows: list[Any] = [["target", name, target] for name, target in targets.items()]
-        rows += ([line.at, line.target, line.text] for line in lines)
-        data = "".join(f"{json.dumps(row, separators=(',', ':'))}\n" for row in rows).encode()
-        self._folder.mkdir(mode=0o700, exist_ok=True)
+        data = encode(lines, targets)
+        self.folder.mkdir(mode=0o700, exist_ok=True)
         with self._locked_current() as file:
             size = os.fstat(file).st_size
             if self._size() + len(data) > self._most_bytes:
@@ -72,29 +73,29 @@ class LogFiles:
 
     def full(self, now: int, *, all: bool = False) -> Sequence[Path]:
         """The full files, oldest first. With ``all`` the current file counts as full. Raises OSError."""
-        if not self._folder.is_dir():
+        if not self.folder.is_dir():
             return ()
-        if all and (self._folder / CURRENT).exists():
+        if all and (self.folder / CURRENT).exists():
             with self._locked_current() as file:
                 if os.fstat(file).st_size:
                     self._put_aside(now)
-        return sorted(self._folder.glob("[0-9]*-*"))
+        return sorted(self.folder.glob("[0-9]*-*"))
 
     def _size(self) -> int:
         size = 0
-        with os.scandir(self._folder) as entries:
+        with os.scandir(self.folder) as entries:
             for entry in entries:
                 with contextlib.suppress(FileNotFoundError):  # it was delivered in the meantime
-                    size += entry.stat().st_size
+                    size += self.most_refused_bytes if entry.name == REFUSED else entry.stat().st_size
         return size
 
     def _put_aside(self, now: int) -> None:
-        (self._folder / CURRENT).rename(self._folder / f"{now:013}-{random_digits()[:16].upper()}")
+        (self.folder / CURRENT).rename(self.folder / f"{now:013}-{random_digits()[:16].upper()}")
 
     @contextlib.contextmanager
     def _locked_current(self) -> Any:
         """The descriptor of the current file, which no other process writes or renames in the block."""
-        path = self._folder / CURRENT
+        path = self.folder / CURRENT
         while True:
             file = os.open(path, os.O_RDWR | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600)
             try:
@@ -111,6 +112,13 @@ def _inode(path: Path) -> int | None:
         return path.stat().st_ino
     except FileNotFoundError:
         return None
+
+
+def encode(lines: Sequence[Line], targets: Mapping[str, Any]) -> bytes:
+    """The content of a file with these lines."""
+    rows: list[Any] = [["target", name, target] for name, target in targets.items()]
+    rows += ([line.at, line.target, line.text] for line in lines)
+    return "".join(f"{json.dumps(row, separators=(',', ':'))}\n" for row in rows).encode()
 
 
 def read(path: Path) -> tuple[list[Line], dict[str, Any]]:

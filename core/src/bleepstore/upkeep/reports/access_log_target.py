@@ -10,13 +10,14 @@ import time
 from collections.abc import Sequence
 from functools import lru_cache
 
-from bleepstore.access import account_number
+from bleepstore.access import ServiceCaller, account_number
 from bleepstore.auth import acl
 from bleepstore.auth.controls import ENFORCED, ownership, public_access
 from bleepstore.auth.refusal_reasons import access_denied
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
+from bleepstore.upkeep.reports.report_writes import put_report
 from bleepstore.xml.shapes import AccessControlPolicy, Grant, Grantee, LoggingEnabled, Owner, TargetGrant
 
 EVENT_TIME, DELIVERY_TIME = DATE_SOURCES = ("EventTime", "DeliveryTime")
@@ -29,6 +30,9 @@ class Target:
     def __init__(self, bucket: str, owner: str, region: str, enabled: LoggingEnabled) -> None:
         """``bucket``, ``owner``, ``region``: of the bucket that is logged."""
         self.bucket, self.owner = enabled.target_bucket or "", owner
+        self.source = bucket
+        # Policies that were written for AWS name its service for logs.
+        self.caller = ServiceCaller(bucket, owner, ("s3.amazonaws.com", "logging.s3.amazonaws.com"))
         self._grants = enabled.target_grants or ()
         self._prefix, self._by_event_time = enabled.target_prefix or "", False
         self._days = "%Y-%m-%d"
@@ -37,6 +41,11 @@ class Target:
             self._prefix += f"{account_number(owner)}/{region}/{bucket}/"
             self._by_event_time = form.partitioned_prefix.partition_date_source != DELIVERY_TIME
             self._days = "%Y/%m/%d/%Y-%m-%d"
+
+    @property
+    def prefix(self) -> str:
+        """The beginning of all keys, up to the first digit of the year."""
+        return f"{self._prefix}2"
 
     def key(self, at: int, delivered: int, unique: str) -> str:
         """The key of the log object for a request.
@@ -48,19 +57,12 @@ class Target:
         return f"{self._prefix}{_time(f'{self._days}-%H-%M-%S', delivered)}-{unique}"
 
     async def put(self, services: Services, key: str, content: bytes) -> None:
-        """Store a log object. Raises S3Error and the errors of :meth:`ObjectStore.put`."""
+        """Store a log object. Raises S3Error and the errors of :func:`put_report`."""
         bucket = await services.metadata.bucket(self.bucket)
         if bucket is None or bucket.owner != self.owner:  # it may have been deleted and created again
             raise S3Error("NoSuchBucket")
-        await services.objects.put(
-            bucket,
-            key,
-            content,
-            id=services.new_id(),
-            at=services.clock(),
-            content_type="text/plain",
-            acl=await acl_of_logs(services, bucket, self._grants),
-        )
+        stored = await acl_of_logs(services, bucket, self._grants)
+        await put_report(services, self.caller, bucket, key, content, "text/plain", acl=stored)
 
 
 async def acl_of_logs(

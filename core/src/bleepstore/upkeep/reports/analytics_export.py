@@ -20,14 +20,15 @@ from datetime import UTC, datetime
 from itertools import pairwise
 from time import monotonic
 
+from bleepstore.access import ServiceCaller
 from bleepstore.auth.actions import ARN
-from bleepstore.auth.report_destinations import accepts_reports
+from bleepstore.csv_cells import encoded_cell
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataFull, MetadataUnavailable, Refused
-from bleepstore.storage import StorageFault
+from bleepstore.metadata import BucketRecord
 from bleepstore.turns import in_turns
 from bleepstore.upkeep.lifecycle.rules import DAY
+from bleepstore.upkeep.reports.report_writes import FAULTS, authorize_report, problem_of, put_report
 from bleepstore.values import dataclass
 from bleepstore.xml.configuration_set import configurations
 from bleepstore.xml.object_filter import FilterIndex, ObjectFilter
@@ -56,7 +57,6 @@ MAX_FILE_BYTES = 16 * 1024 * 1024
 PAGE = 1000
 LONGEST_PAUSE = 1.0
 """Seconds."""
-FAULTS = (MetadataBusy, MetadataFull, MetadataUnavailable, Refused, S3Error, StorageFault, OSError)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -109,16 +109,21 @@ def read_analyses(bucket: BucketRecord, document: bytes | None) -> Sequence[Anal
             continue
         destination = analysis.data_export.destination.s3bucket_destination
         assert destination is not None
-        folder = f"{destination.prefix.rstrip('/')}/" if destination.prefix else ""
         found.append(
             Analysis(
                 id=id,
                 filter=ObjectFilter(configuration.filter),
                 destination=(destination.bucket or "").removeprefix(ARN),
-                key=f"{folder}{bucket.name}/{id}/storage-class-analysis.csv",
+                key=export_key(destination.prefix, bucket.name, id),
             )
         )
     return found
+
+
+def export_key(prefix: str | None, bucket: str, id: str) -> str:
+    """The key of the file of a configuration, with the prefix of its destination."""
+    folder = f"{prefix.rstrip('/')}/" if prefix else ""
+    return f"{folder}{bucket}/{id}/storage-class-analysis.csv"
 
 
 async def write_exports(
@@ -127,34 +132,32 @@ async def write_exports(
     """Read the bucket once, and write all files. An export that fails has a ``problem``."""
     exports = [Export(id=one.id, destination=one.destination, key=one.key) for one in analyses]
     destinations: dict[str, BucketRecord] = {}
+    caller = ServiceCaller(bucket.name, bucket.owner)
     try:
-        for export in exports:
+        async for export in in_turns(exports):
             found = await services.metadata.bucket(export.destination)
             if found is None:
                 export.problem = f"the destination bucket {export.destination} does not exist"
-            elif not await accepts_reports(services.metadata, bucket, found, export.key):
-                export.problem = f"the destination bucket {export.destination} belongs to another account"
-            else:
-                destinations[export.id] = found
+                continue
+            try:
+                destinations[export.id] = await authorize_report(services, caller, found, export.key)
+            except S3Error as error:
+                export.problem = error.message
         possible = {one.id: one for one in analyses if one.id in destinations}
         sizes = await _measure(services, bucket, possible) if possible else {}
     except FAULTS as fault:
         for export in exports:
-            export.problem = export.problem or _text(fault)
+            export.problem = export.problem or problem_of(fault)
         return exports
     for export in exports:
         if export.id in sizes:
             everything = [groups[-1] for groups in sizes[export.id].by_class.values()]
             export.objects, export.bytes = (sum(group[i] for group in everything) for i in (0, 1))
             try:
-                await _write(services, destinations[export.id], possible[export.id], sizes[export.id])
+                await _write(services, caller, destinations[export.id], possible[export.id], sizes[export.id])
             except FAULTS as fault:
-                export.problem = _text(fault)
+                export.problem = problem_of(fault)
     return exports
-
-
-def _text(fault: BaseException) -> str:
-    return str(fault) or type(fault).__name__
 
 
 async def _measure(
@@ -185,7 +188,9 @@ async def _measure(
 # --- the file -------------------------------------------------------------------------------------------
 
 
-async def _write(services: Services, destination: BucketRecord, analysis: Analysis, sizes: Sizes) -> None:
+async def _write(
+    services: Services, caller: ServiceCaller, destination: BucketRecord, analysis: Analysis, sizes: Sizes
+) -> None:
     """Add the rows of today. Raises FAULTS."""
     stored = (await services.metadata.object(destination.name, analysis.key))[1]
     before = b""
@@ -194,15 +199,13 @@ async def _write(services: Services, destination: BucketRecord, analysis: Analys
     now = services.clock()
     today = _rows(analysis, sizes, datetime.fromtimestamp(now // 1000, UTC))
     content = await asyncio.to_thread(merge, before, today)
-    await services.objects.put(
-        destination, analysis.key, content, id=services.new_id(), at=now, content_type="text/csv"
-    )
+    await put_report(services, caller, destination, analysis.key, content, "text/csv")
 
 
 def _rows(analysis: Analysis, sizes: Sizes, at: datetime) -> list[list[str]]:
     if not sizes.by_class:
         sizes.by_class["STANDARD"]  # so that an empty bucket has rows too
-    names = [f"{at:%m-%d-%Y}", analysis.id, str(analysis.filter)]
+    names = [f"{at:%m-%d-%Y}", encoded_cell(analysis.id), str(analysis.filter)]
     return [
         [*names, storage_class, group, str(count), "", _megabytes(size), *[""] * 5]
         for storage_class, groups in sizes.by_class.items()

@@ -8,11 +8,15 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from functools import partial
 from typing import TYPE_CHECKING
 
 from bleepstore.exchange import Services
+from bleepstore.metadata import BucketRecord
+from bleepstore.shares import Slots
+from bleepstore.turns import in_turns
 from bleepstore.upkeep.lifecycle.rules import DAY
-from bleepstore.upkeep.store_listing import all_buckets
+from bleepstore.upkeep.reports.account_rounds import for_each_bucket
 from bleepstore.xml.configuration_set import ANALYTICS
 
 if TYPE_CHECKING:
@@ -30,6 +34,7 @@ class AnalyticsSchedule:
     def __init__(self) -> None:
         self._failed: dict[tuple[int, str], str] = {}
         """The last problem of each failing export, by the ids of bucket and configuration."""
+        self._turn = Slots(1)
 
     async def run(self, services: Services) -> None:
         while True:
@@ -43,31 +48,37 @@ class AnalyticsSchedule:
 
     async def round(self, services: Services) -> int:
         """Write the exports that were not written today. Returns how many were written."""
-        written, failed = 0, dict[tuple[int, str], str]()
-        async for bucket in all_buckets(services):
-            if ANALYTICS not in bucket.documents:
-                continue
-            # Imported here, because most servers never need it.
-            from bleepstore.upkeep.reports.analytics_export import read_analyses, write_exports
-
-            document = await services.metadata.bucket_document(bucket.id, ANALYTICS)
-            due = [one for one in read_analyses(bucket, document) if not await _is_of_today(services, one)]
-            if not due:
-                continue
-            services.report("analytics", f"reading {bucket.name}")
-            for export in await write_exports(services, bucket, due):
-                name, place = f"{export.id} of {bucket.name}", (bucket.id, export.id)
-                if export.problem:
-                    failed[place] = export.problem
-                    services.report("analytics", f"{name} failed: {export.problem}")
-                    if self._failed.get(place) != export.problem:
-                        text = "cannot write storage class analysis %s, will try again: %s"
-                        log.warning(text, name, export.problem)
-                else:
-                    written += 1
-                    services.report("analytics", f"{name}: {export.objects:,} objects")
+        failed: dict[tuple[int, str], str] = {}
+        written = await for_each_bucket(services, ANALYTICS, partial(self._write, services, failed))
         self._failed = failed
         return written
+
+    async def _write(
+        self, services: Services, failed: dict[tuple[int, str], str], bucket: BucketRecord
+    ) -> int:
+        """Write the due exports of a bucket, and add their problems to ``failed``."""
+        # Imported here, because most servers never need it.
+        from bleepstore.upkeep.reports.analytics_export import read_analyses, write_exports
+
+        document = await services.metadata.bucket_document(bucket.id, ANALYTICS)
+        analyses = in_turns(read_analyses(bucket, document))
+        due = [one async for one in analyses if not await _is_of_today(services, one)]
+        if not due:
+            return 0
+        async with self._turn:
+            services.report("analytics", f"reading {bucket.name}")
+            exports = await write_exports(services, bucket, due)
+        for export in exports:
+            name, place = f"{export.id} of {bucket.name}", (bucket.id, export.id)
+            if export.problem:
+                failed[place] = export.problem
+                services.report("analytics", f"{name} failed: {export.problem}")
+                if self._failed.get(place) != export.problem:
+                    text = "cannot write storage class analysis %s, will try again: %s"
+                    log.warning(text, name, export.problem)
+            else:
+                services.report("analytics", f"{name}: {export.objects:,} objects")
+        return sum(not export.problem for export in exports)
 
 
 async def _is_of_today(services: Services, analysis: Analysis) -> bool:

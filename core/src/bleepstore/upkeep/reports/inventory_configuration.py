@@ -45,27 +45,28 @@ class Inventory:
 
 def read_inventories(document: bytes | None) -> Sequence[Inventory]:
     """The configurations in the bucket document :data:`INVENTORY`, by id."""
-    found = []
-    for id, configuration in sorted(configurations(document, InventoryConfiguration).items()):
-        assert configuration.destination is not None
-        assert configuration.schedule is not None
-        destination, filter = configuration.destination.s3bucket_destination, configuration.filter
-        assert destination is not None
-        found.append(
-            Inventory(
-                id=id,
-                enabled=configuration.is_enabled is True,
-                destination=(destination.bucket or "").removeprefix(ARN),
-                destination_prefix=destination.prefix or "",
-                format=destination.format or "",
-                weekly=configuration.schedule.frequency == "Weekly",
-                older=configuration.included_object_versions == "All",
-                prefix="" if filter is None else filter.prefix or "",
-                fields=configuration.optional_fields or (),
-                encryption=report_encryption(destination.encryption),
-            )
-        )
-    return found
+    stored = configurations(document, InventoryConfiguration)
+    return [inventory_of(stored[id]) for id in sorted(stored)]
+
+
+def inventory_of(configuration: InventoryConfiguration) -> Inventory:
+    """Convert a valid configuration."""
+    assert configuration.destination is not None
+    assert configuration.schedule is not None
+    destination, filter = configuration.destination.s3bucket_destination, configuration.filter
+    assert destination is not None
+    return Inventory(
+        id=configuration.id or "",
+        enabled=configuration.is_enabled is True,
+        destination=(destination.bucket or "").removeprefix(ARN),
+        destination_prefix=destination.prefix or "",
+        format=destination.format or "",
+        weekly=configuration.schedule.frequency == "Weekly",
+        older=configuration.included_object_versions == "All",
+        prefix="" if filter is None else filter.prefix or "",
+        fields=configuration.optional_fields or (),
+        encryption=report_encryption(destination.encryption),
+    )
 
 
 def report_encryption(element: InventoryEncryption | None) -> Encryption | None:

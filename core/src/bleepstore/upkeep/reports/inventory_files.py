@@ -25,8 +25,8 @@ from functools import lru_cache
 from itertools import islice
 from pathlib import Path
 from typing import Any, NamedTuple
-from urllib.parse import quote
 
+from bleepstore.csv_cells import encoded_cell
 from bleepstore.values import dataclass
 
 FILE_ROWS = 500_000
@@ -199,7 +199,7 @@ def _add_functions(database: sqlite3.Connection, job: Job) -> None:
 
 def _quoted(key: bytes) -> str:
     """URL-encoded. A space is ``%20``, because some programs decode ``+`` and others do not."""
-    return quote(key, safe="/")
+    return encoded_cell(key)
 
 
 @lru_cache(maxsize=1024)

@@ -10,41 +10,44 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 
+from bleepstore.access import ServiceCaller
 from bleepstore.auth.actions import ARN
-from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.metadata import (
     BucketRecord,
-    Encryption,
-    MetadataBusy,
-    MetadataFull,
-    MetadataUnavailable,
-    Refused,
 )
 from bleepstore.metadata.commands import DeleteObject
-from bleepstore.storage import StorageFault
-from bleepstore.upkeep.reports.inventory_files import DataFile, schema
+from bleepstore.upkeep.reports.inventory_configuration import Inventory
+from bleepstore.upkeep.reports.inventory_files import EXTENSIONS, DataFile, schema
+from bleepstore.upkeep.reports.report_writes import FAULTS, authorize_report, put_report
 
 PIECE = 1024 * 1024
 """Bytes of a data file that are read at once."""
 MINUTE = 60_000
 """Milliseconds."""
-FAULTS = (MetadataBusy, MetadataFull, MetadataUnavailable, Refused, S3Error, StorageFault, OSError)
 
 
 class ReportObjects:
     """Puts the objects of a report into the destination."""
 
     def __init__(
-        self, services: Services, destination: BucketRecord, folder: str, encryption: Encryption | None = None
+        self, services: Services, source: BucketRecord, destination: BucketRecord, inventory: Inventory
     ) -> None:
-        """``folder``: the beginning of all keys."""
         self._services = services
+        self._caller = ServiceCaller(source.name, source.owner)
         self._destination = destination
-        self._folder = folder
-        self._encryption = encryption
+        self._folder = inventory.folder(source.name)
+        self._encryption = inventory.encryption
+        self._extension = EXTENSIONS[inventory.format]
         self._written: list[tuple[str, str | None]] = []
         """Key and version id of each object."""
+
+    async def authorize(self) -> None:
+        """Raises S3Error if the destination would refuse the data files. Each write is checked again."""
+        key = f"{self._folder}data/{self._services.new_id()}-1.{self._extension}"
+        await authorize_report(
+            self._services, self._caller, self._destination, key, encryption=self._encryption
+        )
 
     async def put_data(self, files: Sequence[tuple[Path, DataFile]]) -> Sequence[tuple[str, DataFile]]:
         """Put the data files. Returns them with their keys."""
@@ -97,14 +100,13 @@ class ReportObjects:
             started += MINUTE
 
     async def _put(self, key: str, content: bytes | AsyncIterator[bytes], content_type: str) -> None:
-        services = self._services
-        stored = await services.objects.put(
+        stored = await put_report(
+            self._services,
+            self._caller,
             self._destination,
             key,
             content,
-            id=services.new_id(),
-            at=services.clock(),
-            content_type=content_type,
+            content_type,
             encryption=self._encryption,
         )
         self._written.append((key, stored.version))

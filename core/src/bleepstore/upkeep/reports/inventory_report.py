@@ -29,14 +29,14 @@ from dataclasses import asdict
 from pathlib import Path
 from time import monotonic
 
-from bleepstore.auth.report_destinations import accepts_reports
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
 from bleepstore.upkeep.lifecycle import LIFECYCLE
 from bleepstore.upkeep.reports.inventory_configuration import NEEDS_PYARROW, Inventory, can_write
 from bleepstore.upkeep.reports.inventory_files import DataFile, Job, columns_of
-from bleepstore.upkeep.reports.inventory_objects import FAULTS, ReportObjects
+from bleepstore.upkeep.reports.inventory_objects import ReportObjects
 from bleepstore.upkeep.reports.inventory_rows import copy_versions
+from bleepstore.upkeep.reports.report_writes import FAULTS, problem_of
 from bleepstore.values import dataclass
 
 PAGE = 1000
@@ -74,15 +74,10 @@ async def write_report(services: Services, bucket: BucketRecord, inventory: Inve
     destination = await services.metadata.bucket(inventory.destination)
     if destination is None:
         raise ReportFailed(f"the destination bucket {inventory.destination} does not exist")
-    folder_key = inventory.folder(bucket.name)
-    if not await accepts_reports(services.metadata, bucket, destination, folder_key):
-        raise ReportFailed(
-            f"the destination bucket {destination.name} belongs to another account, and its policy does not "
-            "allow these reports"
-        )
     await _check_space(services, bucket)
-    objects = ReportObjects(services, destination, folder_key, inventory.encryption)
+    objects = ReportObjects(services, bucket, destination, inventory)
     try:
+        await objects.authorize()
         with _temporary_folder(services.directory) as folder:
             columns = columns_of(inventory.fields, older=inventory.older)
             await copy_versions(services, bucket, folder / VERSIONS, inventory.prefix, older=inventory.older)
@@ -91,7 +86,7 @@ async def write_report(services: Services, bucket: BucketRecord, inventory: Inve
             manifest = await objects.put_manifest(bucket.name, inventory.format, columns, data, started)
     except FAULTS as fault:
         await objects.remove()
-        raise ReportFailed(str(fault) or type(fault).__name__) from fault
+        raise ReportFailed(problem_of(fault)) from fault
     return Report(
         id=inventory.id,
         destination=destination.name,

@@ -15,7 +15,8 @@ from typing import TYPE_CHECKING
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataFull, MetadataUnavailable, Reason, Refused
 from bleepstore.metadata.commands import PutBucketDocument
-from bleepstore.upkeep.store_listing import all_buckets
+from bleepstore.shares import Slots
+from bleepstore.upkeep.reports.account_rounds import for_each_bucket
 from bleepstore.xml.configuration_set import INVENTORY
 
 if TYPE_CHECKING:
@@ -43,6 +44,7 @@ class InventorySchedule:
     def __init__(self) -> None:
         self._failed: dict[tuple[int, str], tuple[int, str]] = {}
         """Time and reason of the last failure, by the id of the bucket and that of the configuration."""
+        self._turn = Slots(1)
 
     async def run(self, services: Services) -> None:
         checked: tuple[int | None, int] | None = None
@@ -56,11 +58,13 @@ class InventorySchedule:
     async def round(self, services: Services) -> int:
         """Write the reports that are due. Returns how many were written."""
         await services.metadata.current()  # another node may have written a report before this one took over
-        written, found = 0, set[int]()
-        async for bucket in all_buckets(services):
-            if INVENTORY in bucket.documents:
-                found.add(bucket.id)
-                written += await self._check(services, bucket)
+        found = set[int]()
+
+        async def check(bucket: BucketRecord) -> int:
+            found.add(bucket.id)
+            return await self._check(services, bucket)
+
+        written = await for_each_bucket(services, INVENTORY, check)
         self._failed = {place: failure for place, failure in self._failed.items() if place[0] in found}
         return written
 
@@ -98,9 +102,10 @@ class InventorySchedule:
         from bleepstore.upkeep.reports.inventory_report import ReportFailed, write_report
 
         name, place = f"{inventory.id} of {bucket.name}", (bucket.id, inventory.id)
-        services.report("inventory", f"writing report {name}")
         try:
-            report = await write_report(services, bucket, inventory)
+            async with self._turn:
+                services.report("inventory", f"writing report {name}")
+                report = await write_report(services, bucket, inventory)
         except (ReportFailed, MetadataBusy, MetadataFull, MetadataUnavailable) as error:
             reason = str(error)
             if self._failed.get(place, (0, ""))[1] != reason:

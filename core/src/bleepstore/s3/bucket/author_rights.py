@@ -1,0 +1,107 @@
+"""The rights of a client that configures replication, reports or logs.
+
+The server does this work with its own rights. So the author of the configuration must be allowed to do all of
+it, for every key that it can touch. See ``specs/delegation.md``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from bleepstore.access import AclRight, Decision, Permission, Scope, ServiceCaller
+from bleepstore.auth.actions import OF_VERSIONS
+from bleepstore.auth.decision import decide, refusal
+from bleepstore.auth.implied_requests import implied_request
+from bleepstore.errors import S3Error
+from bleepstore.exchange import Access, Exchange
+from bleepstore.metadata import BucketRecord, Encryption
+from bleepstore.turns import in_turns
+
+_BY_ACL = {
+    "s3:ListBucket": AclRight.READ,
+    "s3:ListBucketVersions": AclRight.READ,
+    "s3:PutObject": AclRight.WRITE,
+    "s3:PutObjectAcl": AclRight.WRITE,
+}
+"""The actions that the ACL of a bucket can grant for all its keys."""
+
+
+def with_versions(*actions: str) -> list[str]:
+    """These actions, and those for the same access to an older version."""
+    return [*actions, *(OF_VERSIONS[action] for action in actions if action in OF_VERSIONS)]
+
+
+class Author:
+    """The sender of a request that puts a configuration. All methods raise S3Error with the code ``code``."""
+
+    def __init__(self, x: Exchange, code: str = "AccessDenied") -> None:
+        self._x = implied_request(x, "PutObject")
+        self._code = code
+
+    async def require_objects(
+        self, bucket: BucketRecord, prefix: str, needed: Iterable[str], not_denied: Iterable[str] = ()
+    ) -> None:
+        """Require actions for all objects with a prefix. For ``not_denied``, no allow is required."""
+        questions = {**dict.fromkeys(not_denied, False), **dict.fromkeys(needed, True)}
+        async for action in in_turns(sorted(questions)):
+            access = self._access(bucket, action)
+            access.key, access.key_prefix = f"{prefix}*", prefix
+            await self._require(access, needs_allow=questions[action])
+
+    async def require_listing(
+        self, bucket: BucketRecord, prefix: str, *, versions: bool, needs_allow: bool = True
+    ) -> None:
+        """Require the right to list the keys with a prefix, and with ``versions`` also their versions."""
+        for action in ("s3:ListBucket", "s3:ListBucketVersions")[: 1 + versions]:
+            access = self._access(bucket, action)
+            access.facts = {"s3:prefix": prefix}
+            await self._require(access, needs_allow=needs_allow)
+
+    async def require_reports(
+        self,
+        caller: ServiceCaller,
+        destination: BucketRecord,
+        key: str,
+        *,
+        is_prefix: bool = True,
+        acl: bytes | None = None,
+        encryption: Encryption | None = None,
+    ) -> None:
+        """Require that both the service and the author may write reports or logs with these properties.
+
+        In a bucket of another account, the author needs no allow: its owner has invited the service.
+        """
+        # Imported here, because the policy language takes 1 MB.
+        from bleepstore.auth.service_writes import decide_report, report_facts
+
+        services, has_acl = self._x.services, acl is not None
+        facts = await report_facts(services, destination, acl, encryption)
+        decision, rule = await decide_report(
+            services, caller, destination, key, facts, has_acl=has_acl, is_prefix=is_prefix
+        )
+        for action in ("s3:PutObject", "s3:PutObjectAcl")[: 1 + has_acl]:
+            access = self._access(destination, action)
+            access.key, access.key_prefix = (f"{key}*", key) if is_prefix else (key, None)
+            access.facts = facts
+            await self._require(access, needs_allow=destination.owner == caller.owner)
+        if decision is not Decision.ALLOW:
+            raise self._error(f"The server may not write into {destination.name}", rule)
+
+    def _access(self, bucket: BucketRecord, action: str) -> Access:
+        permission = Permission(action=action, right=_BY_ACL.get(action, AclRight.OWNER), on=Scope.BUCKET)
+        return Access(identity=self._x.identity, permission=permission, bucket=bucket, exchange=self._x)
+
+    async def _require(self, access: Access, *, needs_allow: bool) -> None:
+        decision = await decide(access)
+        if decision is Decision.DENY or (needs_allow and decision is not Decision.ALLOW):
+            assert access.bucket is not None
+            resource = access.bucket.name if access.key is None else f"{access.bucket.name}/{access.key}"
+            raise self._error(
+                f"This configuration needs your right {access.permission.action} for {resource}",
+                refusal(access),
+            )
+
+    def _error(self, what: str, rule: str) -> S3Error:
+        error = S3Error(self._code, f"{what}: {rule}.")
+        error.add_note(rule)
+        return error
