@@ -329,8 +329,10 @@ class HttpProtocol(HttpToolsProtocol):
         cycle: Any = self.cycle
         if cycle.body_left is not None:
             cycle.body_left -= len(body)
-        elif len(cycle.pieces) >= MAX_PIECES:
+        elif len(cycle.pieces) >= MAX_PIECES:  # the short way, because one read can bring 20,000 chunks
+            cycle.pieces.append(body)
             self.flow.pause_reading()
+            return
         self.add_piece(body)
 
     def add_piece(self, body: bytes | PieceMemory) -> None:
