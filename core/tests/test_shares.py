@@ -7,6 +7,7 @@ from contextvars import copy_context
 import pytest
 from bleepstore.shares import ACCOUNT, SharedThreads, Slots, even_part
 from bleepstore.turns import next_turn
+from bleepstore.upkeep.lifecycle.rules import read_rules, read_rules_in_turns
 
 pytestmark = pytest.mark.anyio
 
@@ -107,6 +108,18 @@ def test_spare_thread_serves_another_account_while_one_blocks_all_threads():
 def test_even_part_leaves_out_the_last_items_of_the_account_with_the_most():
     items = ["a1", "a2", "a3", "a4", "b1", "c1", "b2"]
     assert even_part(items, lambda item: item[0], 5) == ["a1", "a2", "b1", "c1", "b2"]
+
+
+async def test_other_tasks_run_while_lifecycle_rules_are_read_for_the_first_time():
+    rule = b"<Rule><Filter/><Status>Enabled</Status><Expiration><Days>7</Days></Expiration></Rule>"
+    stored = b"\n<LifecycleConfiguration>%b</LifecycleConfiguration>" % (rule * 999)
+    reading, rounds = asyncio.create_task(read_rules_in_turns(stored, 1)), 0
+    while not reading.done():
+        await asyncio.sleep(0)
+        rounds += 1
+    assert rounds > 10
+    assert len(reading.result().all) == 999
+    assert read_rules(stored, 1) is reading.result()
 
 
 async def test_one_long_task_continues_in_each_round_of_the_loop():

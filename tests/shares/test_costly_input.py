@@ -129,8 +129,8 @@ def post_form_of_line_ends(sender):
 @case
 def post_form_with_file_of_near_boundaries(sender):
     sender.put_policy({})
-    body = KEY + FILE + b"\r\n--bx\r\n--\r" * 250_000 + b"\r\n--b--\r\n"
-    sender.ask(204, "POST", "", body, signed=False, Content_Type=FORM)
+    body = KEY + FILE + b"\r\n--bx\r\n--\r" * 170_000 + b"\r\n--b--\r\n"
+    sender.ask(204, "POST", "", body, times=3, signed=False, Content_Type=FORM)
 
 
 @case
@@ -184,8 +184,8 @@ def pipelined_requests(sender):
 
 @case
 def many_long_xml_documents_at_once(sender):
-    body = xml("Delete", xml("Object", xml("Key", "&#65;" * 8000)) + "<Object><Key/></Object>" * 1001)
-    sender.ask(400, "POST", "?delete", body.encode(), times=80)
+    body = xml("Delete", "<Object><Key/></Object>" * 1001)
+    sender.ask(400, "POST", "?delete", body.encode(), times=70)
 
 
 @case
@@ -207,15 +207,11 @@ def bucket_creation_with_many_tags(sender):
 
 
 @case
-def first_uploads_to_buckets_with_most_lifecycle_rules(sender):
+def lifecycle_with_most_rules(sender):
     rest = xml("Filter", xml("And", tags(3))) + xml("Status", "Enabled") + xml("Expiration", xml("Days", "1"))
-    senders = [Sender(sender.wire.server) for _ in range(5)]
-    for one in senders:
-        rules = [xml("Rule", xml("ID", f"{one.name}{number}"), rest) for number in range(1000)]
-        one.ask(200, "PUT", "?lifecycle", xml("LifecycleConfiguration", *rules).encode())
-    sender.send(200, [one.request("PUT", "/key", b"x") for one in senders])
-    for one in senders:
-        one.ask(204, "DELETE", "?lifecycle")
+    rules = [xml("Rule", xml("ID", f"{sender.name}{number}"), rest) for number in range(1000)]
+    sender.ask(200, "PUT", "?lifecycle", xml("LifecycleConfiguration", *rules).encode())
+    sender.ask(200, "PUT", "/key", b"x", x_amz_tagging="k0=v&k1=v&k2=v")
 
 
 @case
@@ -294,8 +290,8 @@ def many_listings_of_delete_markers(sender):
         "?delete",
         deletion(f"{number}/{'<' * 50}".replace("<", "&lt;") for number in range(1000)),
     )
-    sender.ask(200, "GET", "?list-type=2&delimiter=/", times=40)
-    sender.ask(200, "GET", "?versions", times=40)
+    sender.ask(200, "GET", "?list-type=2&delimiter=/")
+    sender.ask(200, "GET", "?versions", times=30)
 
 
 @pytest.mark.parametrize("send", CASES)

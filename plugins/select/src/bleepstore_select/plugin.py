@@ -8,7 +8,6 @@ from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Load, Operation, Reply
 from bleepstore.plugin import Context, SectionSpec, hookimpl
-from bleepstore.shares import Slots
 
 from bleepstore_select.select_settings import SelectSettings
 
@@ -25,6 +24,8 @@ class SelectPlugin:
 
     @hookimpl
     def bleepstore_operations(self, context: Context) -> Iterable[Operation]:
+        from bleepstore.shares import Slots
+
         settings: SelectSettings = context.settings.sections.get("select") or SelectSettings()
         slots = Slots(settings.queries, spare=1)
 
