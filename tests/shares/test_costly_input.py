@@ -8,13 +8,14 @@ import hashlib
 import json
 import uuid
 from contextlib import ExitStack
+from urllib.parse import urlencode
 
 import pytest
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from raw_http import request_bytes
-from server_process import SECOND
+from server_process import FIRST, SECOND
 from signed_wire import Unsigned, Wire
 from sigv4_by_hand import UNSIGNED
 
@@ -278,6 +279,37 @@ def policy_with_many_networks(sender):
     sender.ask(403, "PUT", "/key", b"x", signed=False)
 
 
+@case
+def policy_with_many_actions(sender):
+    sender.put_policy({"Action": [f"*{'?' * (n % 9)}*w*e*b*s*" for n in range(1000)], "Resource": sender.arn})
+    sender.ask(403, "GET", "", signed=False)
+    sender.ask(200, "GET", "?policyStatus", times=3)
+
+
+@case
+def policy_with_many_values_for_a_long_header(sender):
+    values = {"StringEqualsIgnoreCase": "a", "Bool": "true", "DateEquals": "1", "IpAddress": "::1"}
+    for operator, value in values.items():
+        sender.put_policy({"Condition": {operator: {"aws:Referer": [value] * 2400}}})
+        sender.ask(403, "PUT", "/key", b"x", signed=False, Referer="\u00c4" * 15000)
+
+
+def simulate(sender, status, policies, resources, **more):
+    form = {"Action": "SimulateCustomPolicy", "ActionNames.member.1": "s3:GetObject", **more}
+    for number, statement in enumerate(policies, 1):
+        policy = {"Statement": [{"Effect": "Allow", "Action": "*", "Resource": "*"} | statement]}
+        form[f"PolicyInputList.member.{number}"] = json.dumps(policy, separators=(",", ":"))
+    form |= {f"ResourceArns.member.{number}": one for number, one in enumerate(resources, 1)}
+    sender.call(status, "iam", "/", urlencode(form, safe='*?:,"[]{}/').encode(), FIRST)
+
+
+@case
+def simulation_of_long_policy_and_long_resource(sender):
+    for status, patterns, length in ((400, 12_000, 2000), (400, 3000, 100_000), (200, 3000, 2000)):
+        statement = {"Resource": [f"arn:::::*1{n}b*" for n in range(patterns)]}
+        simulate(sender, status, [statement], ["arn:::::" + "1" * length])
+
+
 # --- listings and deletions -------------------------------------------------------------------------
 
 
@@ -292,6 +324,11 @@ def many_listings_of_delete_markers(sender):
     )
     sender.ask(200, "GET", "?list-type=2&delimiter=/")
     sender.ask(200, "GET", "?versions", times=30)
+
+
+@case
+def many_deletions_at_once(sender):
+    sender.ask(200, "POST", "?delete", deletion(map(str, range(100))), times=80)
 
 
 @pytest.mark.parametrize("send", CASES)

@@ -114,6 +114,23 @@ walk.aged_versions, walk.PAGE = endless, 100
         wait_for(lambda: quiet.read("/quiet/key") is None)
 
 
+def test_slow_search_does_not_delay_that_of_another_account(tmp_path):
+    prelude = """
+import asyncio
+from bleepstore.sqlite import scan
+async def search_slice(db, bucket, search, *more, real=scan.search_slice):
+    if search.text == "slow":
+        print("the slow search has begun")
+        await asyncio.Event().wait()
+    return await real(db, bucket, search, *more)
+scan.search_slice = search_slice
+"""
+    with running(tmp_path, prelude) as (busy, quiet), busy.connect() as connection:
+        connection.send(head(busy, "GET", "/_bleepstore/v1/buckets/busy/find?text=slow"))
+        wait_for(lambda: "the slow search has begun" in busy.server.log.read_text())
+        assert quiet.ask("GET", "/_bleepstore/v1/buckets/quiet/find?text=a").status == 200
+
+
 def test_many_buckets_and_filters_do_not_remove_the_metrics_of_another_account(tmp_path):
     prelude = "from bleepstore.monitoring import filter_counts as f, prometheus as p\n"
     with running(tmp_path, f"{prelude}f.MOST_FILTERS = p.MOST_BUCKETS = 4") as (busy, quiet):

@@ -43,5 +43,5 @@ async def in_turns(items: Iterable[T]) -> AsyncIterator[T]:
     for item in items:
         yield item
         if monotonic() >= end:
-            await asyncio.sleep(0)
+            await next_turn()
             end = monotonic() + LONGEST_TURN

@@ -3,7 +3,7 @@
 import time
 
 import pytest
-from bleepstore.http.wildcards import LONG_TEXT, MAX_SHORT, MIN_JOINED, Wildcard
+from bleepstore.http.wildcards import LONG_TEXT, MAX_SHORT, MIN_JOINED, Names, Wildcard
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -26,6 +26,12 @@ def test_wildcards_match_as_the_two_characters_say(pattern, text):
 def test_long_text_matches_as_a_short_one(pattern, text):
     start = "x" * LONG_TEXT
     assert Wildcard(start + pattern).matches(start + text) is matches(pattern, text)
+
+
+@given(st.lists(st.text("ab*?", max_size=6), max_size=2), st.sets(st.text("ab", max_size=5), max_size=6))
+def test_names_match_together_as_each_alone(patterns, names):
+    expected = {name for name in names if any(matches(pattern, name) for pattern in patterns)}
+    assert Names(names).matching(map(Wildcard, patterns)) == expected
 
 
 LONG = st.text("ab?", min_size=MAX_SHORT + 1, max_size=MAX_SHORT + 4)

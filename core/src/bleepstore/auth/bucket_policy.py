@@ -28,11 +28,12 @@ from bleepstore.auth.policy_language import (
 from bleepstore.auth.policy_users import Binding
 from bleepstore.auth.service_accounts import is_service_account
 from bleepstore.errors import S3Error
-from bleepstore.http.wildcards import Wildcard, wildcard
+from bleepstore.http.wildcards import Names, Wildcard, wildcard
 from bleepstore.values import dataclass
 
 MAX_DOCUMENT_BYTES = 20 * 1024
 INVALID_PRINCIPAL = "Invalid principal in policy"
+_ACTIONS = Names(ACTIONS)
 _PRINCIPALS = frozenset({"Principal", "NotPrincipal"})
 _USER = re.compile(r"arn:aws:iam::([^:]*):(?:(root)|user/(.+))")
 _SERVICE = re.compile(r"[a-z0-9.-]+\.amazonaws\.com(\.cn)?")
@@ -98,11 +99,9 @@ def _services(principal: Any) -> frozenset[str]:
 def _about(actions: PatternSet, resources: PatternSet, bucket: str) -> set[str]:
     """The actions that apply to one of the resources: to the bucket, or to objects in it."""
     has_keys, has_bucket = resources.has_keys(), resources.has(ARN + bucket)
-    return {
-        action
-        for action in ACTIONS
-        if (has_keys if action in OBJECT_ACTIONS else has_bucket) and actions.has(action)
-    }
+    matching = _ACTIONS.matching(actions.patterns)
+    named = set(ACTIONS) - matching if actions.negated else matching
+    return {action for action in named if (has_keys if action in OBJECT_ACTIONS else has_bucket)}
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,7 +152,7 @@ class _Principals:
 
 def _action(text: str) -> Wildcard:
     pattern = wildcard(text.lower())
-    if text != "*" and not any(pattern.matches(action) for action in ACTIONS):
+    if text != "*" and not _ACTIONS.has_match(pattern):
         raise malformed("Policy has invalid action")
     return pattern
 

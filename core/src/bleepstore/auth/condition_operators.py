@@ -25,6 +25,10 @@ class Operator(NamedTuple):
     negated: bool = False
 
 
+_LONGEST_VALUE = 64
+"""No address or date is longer. A policy can compare a long header with thousands of them."""
+
+
 def like(found: str, wanted: Wildcard) -> bool:
     return wanted.matches(found)
 
@@ -49,7 +53,7 @@ def _equal(found: str, wanted: str) -> bool:
 
 
 def _equal_ignoring_case(found: str, wanted: str) -> bool:
-    return found.lower() == wanted
+    return len(found) <= len(wanted) and found.lower() == wanted  # a long header is not converted each time
 
 
 def _ordered(convert: Callable[[str], float], allowed: Sequence[int], found: str, wanted: float) -> bool:
@@ -62,7 +66,7 @@ def _ordered(convert: Callable[[str], float], allowed: Sequence[int], found: str
 
 def _in_network(found: str, wanted: Any) -> bool:
     try:
-        address = ipaddress.ip_address(found.partition("%")[0])
+        address = ipaddress.ip_address(found[:_LONGEST_VALUE].partition("%")[0])
     except ValueError:
         return False
     # A dual-stack socket reports an IPv4 client as ::ffff:...
@@ -92,7 +96,7 @@ def _date(text: str) -> float:
     """Seconds since 1970, from an ISO 8601 time or from the number itself."""
     if text.isascii() and text.isdecimal() and len(text) <= 12:
         return float(text)
-    at = datetime.fromisoformat(text)
+    at = datetime.fromisoformat(text if len(text) <= _LONGEST_VALUE else "")
     return (at if at.tzinfo is not None else at.replace(tzinfo=UTC)).timestamp()
 
 
@@ -115,7 +119,7 @@ OPERATORS: dict[str, Operator] = {
     "ArnNotEquals": Operator(like, wildcard, negated=True),
     "ArnLike": Operator(like, wildcard),
     "ArnNotLike": Operator(like, wildcard, negated=True),
-    "Bool": Operator(lambda found, wanted: (found.lower() == "true") is wanted, _boolean),
+    "Bool": Operator(lambda found, wanted: (found[:5].lower() == "true") is wanted, _boolean),
     "IpAddress": Operator(_in_network, _network),
     "NotIpAddress": Operator(_in_network, _network, negated=True),
     "Null": Operator(is_null, _boolean),

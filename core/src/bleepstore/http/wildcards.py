@@ -15,8 +15,10 @@ Each piece is searched once, and its first match is used:
 from __future__ import annotations
 
 import re
-from functools import lru_cache
+from collections.abc import Iterable
+from functools import lru_cache, reduce
 from itertools import groupby
+from operator import or_
 
 MAX_SHORT = 16
 """Maximum length of a short piece. Comparing it at every position of a text is fast enough."""
@@ -158,6 +160,43 @@ def _places(text: str) -> dict[str, int]:
             row = rows[character] = bytearray(width)
         row[at >> 3] |= 1 << (at & 7)
     return {character: int.from_bytes(row, "little") for character, row in rows.items()}
+
+
+class Names:
+    """A fixed set of short texts, such as all actions. A pattern is compared with all of them at once."""
+
+    def __init__(self, names: Iterable[str]) -> None:
+        self._ends: dict[str, int] = {}
+        self._rows = {"?": 0}
+        """The positions of each character, if the names follow each other with a gap after each."""
+        self._starts = at = 0
+        for name in names:
+            self._starts |= 1 << at
+            for character in name:
+                self._rows[character] = self._rows.get(character, 0) | 1 << at
+                self._rows["?"] |= 1 << at
+                at += 1
+            self._ends[name] = 1 << at
+            at += 1
+        self._gaps = sum(self._ends.values())
+
+    def matching(self, patterns: Iterable[Wildcard]) -> set[str]:
+        """The names that match one of the patterns."""
+        found = reduce(or_, map(self._reached, patterns), 0)
+        return {name for name, end in self._ends.items() if found & end}
+
+    def has_match(self, pattern: Wildcard) -> bool:
+        return bool(self._reached(pattern))
+
+    def _reached(self, pattern: Wildcard) -> int:
+        """The gaps after the matching names."""
+        places, inside = self._starts, self._rows["?"]
+        for character in pattern.text:
+            if character == "*":
+                places |= ((places & inside) + inside) ^ inside  # the carry runs to the end of each name
+            else:
+                places = (places & self._rows.get(character, 0)) << 1
+        return places & self._gaps
 
 
 @lru_cache(maxsize=1024)

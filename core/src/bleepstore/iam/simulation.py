@@ -7,7 +7,6 @@ the second action, only the policies and the permissions boundary count.
 
 from __future__ import annotations
 
-import asyncio
 from dataclasses import replace
 from typing import Any
 
@@ -31,9 +30,14 @@ from bleepstore.exchange import Access, Exchange, Load, Operation
 from bleepstore.iam.call import Action, Call, Result
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.metadata.version_ids import NULL_VERSION
+from bleepstore.turns import next_turn
 
 MAX_PAIRS = 1000
 """Maximum number of pairs of an action and a resource in one call."""
+MAX_VALUE = 2048
+"""Maximum length of a parameter that is not a policy. AWS has this limit for ARNs."""
+MAX_POLICIES = 64 * 1024
+"""Maximum length of the given policies together. They are read and compared without a pause."""
 ANONYMOUS_SOURCE = "anonymous"
 """``PolicySourceArn`` for anonymous requests."""
 _DECISIONS = {
@@ -75,6 +79,10 @@ def _given(call: Call) -> tuple[tuple[PolicyText, ...], PolicyText | None]:
         for name in ("PolicyInputList", "PermissionsBoundaryPolicyInputList")
     }
     policies, boundaries = texts.values()
+    if sum(len(text.document) for text in (*policies, *boundaries)) > MAX_POLICIES:
+        raise IamError(
+            "ValidationError", f"The policies may have at most {MAX_POLICIES} characters together."
+        )
     if len(boundaries) > 1:
         raise IamError("InvalidInput", "A user can have only one permissions boundary.")
     for text in (*policies, *boundaries):
@@ -87,6 +95,9 @@ def _given(call: Call) -> tuple[tuple[PolicyText, ...], PolicyText | None]:
 
 async def _results(call: Call, identity: Identity, *, whole: bool) -> Result:
     """The reply for all actions and resources. ``whole``: decide about S3 in the same way as for requests."""
+    for name, value in call.parameters.items():
+        if len(value) > MAX_VALUE and name.startswith(("ActionNames", "ResourceArns", "ContextEntries")):
+            raise IamError("ValidationError", f"{name[:128]} may have at most {MAX_VALUE} characters.")
     facts = _facts(call)
     actions, resources = call.listed("ActionNames"), call.listed("ResourceArns") or ["*"]
     if len(actions) * len(resources) > MAX_PAIRS:
@@ -94,7 +105,7 @@ async def _results(call: Call, identity: Identity, *, whole: bool) -> Result:
     results = []
     for action in actions:
         for resource in resources:
-            await asyncio.sleep(0)  # long policies take milliseconds: let other requests run
+            await next_turn()  # long policies take milliseconds: let other requests run
             evaluate = _request if whole and resource.startswith(ARN) else _policies_alone
             decision, rule = await evaluate(call, identity, action, resource, facts)
             results.append(

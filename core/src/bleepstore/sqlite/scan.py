@@ -129,8 +129,9 @@ class Scan:
         self._ending = asyncio.Lock()
         self._searches = defaultdict[str, asyncio.Lock](asyncio.Lock)
         """By account: each has one search with a connection and a thread."""
-        self._searching = asyncio.Lock()
-        """These searches take turns with their slices, so that together they use at most one processor."""
+        self._searching = Slots(1, spare=1)
+        """These searches take turns with their slices. One with long keys and a long text can take a minute,
+        and then the others use the spare slot."""
         self._counting = Slots(2, spare=4)
 
     async def close(self) -> None:

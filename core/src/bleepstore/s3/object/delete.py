@@ -85,7 +85,7 @@ async def delete_objects(x: Exchange) -> Reply:
         raise S3Error("MalformedXML")
     results: list[DeletedObject | Error] = []
     for at in range(0, len(request.objects), GROUP_SIZE):
-        if at:
+        if len(request.objects) > GROUP_SIZE:
             await next_turn()
         results += await _delete_group(x, request.objects[at : at + GROUP_SIZE])
     if LOGGING in x.loaded_bucket.documents:
