@@ -25,7 +25,7 @@ async def put(house: Any, id: str, more: str = "") -> Any:
 
 async def stored(house: Any) -> dict[str, MetricsConfiguration]:
     bucket = await house.engine.bucket("bucket")
-    return configurations(await house.engine.bucket_document(bucket.id, METRICS), MetricsConfiguration)
+    return await configurations(await house.engine.bucket_document(bucket.id, METRICS), MetricsConfiguration)
 
 
 async def test_simultaneous_changes_are_all_kept(house: Any) -> None:

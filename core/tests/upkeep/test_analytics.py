@@ -42,7 +42,7 @@ def configure(store: Any, bucket: Any, reports: Any) -> Any:
     async def configure(**elements: str) -> Any:
         body = dump(elements)
         await store.apply(PutBucketDocument, bucket=bucket.id, name=ANALYTICS, body=body)
-        return read_analyses(bucket, body)
+        return await read_analyses(bucket, body)
 
     return configure
 

@@ -167,7 +167,7 @@ async def test_interrupted_report_is_written_again(services, store, configure, m
 async def test_configuration_is_read_as_it_was_stored(store, configure, bucket):
     stored = configuration(filter=InventoryFilter(prefix="a b"), optional_fields=("Size", "ETag"))
     await configure(stored)
-    (found,) = read_inventories(await store.engine.bucket_document(bucket.id, INVENTORY))
+    (found,) = await read_inventories(await store.engine.bucket_document(bucket.id, INVENTORY))
     assert (found.id, found.destination, found.prefix) == ("daily", "reports", "a b")
     assert found.fields == ("Size", "ETag")
     assert not found.weekly

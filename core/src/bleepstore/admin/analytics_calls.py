@@ -16,7 +16,7 @@ async def run_analytics(call: Call) -> Json:
     """RunAnalytics: write the exports of all analytics configurations, and reply when they are complete."""
     bucket = await call.bucket()
     document = await call.services.metadata.bucket_document(bucket.id, ANALYTICS)
-    analyses = read_analyses(bucket, document)
+    analyses = await read_analyses(bucket, document)
     if not analyses:
         message = f"{bucket.name} has no analytics configuration with a DataExport."
         raise AdminError("NoSuchConfiguration", message)

@@ -58,7 +58,7 @@ async def run_inventory(call: Call) -> Json:
 async def _inventories(call: Call, bucket: BucketRecord) -> list[Inventory]:
     if INVENTORY not in bucket.documents:
         return []
-    return [*read_inventories(await call.services.metadata.bucket_document(bucket.id, INVENTORY))]
+    return [*await read_inventories(await call.services.metadata.bucket_document(bucket.id, INVENTORY))]
 
 
 ROWS = (

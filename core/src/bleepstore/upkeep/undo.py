@@ -94,7 +94,7 @@ class Undo:
         await metadata.current()
         stored = await stored_rules(self._services, self._bucket.id, ended=True)
         if stored is not None:
-            self._rules = stored.read(self._services.settings.lifecycle.day)
+            self._rules = await stored.read_in_turns(self._services.settings.lifecycle.day)
         planned, overhead = Changes(), 0
         async for change in self._changes():
             if not change.is_known:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 from typing import TypeVar
 
+from bleepstore.turns import in_turns
 from bleepstore.xml.document_reader import read
 from bleepstore.xml.document_writer import HEAD, write
 
@@ -37,10 +38,10 @@ def element(configuration: object) -> str:
     return write(configuration, namespace=None).decode().removeprefix(HEAD)
 
 
-def configurations(document: bytes | None, shape: type[T]) -> dict[str, T]:
-    """The configurations of a bucket by id, for the code that applies them::
+async def configurations(document: bytes | None, shape: type[T]) -> dict[str, T]:
+    """The configurations of a bucket by id, for the code that applies them. They are read in turns::
 
     document = await metadata.bucket_document(bucket.id, INVENTORY)
-    for id, configuration in configurations(document, InventoryConfiguration).items(): ...
+    for id, configuration in (await configurations(document, InventoryConfiguration)).items(): ...
     """
-    return {id: read(shape, text.encode()) for id, text in load(document).items()}
+    return {id: read(shape, text.encode()) async for id, text in in_turns(load(document).items())}

@@ -100,10 +100,10 @@ class Sizes:
             group[1] += size
 
 
-def read_analyses(bucket: BucketRecord, document: bytes | None) -> Sequence[Analysis]:
+async def read_analyses(bucket: BucketRecord, document: bytes | None) -> Sequence[Analysis]:
     """The configurations of a bucket that have an export."""
     found = []
-    for id, configuration in configurations(document, AnalyticsConfiguration).items():
+    for id, configuration in (await configurations(document, AnalyticsConfiguration)).items():
         analysis = configuration.storage_class_analysis
         if analysis is None or analysis.data_export is None or analysis.data_export.destination is None:
             continue

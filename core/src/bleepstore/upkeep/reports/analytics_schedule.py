@@ -61,7 +61,7 @@ class AnalyticsSchedule:
         from bleepstore.upkeep.reports.analytics_export import read_analyses, write_exports
 
         document = await services.metadata.bucket_document(bucket.id, ANALYTICS)
-        analyses = in_turns(read_analyses(bucket, document))
+        analyses = in_turns(await read_analyses(bucket, document))
         due = [one async for one in analyses if not await _is_of_today(services, one)]
         if not due:
             return 0

@@ -43,9 +43,9 @@ class Inventory:
         return "".join(f"{part}/" for part in (prefix, bucket, self.id) if part)
 
 
-def read_inventories(document: bytes | None) -> Sequence[Inventory]:
+async def read_inventories(document: bytes | None) -> Sequence[Inventory]:
     """The configurations in the bucket document :data:`INVENTORY`, by id."""
-    stored = configurations(document, InventoryConfiguration)
+    stored = await configurations(document, InventoryConfiguration)
     return [inventory_of(stored[id]) for id in sorted(stored)]
 
 

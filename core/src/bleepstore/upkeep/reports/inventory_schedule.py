@@ -74,7 +74,7 @@ class InventorySchedule:
 
         metadata, now, written = services.metadata, services.clock(), 0
         document = await metadata.bucket_document(bucket.id, INVENTORY)
-        inventories = [inventory for inventory in read_inventories(document) if inventory.enabled]
+        inventories = [inventory for inventory in await read_inventories(document) if inventory.enabled]
         stored: dict[str, int] = json.loads(await metadata.bucket_document(bucket.id, REPORTED) or b"{}")
         reported = {inventory.id: stored.get(inventory.id, now) for inventory in inventories}
         for place in [place for place in self._failed if place[0] == bucket.id and place[1] not in reported]:
