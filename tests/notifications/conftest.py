@@ -63,7 +63,10 @@ class NotifyingServer(ReplicatingServer):
     def follow(self, s3, bucket, **more):
         """Create a bucket if it is missing, and send its new objects to the target."""
         s3.create_bucket(Bucket=bucket)
-        rule = {"QueueArn": "arn:bleepstore:sqs::jobs:webhook", "Events": ["s3:ObjectCreated:*"]}
+        rule = {
+            "QueueArn": "arn:bleepstore:sqs::jobs:webhook",
+            "Events": ["s3:ObjectCreated:*", "s3:ObjectRemoved:*"],
+        }
         configuration = {"QueueConfigurations": [rule]}
         s3.put_bucket_notification_configuration(
             Bucket=bucket, NotificationConfiguration=configuration, **more

@@ -402,7 +402,9 @@ class EventSettings:
 
     keep_days: int = setting(7, "Days after which undelivered events are dropped.")
     most: int = setting(
-        1_000_000, "Maximum number of undelivered events. If there are more, the oldest are dropped."
+        1_000_000,
+        "Maximum number of undelivered events. If there are more, the oldest are dropped, except those of "
+        "accounts that have no more than an equal share.",
     )
 
 

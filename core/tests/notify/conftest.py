@@ -9,6 +9,7 @@ from threading import Thread
 from typing import Any
 
 import pytest
+from bleepstore.auth.accounts import ConfiguredAccounts
 from bleepstore.exchange import Services
 from bleepstore.metadata.commands import FollowEvents, PutBucketDocument
 from bleepstore.notifications import Notification, NotificationTarget, TargetSpec
@@ -97,7 +98,7 @@ def services(store: Store, target: TargetSettings) -> Services:
     nothing: Any = None
     return Services(
         settings=replace(Settings(), notifications=NotificationSettings(targets={target.name: target})),
-        accounts=nothing,
+        accounts=ConfiguredAccounts(Settings().auth),
         metadata=store.engine,
         storage=nothing,
         authenticators=(),
@@ -111,9 +112,9 @@ def services(store: Store, target: TargetSettings) -> Services:
 def make_bucket(store: Store) -> Callable[..., Any]:
     """Creates a bucket whose events go to the target ``jobs``."""
 
-    async def make(name: str = "bucket", suffix: str = "") -> Any:
+    async def make(name: str = "bucket", suffix: str = "", **more: Any) -> Any:
         await store.apply(FollowEvents, sinks=("notifications.jobs",), followers=("notifications.jobs",))
-        bucket = await store.make_bucket(name)
+        bucket = await store.make_bucket(name, **more)
         document = RULES.format(suffix=suffix).encode()
         await store.apply(PutBucketDocument, bucket=bucket.id, name="notification", body=document)
         return bucket

@@ -2,16 +2,20 @@
 
 import asyncio
 import json
+import random
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 import pytest
+from bleepstore.metadata import MetadataBusy, MetadataEngine
 from bleepstore.metadata.commands import DeleteBucket, PutBucketDocument
+from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.monitoring.target_counts import TargetCounts
 from bleepstore.notifications import MessageRefused
-from bleepstore.notify import delivery
+from bleepstore.notify import account_progress, delivery
 from bleepstore.notify.delivery import TargetSink
 from bleepstore.settings import EventSettings, Settings
 from bleepstore.upkeep.cleanup import DAY
@@ -341,3 +345,82 @@ async def test_removed_target_keeps_its_events_for_some_days(services, store, ta
     async with delivering(without), asyncio.timeout(60):
         while await waiting(services) >= 0:
             await asyncio.sleep(0.001)
+
+
+@pytest.mark.parametrize("engine", ["reads ahead", "has only the required reads"])
+async def test_accounts_lose_no_event_and_keep_their_order_through_restarts(
+    services, store, target, recorder, make_bucket, monkeypatch, engine
+):
+    monkeypatch.setattr(delivery, "WINDOW", 5)
+    monkeypatch.setattr(account_progress, "SAVE_INTERVAL", 0)
+    if engine != "reads ahead":
+        read = store.engine.later_events
+        monkeypatch.setattr(store.engine, "events", lambda sink, limit: read(sink, 0, limit))
+        monkeypatch.setattr(store.engine, "later_events", partial(MetadataEngine.later_events, store.engine))
+    chance, written = random.Random(37), {}
+    buckets = [await make_bucket(name, owner=name) for name in ("slow", "fast", "other")]
+    recorder.answer = lambda message: asyncio.sleep(
+        chance.random() * (0.01 if message.bucket == "slow" else 0)
+    )
+    for _ in range(4):
+        async with delivering(services, target):
+            for _ in range(40):
+                bucket, key = chance.choice(buckets), chance.choice("abc")
+                written.setdefault((bucket.name, key), []).append((await store.put(bucket, key)).seq)
+    async with delivering(services, target):
+        await until_none_wait(services)
+    arrived = {}
+    for message in recorder.accepted:
+        arrived.setdefault((message.bucket, message.key), {})[int(message.id[:16], 16)] = None
+    assert {key: list(seqs) for key, seqs in arrived.items()} == written
+
+
+async def test_message_that_the_client_of_a_target_cancels_is_sent_again(
+    services, store, target, recorder, make_bucket
+):
+    def answer(_: Any) -> None:
+        if len(recorder.tried) == 1:
+            raise asyncio.CancelledError
+
+    recorder.answer = answer
+    await store.put(await make_bucket(), "key")
+    async with delivering(services, target):
+        await until_none_wait(services)
+    assert recorder.keys == ["key"]
+
+
+@pytest.mark.parametrize(
+    ("case", "kept"), [("two buckets", "ab6789"), ("name taken over", "aa6789"), ("older node", "6789")]
+)
+async def test_account_within_its_share_keeps_its_old_events(
+    services, store, target, recorder, make_bucket, monkeypatch, case, kept
+):
+    apply, works = store.engine.apply, asyncio.Event()
+
+    async def apply_at_lower_level(command: Any) -> Any:
+        if isinstance(command, DropEvents):
+            raise MetadataBusy("not every node of the cluster supports this")
+        return await apply(command)
+
+    calm = await make_bucket("calm", owner="calm")
+    await store.put(calm, "a")
+    if case == "name taken over":
+        await store.delete(calm, "a")
+        await store.apply(DeleteBucket, bucket=calm.id)
+    else:
+        await store.put(calm, "b")
+    noisy = await make_bucket("calm" if case == "name taken over" else "noisy", owner="noisy")
+    for n in range(10):
+        await store.put(noisy, f"{n}")
+    if case == "older node":
+        monkeypatch.setattr(store.engine, "apply", apply_at_lower_level)
+    recorder.answer = lambda _: works.wait()
+    bounded = replace(services, settings=replace(services.settings, events=EventSettings(most=4)))
+    async with delivering(bounded, target), asyncio.timeout(60):
+        counts = TargetCounts.of(services)
+        while sum(state.dropped for state in counts.states().values()) < 12 - len(kept):
+            await asyncio.sleep(0.001)
+        works.set()
+        await until_none_wait(services)
+    assert sorted(recorder.keys) == sorted(kept)
+    assert counts.states()["jobs"].dropped == 12 - len(kept)

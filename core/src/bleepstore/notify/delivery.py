@@ -1,42 +1,44 @@
 """Delivers the events of buckets to one target.
 
-The cursor of a target is in the database: it has accepted all events up to there. From the cursor on, up to
-:data:`WINDOW` events are read ahead. Messages about different keys are delivered at the same time, messages
-about one key one after another. The cursor moves to the last event before the first unfinished one. So a
-crash repeats some messages and loses none.
+The cursor of a target is in the database: it has accepted all events up to there. New events are read ahead
+of the cursor, and go to the queue of their account (``account_queue``). The queues share only the connections
+to the target, and take turns at them. The cursor moves to the last event before the first unfinished one. So
+a crash repeats some messages and loses none.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from itertools import count
-from typing import TypeAlias
 
-from bleepstore.auth.regions import location_of
 from bleepstore.events import Event
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.commands import MoveCursor
 from bleepstore.monitoring.target_counts import SINK_PREFIX, TargetCounts, TargetState
 from bleepstore.notifications import MessageRefused, Notification, NotificationTarget
-from bleepstore.notify.messages import body
-from bleepstore.notify.notification_rules import NOTIFICATION, Rule, is_notified, read_rules
-from bleepstore.notify.targets import Targets, build_target, is_source, reason
+from bleepstore.notify.account_progress import Progress, StoredProgress
+from bleepstore.notify.account_queue import AccountQueue
+from bleepstore.notify.bucket_rules import TargetRules
+from bleepstore.notify.targets import build_target, reason
 from bleepstore.settings import TargetSettings
+from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.upkeep.event_delivery import FollowingSink
-from bleepstore.values import dataclass
+from bleepstore.upkeep.event_owners import EventOwners
 
 WINDOW = 1000
-"""Events that are read ahead of the cursor."""
+"""Events that are read at once, and maximum number of unfinished messages of an account."""
 MESSAGES = 16
 """Maximum number of messages that are delivered at the same time."""
+SPARE_MESSAGES = 8
+"""Further messages, of accounts that have none on its way. So messages that hang block no other account."""
 POLL_INTERVAL = 0.2
 """Seconds between two checks for new events."""
 SHORTEST_ROUND = 0.02
-"""Seconds between two reads of the window while messages are delivered."""
+"""Seconds between two checks for new events while messages are delivered."""
 PAUSES = 1.0, 300.0
 """Seconds before the next attempt while a target does not work: the first pause and the longest one. Each is
 twice as long as the one before."""
@@ -52,27 +54,13 @@ PROBED_FAILURES = 5
 """Failures of a message after which the server finds out whether the target accepts others."""
 WAKE_INTERVAL = 5.0
 """After a success, waiting messages are tried at once, but at most once in this time, in seconds."""
-MOST_BUCKETS = 1000
-"""Maximum number of buckets whose rules are cached."""
 ACCEPTED = "accepted"
-
-Key: TypeAlias = tuple[str, str]
-"""Bucket and key."""
 
 log = logging.getLogger("bleepstore.notify")
 
 
 class _FailsAlone(Exception):
     """A message failed, although the target had accepted another one since its previous failure."""
-
-
-@dataclass(frozen=True, slots=True)
-class BucketRules:
-    """A bucket and its notification rules, as they were read last."""
-
-    bucket: BucketRecord
-    document: bytes
-    rules: Sequence[Rule]
 
 
 class TargetSink(FollowingSink):
@@ -83,10 +71,20 @@ class TargetSink(FollowingSink):
     def __init__(self, target: TargetSettings) -> None:
         self.name = f"{SINK_PREFIX}{target.name}"
         self._target = target
+        self._delivery: Delivery | None = None
 
     async def follow(self, services: Services) -> None:
         """Deliver events until cancelled."""
-        await Delivery(services, self.name, self._target).run()
+        self._delivery = Delivery(services, self.name, self._target)
+        try:
+            await self._delivery.run()
+        finally:
+            self._delivery = None
+
+    def forget(self, last: int, account: str | None = None) -> None:
+        """Cancel the messages of dropped events."""
+        if self._delivery is not None:
+            self._delivery.forget(last, account)
 
     def count_dropped(self, services: Services, events: int) -> None:
         """Add to the dropped events in the state of the target."""
@@ -104,20 +102,24 @@ class Delivery:
         self._sink = sink
         self._settings = settings
         self._target: NotificationTarget
-        self._targets = Targets.of(services)
         self._counts = TargetCounts.of(services)
         self._state = self._counts.states().get(settings.name) or TargetState()
         self._shown = ""
         """The state that other processes can read."""
-        self._last = 0
+        self._owners = EventOwners(services.metadata)
+        self._queues: dict[str, AccountQueue] = {}
+        """By canonical id of the account."""
+        self._progress = StoredProgress(services, settings.name)
+        self._read = 0
         """The last event that was read."""
-        self._running: dict[int, asyncio.Task[None]] = {}
-        """Unfinished messages by the ``seq`` of their event, in this order."""
-        self._latest: dict[Key, asyncio.Task[None]] = {}
-        """The last unfinished message about each key."""
-        self._slots = asyncio.Semaphore(MESSAGES)
+        self._cursor = 0
+        self._dropped: dict[str | None, int] = {}
+        """The last dropped event of each account, and with ``None`` of all accounts."""
+        self._connections = Slots(MESSAGES, spare=SPARE_MESSAGES)
+        self._attempts: defaultdict[str, asyncio.Semaphore] = defaultdict(lambda: asyncio.Semaphore(MESSAGES))
+        """For each account. A message keeps its slot while it waits for the target to work again."""
         self._changed = asyncio.Event()
-        """Set when a message is finished."""
+        """Set when the position of a queue has changed."""
         self._retry = asyncio.Event()
         """Set when the target works again. Messages that wait for it are then tried at once."""
         self._woken = 0.0
@@ -125,14 +127,15 @@ class Delivery:
         """The last accepted message."""
         self._successes = 0
         self._probing = False
-        self._rules: dict[str, BucketRules] = {}
-        """By name of the bucket. Also used for the last events of a deleted bucket."""
 
     async def run(self) -> None:
         """Deliver events until cancelled. Raises the errors of the metadata engine."""
         self._target = await self._build()
         try:
+            self._read, behind = await self._progress.load()
             async with asyncio.TaskGroup() as group:
+                for account, position in behind.items():
+                    self._queue(group, account).resume(position, self._read)
                 while True:
                     await self._round(group)
         finally:
@@ -150,115 +153,63 @@ class Delivery:
             await asyncio.sleep(pause)
         raise AssertionError("there is always another pause")
 
+    def forget(self, last: int, account: str | None) -> None:
+        """See :meth:`FollowingSink.forget`."""
+        self._dropped[account] = max(last, self._dropped.get(account, 0))
+        for owner, queue in self._queues.items():
+            if account in (None, owner):
+                queue.forget(last)
+
     async def _round(self, group: asyncio.TaskGroup) -> None:
-        """Start the delivery of new events, and move the cursor over the finished ones."""
+        """Hand new events to the queues, and move the cursor over the finished ones."""
         self._changed.clear()
-        events = await self._services.metadata.events(self._sink, WINDOW)
-        self._cancel_before(events[0].seq if events else self._last + 1)
-        fresh = [event for event in events if event.seq > self._last]
-        for event in fresh:
-            await self._start(group, event)
-            self._last = event.seq
-        finished = 0
-        for event in events:
-            if event.seq in self._running:
-                break
-            finished = event.seq
-        if finished:
-            services = self._services
+        events = await self._services.metadata.later_events(self._sink, self._read, WINDOW)
+        for account, own in (await self._owners.group(events)).items():
+            self._queue(group, account).add(own)
+        if events:
+            self._read = events[-1].seq
+        await self._store_progress()
+        self._show()
+        if len(events) < WINDOW:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(POLL_INTERVAL):
+                    await self._changed.wait()
+            await asyncio.sleep(SHORTEST_ROUND)
+
+    def _queue(self, group: asyncio.TaskGroup, account: str) -> AccountQueue:
+        async def read(after: int) -> tuple[Sequence[Event], int | None]:
+            events = await self._services.metadata.later_events(self._sink, after, WINDOW)
+            return (await self._owners.group(events)).get(account, ()), events[-1].seq if events else None
+
+        if account not in self._queues:
+            rules = TargetRules(self._services, self._settings)
+            queue = self._queues[account] = AccountQueue(
+                account, rules, window=WINDOW, read=read, deliver=self._deliver, moved=self._changed
+            )
+            queue.forget(max(self._dropped.get(None, 0), self._dropped.get(account, 0)))
+            group.create_task(queue.run(), name=f"events of {account}")
+        return self._queues[account]
+
+    async def _store_progress(self) -> None:
+        positions = ((account, queue.position) for account, queue in self._queues.items())
+        progress = Progress(self._read, {account: seq for account, seq in positions if seq is not None})
+        services, finished = self._services, progress.finished
+        if finished > self._cursor:
             command = MoveCursor(id=services.new_id(), at=services.clock(), sink=self._sink, seq=finished)
             await services.metadata.apply(command)
-        self._show()
-        if not finished or len(events) < WINDOW:
-            with suppress(TimeoutError):
-                # A full window only changes when a message is finished, or when old events are dropped.
-                async with asyncio.timeout(POLL_INTERVAL if len(events) < WINDOW else WAKE_INTERVAL):
-                    await self._changed.wait()
-        await asyncio.sleep(SHORTEST_ROUND)
+            self._cursor = finished
+        # Otherwise the cursor suffices: a restart repeats at most a window of messages.
+        if len(self._queues) > 1 and progress.read - finished > WINDOW:
+            await self._progress.save(progress)
 
-    def _cancel_before(self, seq: int) -> None:
-        """Forget messages whose events were dropped, because they had waited too long."""
-        for dropped in [one for one in self._running if one < seq]:
-            self._running[dropped].cancel()
-
-    async def _start(self, group: asyncio.TaskGroup, event: Event) -> None:
-        """Begin to deliver an event, if a rule of its bucket names this target."""
-        if not is_notified(event):
-            return
-        found = await self._rules_of(event)
-        rule = (
-            next((rule for rule in found.rules if rule.matches(event.name, event.key)), None)
-            if found
-            else None
-        )
-        if found is None or rule is None:
-            return
-        region = location_of(self._services.settings, found.bucket)
-        message = Notification(
-            id=f"{event.seq:016X}-{event.at:X}",  # queues drop repeated ids, and other stores also have seq 1
-            event=event.name,
-            bucket=event.bucket,
-            key=event.key,
-            body=body(event, rule.id, found.bucket, region, self._settings.format),
-        )
-        key = event.bucket, event.key
-        task = group.create_task(self._deliver(message, self._latest.get(key)), name=f"event {event.seq}")
-        self._running[event.seq] = self._latest[key] = task
-
-        def finish(task: asyncio.Task[None]) -> None:
-            del self._running[event.seq]
-            if self._latest[key] is task:
-                del self._latest[key]
-            self._changed.set()
-
-        task.add_done_callback(finish)
-
-    async def _rules_of(self, event: Event) -> BucketRules | None:
-        """The rules of its bucket that name this target, as they were at the time of the event."""
-        metadata, name = self._services.metadata, event.bucket
-        bucket = await metadata.bucket(name)
-        document: bytes | None = b""
-        if bucket is not None and NOTIFICATION in bucket.documents:
-            document = await metadata.bucket_document(bucket.id, NOTIFICATION)
-        # Read last, so that it includes a change during the reads above.
-        former = await metadata.notified_bucket(name, event.seq)
-        if former is not None:
-            return self._read_rules(*former)
-        if bucket is None or document is None:
-            return self._rules.get(name)
-        return self._read_rules(bucket, document)
-
-    def _read_rules(self, bucket: BucketRecord, document: bytes) -> BucketRules:
-        known = self._rules.get(bucket.name)
-        if known is not None and known.bucket == bucket and known.document == document:
-            return known
-        rules = [
-            rule
-            for rule in (read_rules(document) if document else ())
-            if self._targets.find(rule.arn) == self._settings.name
-        ]
-        if rules and not is_source(self._services, self._settings.name, bucket):
-            text = "notification target %s gets no events of bucket %s: it is not one of its sources"
-            log.warning(text, self._settings.name, bucket.name)
-            rules = []
-        if len(self._rules) >= MOST_BUCKETS:
-            self._rules.clear()
-        found = self._rules[bucket.name] = BucketRules(bucket, document, rules)
-        return found
-
-    async def _deliver(self, message: Notification, previous: asyncio.Task[None] | None) -> None:
-        """Deliver a message, or skip it if the message is the cause of its failures.
-
-        ``previous``: the last message about its key.
-        """
-        if previous is not None:
-            await asyncio.wait((previous,))
+    async def _deliver(self, message: Notification) -> None:
+        """Deliver a message, or skip it if the message is the cause of its failures."""
         refusals = failures = 0
         pauses = _pauses(PAUSES)
         refused_pauses, suspect_pauses = _pauses(REFUSED_PAUSES), _pauses(SUSPECT_PAUSES)
         while refusals < REFUSALS and failures < SUSPECT_FAILURES:
             try:
-                async with self._slots:
+                async with self._attempts[ACCOUNT.get()]:
                     accepted = await self._until_accepted(message, pauses, suspect=failures > 0)
                 if accepted:
                     return
@@ -289,7 +240,7 @@ class Delivery:
         fails_alone = False
         for failures in count(1):
             try:
-                await self._target.deliver(message)
+                await self._send(message)
             except MessageRefused as error:
                 self._note_answer(reason(error, self._settings))
                 raise
@@ -318,6 +269,17 @@ class Delivery:
             fails_alone = self._successes > successes
         raise AssertionError("there is always another attempt")
 
+    async def _send(self, message: Notification) -> None:
+        """One attempt, when it is the account's turn. Raises the errors of the target."""
+        try:
+            async with self._connections:
+                await self._target.deliver(message)
+        except asyncio.CancelledError:
+            task = asyncio.current_task()
+            if task is None or task.cancelling():
+                raise
+            raise ConnectionError("the client of the target cancelled the message") from None
+
     async def _probe(self) -> None:
         """Deliver the last accepted message again, to find out whether the target works.
 
@@ -329,7 +291,7 @@ class Delivery:
         assert self._accepted is not None
         self._probing = True
         try:
-            await self._target.deliver(self._accepted)
+            await self._send(self._accepted)
             self._successes += 1
         except Exception:
             log.debug("notification target %s does not accept other messages either", self._settings.name)

@@ -19,7 +19,7 @@ from bleepstore.secret import Secret
 from bleepstore.settings import REQUIRED, Duration, setting
 from bleepstore.values import dataclass
 
-CONNECTIONS = 16
+CONNECTIONS = 24
 """Maximum number of connections that stay open."""
 REGION = re.compile(r"\bsqs\.([a-z]{2,}-[a-z0-9-]+)\.")
 """In the host of a queue: https://docs.aws.amazon.com/general/latest/gr/sqs-service.html."""

@@ -22,8 +22,8 @@ from bleepstore.secret import Secret, SecretUrl
 from bleepstore.settings import REQUIRED, Duration, setting
 from bleepstore.values import dataclass
 
-THREADS = 16
-"""Maximum number of requests at the same time."""
+THREADS = 24
+"""Maximum number of requests at the same time: as many as ``delivery`` sends."""
 RETRIED = (408, 429)
 """Statuses from 400 to 499 that do not mean that the message is wrong."""
 SHOWN_BYTES = 200

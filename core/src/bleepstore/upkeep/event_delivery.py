@@ -1,7 +1,7 @@
 """Delivers events to sinks. Each sink has its own position, and a crash repeats at most one batch.
 
 If a sink fails for a long time, its oldest events are dropped (``events.keep_days``, ``events.most``).
-Otherwise a sink that is never repaired would fill the disk.
+Otherwise a sink that is never repaired would fill the disk. ``event_shares`` decides whose events those are.
 """
 
 from __future__ import annotations
@@ -9,7 +9,8 @@ from __future__ import annotations
 import asyncio
 import logging
 from abc import abstractmethod
-from collections.abc import Collection, Sequence
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
 
 from bleepstore.events import Event, EventSink
 from bleepstore.exchange import Services
@@ -21,6 +22,7 @@ from bleepstore.upkeep.cleanup import BATCH, DAY
 
 INTERVAL = 1.0
 """Seconds between two checks for new events, and before a retry."""
+NO_LIMIT = 1 << 62
 
 log = logging.getLogger("bleepstore.upkeep")
 
@@ -36,6 +38,9 @@ class FollowingSink(EventSink):
     @abstractmethod
     async def follow(self, services: Services) -> None:
         """Deliver events until cancelled."""
+
+    def forget(self, last: int, account: str | None = None) -> None:
+        """Called when events up to the seq ``last`` were dropped: those of an account, or all."""
 
     def count_dropped(self, services: Services, events: int) -> None:
         """Called after ``events`` were dropped, because they had waited too long."""
@@ -57,12 +62,12 @@ def delivery(sinks: Sequence[EventSink], *, interval: float = INTERVAL) -> Backg
 
     async def bound(services: Services, removed: Collection[str]) -> None:
         while sinks or removed:
-            for sink in sinks:
-                dropped = await drop_surplus_events(services, sink.name)
-                if dropped and isinstance(sink, FollowingSink):
-                    sink.count_dropped(services, dropped)
-            for name in removed:
-                await drop_surplus_events(services, name, days=False)
+            following = {sink.name: sink for sink in sinks if isinstance(sink, FollowingSink)}
+            names = [*(sink.name for sink in sinks), *removed]
+            most = not await _drop_by_shares(services, names, following)
+            for name in names:
+                days = name not in removed
+                await drop_surplus_events(services, name, days=days, most=most, following=following.get(name))
             await asyncio.sleep(services.settings.upkeep.interval)
             if removed and (kept := await _removed_sinks(services, sinks)) != removed:
                 await _follow_events(services, sinks, removed := kept)
@@ -127,14 +132,67 @@ async def deliver_events(services: Services, sink: EventSink) -> int:
     return len(events)
 
 
-async def drop_surplus_events(services: Services, sink: str, *, days: bool = True) -> int:
+async def _drop_by_shares(
+    services: Services, sinks: Sequence[str], following: Mapping[str, FollowingSink]
+) -> bool:
+    """Apply ``events.most`` to each account. ``False``: the oldest events must be dropped instead."""
+    metadata = services.metadata
+    last = await metadata.last_surplus_event(before=0, most=services.settings.events.most)
+    firsts = {
+        sink: event.seq for sink in sinks for event in await metadata.events(sink, 1) if event.seq <= last
+    }
+    if not firsts:
+        return True
+    from bleepstore.upkeep.event_shares import drop_excess, excess_of_accounts
+
+    slowest = min(firsts, key=firsts.__getitem__)
+    excess, dropped = await excess_of_accounts(services, slowest), Counter[tuple[str, str]]()
+    if excess is None:
+        return False
+    try:
+        async for account, seqs in drop_excess(services, slowest, last, excess):
+            for sink, first in firsts.items():
+                dropped[sink, account] += sum(seq >= first for seq in seqs)
+                if sink in following:
+                    following[sink].forget(seqs[-1], account)
+    except MetadataBusy:  # a node has an older release, and the disk must not fill up until its upgrade
+        return False
+    finally:
+        for (sink, account), events in (+dropped).items():
+            _report_excess(services, sink, account, events)
+            if sink in following:
+                following[sink].count_dropped(services, events)
+    return True
+
+
+def _report_excess(services: Services, sink: str, owner: str, events: int) -> None:
+    account = services.accounts.by_id(owner)
+    log.error(
+        "dropped the %d oldest events of account %s for sink %s: more than %d were waiting (events.most), "
+        "and the account had more than its share",
+        events,
+        (owner or "unknown") if account is None else account.display_name,
+        sink,
+        services.settings.events.most,
+    )
+
+
+async def drop_surplus_events(
+    services: Services,
+    sink: str,
+    *,
+    days: bool = True,
+    most: bool = True,
+    following: FollowingSink | None = None,
+) -> int:
     """Drop events that have waited too long for a sink, and log their number. Returns it.
 
-    Without ``days``, only ``events.most`` counts.
+    ``days``, ``most``: whether ``events.keep_days`` and ``events.most`` apply. ``following``: the sink, if it
+    reads its events itself.
     """
     settings, dropped = services.settings.events, 0
     before = services.clock() - settings.keep_days * DAY if days else 0
-    last = await services.metadata.last_surplus_event(before=before, most=settings.most)
+    last = await services.metadata.last_surplus_event(before=before, most=settings.most if most else NO_LIMIT)
     while True:
         page = await services.metadata.events(sink, BATCH)
         surplus = [event.seq for event in page if event.seq <= last]
@@ -143,6 +201,9 @@ async def drop_surplus_events(services: Services, sink: str, *, days: bool = Tru
         command = MoveCursor(id=services.new_id(), at=services.clock(), sink=sink, seq=surplus[-1])
         await services.metadata.apply(command)
         dropped += len(surplus)
+        if following is not None:
+            following.forget(surplus[-1])
+            following.count_dropped(services, len(surplus))
     if dropped:
         log.error(
             "dropped the %d oldest events for sink %s: it did not accept them for %d days, or more than %d "
