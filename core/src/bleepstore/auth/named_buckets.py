@@ -81,8 +81,8 @@ def _warn(services: Services, setting: str, bucket: BucketRecord, *, is_older: b
         return
     logged.add(warning)
     auth = services.settings.auth
-    keys = (user.access_key for user in (auth, *auth.users) if user.user_id == bucket.owner)
-    owner = next(keys, None)
+    keys = {user.user_id: user.access_key for user in auth.users} | {auth.user_id: auth.access_key}
+    owner = keys.get(bucket.owner)
     result = (
         "It is accepted because it is older than the upgrade, but a new bucket of this name would be refused"
         if is_older
