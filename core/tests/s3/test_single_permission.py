@@ -21,6 +21,7 @@ import pytest
 from bleepstore.access import Account, Authentication, Identity, PolicyText, Scope, User
 from bleepstore.auth.acl_authorizer import AclAuthorizer
 from bleepstore.auth.actions import OF_VERSIONS, POLICY, POLICY_USERS
+from bleepstore.auth.named_buckets import NEEDS_OWNER
 from bleepstore.auth.policy_authorizer import PolicyAuthorizer
 from bleepstore.control.endpoint import ROWS as CONTROL_ROWS
 from bleepstore.exchange import Authenticator, Exchange, Operation
@@ -258,6 +259,7 @@ GUARDS: dict[str, set[str]] = {
     TRACKED: {"s3:PutReplicationConfiguration", "s3:ReplicateObject", "s3:ReplicateDelete"},
     "acl of bucket": {"s3:PutBucketAcl"},
     "bucket": {"s3:CreateBucket", "s3:DeleteBucket"},
+    NEEDS_OWNER: {"s3:CreateBucket", "s3:DeleteBucket"},
     "latest": PUTS | {"s3:DeleteObject"},
     "object": PUTS | {"s3:DeleteObject"},
     "version": PUTS,

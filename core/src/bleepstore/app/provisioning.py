@@ -18,9 +18,11 @@ from bleepstore.app.stored_policies import bind_stored_policies
 from bleepstore.auth.actions import ARN, POLICY
 from bleepstore.auth.named_buckets import NamedBucket, is_named
 from bleepstore.config import bucket_references
+from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.commands import PutBucketDocument, PutIamDocuments, SetQuota
+from bleepstore.objects.name_rules import check_bucket_name
 from bleepstore.s3.cors_headers import CORS_DOCUMENT, METHODS
 from bleepstore.settings import BucketSettings, ConfigError, Duration, Settings
 from bleepstore.upkeep.lifecycle.keep_deleted import NO_VERSIONS, keep_deleted
@@ -36,7 +38,7 @@ log = logging.getLogger("bleepstore")
 
 
 def configured_buckets(settings: Settings) -> Sequence[BucketSettings]:
-    """The buckets of the configuration, each once. A name can begin with an owner."""
+    """The buckets of the configuration, each once. A name can begin with an owner. Raises ConfigError."""
     buckets: dict[str, BucketSettings] = {}
     for configured in settings.buckets:
         if isinstance(configured, BucketSettings):
@@ -44,15 +46,20 @@ def configured_buckets(settings: Settings) -> Sequence[BucketSettings]:
         else:
             # A name alone must not replace settings.
             buckets.setdefault(NamedBucket.parse(configured).name, BucketSettings(name=configured))
+    for name in buckets:
+        try:
+            check_bucket_name(name)
+        except S3Error as error:
+            raise ConfigError(f"bucket {name!r}: {error.message}") from None
     return [*buckets.values()]
 
 
 def check_buckets(services: Services) -> None:
     """Raises ConfigError for an invalid name, and for ``keep_deleted`` if the backend has no versions."""
-    bucket_references.check_buckets(services.settings, lambda _: "buckets")
     for bucket in configured_buckets(services.settings):
         if bucket.keep_deleted is not None and not services.objects.keeps_versions:
             raise ConfigError(f"buckets: {bucket.name}: keep_deleted: {NO_VERSIONS} Remove the setting.")
+    bucket_references.check_buckets(services.settings, lambda _: "buckets")
 
 
 async def provision(services: Services) -> None:
