@@ -207,7 +207,7 @@ def test_failed_versions_show_their_errors_and_repair_retries_them_at_once(start
 def test_target_that_is_down_is_an_error_without_url_for_others(start):
     remote = start()
     versioned_bucket(remote.s3, "copy")
-    server = start({"away": target(remote.url, "copy", sources=["source"])})
+    server = start({"away": target(remote.url, "copy", sources=[f"{SECOND.access_key}/source"])})
     s3 = server.client(SECOND)
     source, local = versioned_bucket(s3, "source"), versioned_bucket(s3, "local")
     put_rules(s3, source, rule("away"), rule(local, priority=2))

@@ -141,6 +141,8 @@ def _check_accounts(settings: Settings, where: Where) -> None:
                 raise ConfigError(f"{where(*at, name)}: must not be empty")
         if not _is_token(account.access_key):
             raise ConfigError(f"{where(*at, 'access_key')}: must not contain spaces, commas or slashes")
+        if any("\ud800" <= character <= "\udfff" for character in account.user_id):
+            raise ConfigError(f"{where(*at, 'user_id')}: must be valid UTF-8")
         one = dotted(at)
         # An id that is derived from an access key also depends on the store: see auth.account_ids.
         derived = canonical_id(account.access_key)
