@@ -27,17 +27,16 @@ class Authority:
     key: Path
 
     @classmethod
-    def issue(cls, folder: Path) -> Authority:
-        """Make all three, valid for two days."""
+    def issue(cls, folder: Path, *, key_usage: bool = True) -> Authority:
+        """Make all three, valid for two days. Without ``key_usage``: as by a plain ``openssl req -x509``."""
         made = cls(folder / "ca.pem", folder / "certificate.pem", folder / "key.pem")
         ca_key, key = (rsa.generate_private_key(public_exponent=65537, key_size=2048) for _ in range(2))
         issuer = _name("BleepStore test authority")
-        ca = (
-            _certificate(issuer, ca_key.public_key(), issuer, ca_key.public_key())
-            .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
-            .add_extension(_usage(key_cert_sign=True, crl_sign=True), critical=True)
-            .sign(ca_key, hashes.SHA256())
-        )
+        unsigned = _certificate(issuer, ca_key.public_key(), issuer, ca_key.public_key())
+        unsigned = unsigned.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
+        if key_usage:
+            unsigned = unsigned.add_extension(_usage(key_cert_sign=True, crl_sign=True), critical=True)
+        ca = unsigned.sign(ca_key, hashes.SHA256())
         places = [*map(x509.DNSName, NAMES), x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]
         certificate = (
             _certificate(_name("localhost"), key.public_key(), issuer, ca_key.public_key())

@@ -33,3 +33,15 @@ async def test_https_streams_both_ways_and_checks_the_certificate(tmp_path: Path
         await client.aclose()
         with pytest.raises(ClientError, match="certificate verify failed"):
             await Client(HttpTransport(endpoint), "test", Secret("test")).list_buckets()
+
+
+async def test_authority_without_key_usage_is_refused_with_the_command_for_a_new_one(tmp_path: Path) -> None:
+    files = Authority.issue(tmp_path, key_usage=False)
+    context = ssl.create_default_context(cafile=files.ca)
+    context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default of Python 3.13
+    with Server(
+        {"server": {"tls": {"certificate": str(files.certificate), "key": str(files.key)}}}
+    ) as server:
+        transport = HttpTransport(server.endpoint.replace("http:", "https:"), context)
+        with pytest.raises(ClientError, match=r"key usage extension.*openssl req -x509 .*-addext keyUsage="):
+            await Client(transport, "test", Secret("test")).list_buckets()

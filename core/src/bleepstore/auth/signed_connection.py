@@ -11,6 +11,7 @@ from ssl import SSLContext, SSLError, VerifyFlags, create_default_context
 from urllib.parse import urlsplit
 
 from bleepstore.auth.signed_headers import signed_headers
+from bleepstore.http.strict_certificates import certificate_fault
 from bleepstore.secret import Secret
 from bleepstore.terminal import CommandFailed
 
@@ -113,4 +114,5 @@ def connection_fault(error: BaseException | str) -> str:
         return "no server is running there"
     if isinstance(error, SSLError) and error.reason in NOT_TLS:
         return "the server does not use HTTPS: use http:// in its address"
-    return str(error) or type(error).__name__
+    explanation = None if isinstance(error, str) else certificate_fault(error)
+    return explanation or str(error) or type(error).__name__

@@ -25,6 +25,8 @@ from bleepstore.client.transport import (
     Transport,
     header_text,
 )
+from bleepstore.http.outgoing_proxy import Proxy, proxy_for
+from bleepstore.secret import SecretUrl
 
 TIMEOUT = 60.0
 """Seconds that the server may take for its next bytes, or to take ours."""
@@ -51,13 +53,16 @@ class HttpTransport(Transport):
         *,
         max_idle: int = MAX_IDLE,
         repeats_writes: bool = True,
+        proxy: SecretUrl | None = None,
     ) -> None:
         """``endpoint``: ``http://HOST:PORT`` or ``https://...``, with a path if the server has one.
 
         ``tls``: the default accepts certificates of the authorities of the system, or of those in
         ``AWS_CA_BUNDLE``. ``max_idle``: maximum number of connections that are kept for further requests.
         ``repeats_writes``: ``False`` is for callers that retry writes themselves. Only GET and HEAD are then
-        sent twice, and all requests use idle connections. Raises ClientError UNREACHABLE for another address.
+        sent twice, and all requests use idle connections. ``proxy``: ``http://USER:PASSWORD@HOST:PORT`` of an
+        HTTP proxy, or ``environment`` for that of ``HTTPS_PROXY``, ``HTTP_PROXY`` and ``NO_PROXY``. The
+        default is a direct connection. Raises ClientError UNREACHABLE for an invalid address.
         """
         try:
             parts = urlsplit(endpoint)
@@ -76,12 +81,22 @@ class HttpTransport(Transport):
             from bleepstore.auth.signed_connection import tls_context
 
             self._tls = tls or tls_context(None)
+        try:
+            self._proxy = proxy_for(proxy, endpoint)
+        except ValueError as error:
+            raise ClientError(502, UNREACHABLE, f"{error}.") from None
+        self._forwarder = self._proxy if self._tls is None else None
+        """The proxy if it reads the requests. In a tunnel it does not."""
         self._max_idle = max_idle
         self._repeats_writes = repeats_writes
         self._idle: list[_Connection] = []
 
     async def send(self, request: Request) -> Reply:
         """See :class:`Transport`."""
+        if self._forwarder is not None:
+            target = f"http://{self.host}{request.target}"
+            headers = {**request.headers, **self._forwarder.headers}
+            request = Request(method=request.method, target=target, headers=headers, body=request.body)
         # A server may close an idle connection at the moment in which a request is sent. Then only requests
         # that can be sent twice are repeated.
         if not self._repeats_writes and request.method not in ("GET", "HEAD"):
@@ -107,16 +122,36 @@ class HttpTransport(Transport):
         return None
 
     async def _connect(self) -> _Connection:
-        host, port = self._address
         try:
+            if self._proxy is not None:
+                return _Connection(*await self._connect_through(self._proxy))
             async with asyncio.timeout(CONNECT_TIMEOUT):
-                loop = asyncio.get_running_loop()
-                reader = _Reader(limit=BUFFER, loop=loop)
-                protocol = asyncio.StreamReaderProtocol(reader, loop=loop)
-                transport, _ = await loop.create_connection(lambda: protocol, host, port, ssl=self._tls)
-                return _Connection(reader, asyncio.StreamWriter(transport, protocol, reader, loop))
+                return _Connection(*await _open(*self._address, self._tls))
         except OSError as error:
             raise self._unreachable(error) from error
+
+    async def _connect_through(self, proxy: Proxy) -> tuple[_Reader, asyncio.StreamWriter]:
+        """Raises OSError."""
+        with contextlib.ExitStack() as on_failure:
+            try:
+                async with asyncio.timeout(CONNECT_TIMEOUT):
+                    reader, writer = await _open(proxy.host, proxy.port, None)
+                    on_failure.callback(writer.transport.abort)
+                    if self._tls is not None:
+                        writer.write(proxy.tunnel_request(*self._address))
+                        try:
+                            reply = await reader.readuntil(b"\r\n\r\n")
+                        except (asyncio.IncompleteReadError, asyncio.LimitOverrunError):
+                            reply = b""
+                        proxy.check_tunnel(reply)
+            except OSError as error:
+                raise proxy.unreachable(error) from error
+            if self._tls is not None:
+                async with asyncio.timeout(CONNECT_TIMEOUT):
+                    await writer.start_tls(self._tls, server_hostname=self._address[0])
+                reader.read_from(writer.transport)
+            on_failure.pop_all()
+        return reader, writer
 
     def _unreachable(self, error: OSError) -> ClientError:
         from bleepstore.auth.signed_connection import connection_fault
@@ -133,6 +168,8 @@ class HttpTransport(Transport):
             try:
                 async with asyncio.timeout(TIMEOUT):
                     status, headers = await reading
+                if status == 407 and self._forwarder is not None:
+                    raise self._forwarder.refusal(status)
             except OSError as error:
                 raise self._unreachable(error) from error
         except BaseException:
@@ -152,6 +189,14 @@ class HttpTransport(Transport):
             self._idle.append(connection)
         else:
             connection.abort()
+
+
+async def _open(host: str, port: int, tls: SSLContext | None) -> tuple[_Reader, asyncio.StreamWriter]:
+    loop = asyncio.get_running_loop()
+    reader = _Reader(limit=BUFFER, loop=loop)
+    protocol = asyncio.StreamReaderProtocol(reader, loop=loop)
+    transport, _ = await loop.create_connection(lambda: protocol, host, port, ssl=tls)
+    return reader, asyncio.StreamWriter(transport, protocol, reader, loop)
 
 
 class _Body:
@@ -198,6 +243,10 @@ class _Reader(asyncio.StreamReader):
     """
 
     _socket: socket.socket | None = None
+
+    def read_from(self, transport: asyncio.BaseTransport) -> None:
+        """After ``start_tls``: a full buffer must pause the new transport, which controls the old one."""
+        self._transport = transport
 
     def watch(self, connection: socket.socket) -> None:
         """Before a body is sent: keep what the system has received until :meth:`release`."""
