@@ -7,7 +7,7 @@ from itertools import pairwise
 import pytest
 from aws import Endpoint
 from certificates import Authority
-from encrypting_server import wait_for
+from encrypting_server import MODES, wait_for
 from faulty_http import Faults, error_of, faulty, listening, passed_on, refused, reset, silent
 from replicating_server import ReplicatingServer, put_rules, rule, status, target, versioned_bucket
 from replication_load import QUICK, foreign, listed, without_ids, writes
@@ -51,11 +51,12 @@ class Hook:
             Bucket=bucket, NotificationConfiguration={"QueueConfigurations": [events]}
         )
 
+    def records(self):
+        return [record for sent in self._server.seen for record in json.loads(sent.body).get("Records", ())]
+
     def failures(self):
         """Key and version id of each event."""
-        records = [
-            record for sent in self._server.seen for record in json.loads(sent.body).get("Records", ())
-        ]
+        records = self.records()
         assert all(
             record["eventName"].endswith("Replication:OperationFailedReplication") for record in records
         )
@@ -130,6 +131,7 @@ def test_wrong_secret_fails_with_the_message_of_the_target_until_it_is_mended(
     assert "SignatureDoesNotMatch: The request signature we calculated" in target_row(source)[1]
     assert len(source.log_lines("is refusing")) == 1
     wait_for(hook.failures)
+    assert hook.records()[0]["replicationEventData"]["failureReason"] == "AssumeRoleNotPermitted"
     check_no_secrets(source)
     source.set_targets(far=target(proxy.endpoint, bucket))
     source.wait_until_sent(bucket)
@@ -179,6 +181,36 @@ def test_refused_version_fails_once_with_an_event_and_holds_back_no_others(
     proxy.disarm()
     source.wait_until_sent(bucket)
     assert listed(copy, bucket) == listed(source, bucket)
+
+
+def test_failure_event_names_rule_destination_and_reason(start, bucket, proxy, hook):
+    source = source_of(start, bucket, target(proxy.endpoint, bucket), notifications=hook.settings)
+    s3 = source.s3
+    hook.follow(source, bucket)
+    put(source, bucket, ["tags"])
+    source.wait_until_sent(bucket)
+    for key in ("object", "marker", "tags"):
+        proxy.arm(refused(403, "AccessDenied"), times=10**9, target=f"/{key}")
+    proxy.arm(refused(400, "EntityTooLarge"), times=10**9, target="/large")
+    put(source, bucket, ["object", "large"])
+    s3.delete_object(Bucket=bucket, Key="marker")
+    s3.put_object_tagging(Bucket=bucket, Key="tags", Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+    s3.put_object(Bucket=bucket, Key="customer", **MODES["customer"])
+    wait_for(lambda: len(hook.records()) == 5)
+    reasons = {}
+    for record in hook.records():
+        data = record["replicationEventData"]
+        assert (data["replicationRuleId"], data["destinationBucket"]) == ("to-far-1", "arn:aws:s3:::far")
+        assert data["requestTime"] <= record["eventTime"]
+        reasons[record["s3"]["object"]["key"]] = data["s3Operation"], data["failureReason"]
+    assert reasons == {
+        "object": ("OBJECT_PUT", "DstPutObjectNotPermitted"),
+        "marker": ("OBJECT_DELETE", "DstDelObjNotPermitted"),
+        "tags": ("OBJECT_PUT", "DstPutTaggingNotPermitted"),
+        "large": ("OBJECT_PUT", "EntityTooLarge"),
+        "customer": ("OBJECT_PUT", "SrcObjectNotEligible"),
+    }
+    assert source.rows("SELECT feature_level FROM state") == [(9,)]
 
 
 @pytest.mark.parametrize("fault", [reset, refused(500, "InternalError")], ids=["reset", "500"])

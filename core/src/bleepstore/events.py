@@ -7,6 +7,7 @@ batch.
 
 from __future__ import annotations
 
+import json
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 
@@ -42,6 +43,32 @@ class Origin:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ReplicationFailure:
+    """Why a version was not replicated. S3 calls it ``replicationEventData``."""
+
+    rule: str
+    """Id of the replication rule."""
+    target: str
+    """``NAME`` of the rule's destination ``arn:aws:s3:::NAME``."""
+    is_marker: bool
+    """Whether the version is a delete marker."""
+    queued: int
+    """When the version was queued, in milliseconds since 1970."""
+    reason: str
+    """One of S3's failure reasons, such as ``DstPutObjectNotPermitted``, or the error code of the target."""
+
+    def dump(self) -> str:
+        """The form in which the database contains it."""
+        return json.dumps([self.rule, self.target, self.is_marker, self.queued, self.reason])
+
+    @classmethod
+    def load(cls, text: str) -> ReplicationFailure:
+        """The inverse of :meth:`dump`."""
+        rule, target, is_marker, queued, reason = json.loads(text)
+        return cls(rule=rule, target=target, is_marker=is_marker, queued=queued, reason=reason)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Event:
     """A change of an object. The names of events are those of S3 event notifications."""
 
@@ -67,6 +94,9 @@ class Event:
     itself: a lifecycle rule did, an import, or another program in the cloud behind a gateway."""
     storage_class: str | None = None
     """The new storage class, for ``s3:LifecycleTransition``."""
+    replication: ReplicationFailure | None = None
+    """For ``s3:Replication:OperationFailedReplication`` in a followed bucket. ``None`` while a node of the
+    cluster has a release without it."""
 
 
 class EventSink(ABC):

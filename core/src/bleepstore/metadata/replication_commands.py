@@ -9,6 +9,9 @@ from __future__ import annotations
 from bleepstore.metadata.commands import REPLICATION_LEVEL, Command
 from bleepstore.values import dataclass
 
+REASON_LEVEL = 11
+"""Feature level of :attr:`RecordAttempt.reason`."""
+
 
 @dataclass(slots=True, kw_only=True)
 class WalkExisting(Command):
@@ -49,7 +52,7 @@ class RecordAttempt(Command):
 
     is_short = True
     frees = True  # a full disk must not stop the copies
-    level = REPLICATION_LEVEL
+    raises_level = False  # the rules have raised it, and older releases ignore the reason in an event
 
     bucket: int
     key: str
@@ -69,6 +72,13 @@ class RecordAttempt(Command):
     state: str | None = None
     """FAILED or UNSUPPORTED, if the rest of the work has failed with ``error``."""
     error: str = ""
+    reason: str = ""
+    """With it, the event of the failure has a :class:`~bleepstore.events.ReplicationFailure`."""
+
+    @property
+    def level(self) -> int:  # type: ignore[override]  # see Command.level
+        """Older releases do not know ``reason``."""
+        return REASON_LEVEL if self.reason else REPLICATION_LEVEL
 
 
 @dataclass(slots=True, kw_only=True)

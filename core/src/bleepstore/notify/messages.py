@@ -15,7 +15,7 @@ from functools import cache
 from typing import Any, Literal, TypeAlias
 from urllib.parse import quote_plus
 
-from bleepstore.events import SERVER, Event
+from bleepstore.events import SERVER, Event, ReplicationFailure
 from bleepstore.http.dates import iso_time
 from bleepstore.http.identifiers import host_id
 from bleepstore.metadata import BucketRecord
@@ -68,6 +68,8 @@ def body(event: Event, rule_id: str, bucket: BucketRecord, region: str, format: 
     if event.storage_class is not None:
         transition = {"destinationStorageClass": event.storage_class}
         record["lifecycleEventData"] = {"transitionEventData": transition}
+    if event.replication is not None:
+        record["replicationEventData"] = _replication_data(event.replication)
     if format == "aws":
         return _json({"Records": [record]})
     record |= {"eventVersion": "2.0", "eventSource": "minio:s3", "eventName": event.name}
@@ -91,6 +93,17 @@ def test_body(bucket: str, at: int, request_id: str, host_id: str, format: Forma
             "HostId": host_id,
         }
     )
+
+
+def _replication_data(failure: ReplicationFailure) -> dict[str, str]:
+    """https://docs.aws.amazon.com/AmazonS3/latest/userguide/replication-metrics-events.html"""
+    return {
+        "replicationRuleId": failure.rule,
+        "destinationBucket": f"arn:aws:s3:::{failure.target}",
+        "s3Operation": "OBJECT_DELETE" if failure.is_marker else "OBJECT_PUT",
+        "requestTime": _time(failure.queued),
+        "failureReason": failure.reason,
+    }
 
 
 def _time(at: int) -> str:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from bleepstore.metadata import VersionEntry
 from bleepstore.metadata.version_ids import NULL_VERSION
-from bleepstore.replication.destination import UNUSABLE
+from bleepstore.replication.failure_reasons import UNUSABLE
 from bleepstore.values import dataclass
 
 MISSING, DIFFERS, NOT_LATEST, WRONG_ORDER = "missing", "differs", "not_latest", "wrong_order"

@@ -20,7 +20,7 @@ from bleepstore.metadata.version_ids import NULL_VERSION, place_id
 from bleepstore.replication.check_copy import PAGE, Changed, CopyCheck, Suspect, is_same
 from bleepstore.replication.check_cursor import Cursor
 from bleepstore.replication.check_findings import FAILED, PENDING, TARGET_ONLY, Finding, Results, finding
-from bleepstore.replication.destination import unusable
+from bleepstore.replication.failure_reasons import unusable
 
 PARALLEL = 8
 """Suspects that the target is asked for at the same time."""

@@ -20,12 +20,11 @@ from bleepstore.auth.service_writes import as_service, may_accept_replicas
 from bleepstore.client import AsgiTransport, Client, ClientError, HttpTransport
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
+from bleepstore.replication.failure_reasons import unusable
 from bleepstore.replication.replica_protocol import IDENTITY, SCOPE_SERVICES, identity
 from bleepstore.replication.target_settings import ReplicationTarget, replication_settings
 
 USER_AGENT = f"BleepStore-replication/{__version__}"
-UNUSABLE = "InvalidDestination"
-"""Code of the errors that this module finds itself. Their messages can be shown to the owner of a bucket."""
 
 
 class Destination:
@@ -56,7 +55,7 @@ class Destination:
             "GET", f"/{self.bucket}", {"versioning": ""}, headers=headers
         )
         if root.findtext("{*}Status") != "Enabled":
-            raise unusable("Destination bucket must have versioning enabled.")
+            raise unusable("Destination bucket must have versioning enabled.", "DstBucketUnversioned")
         self.identity = reply.get(IDENTITY, "")[:64]
         if self.identity == self._source:
             raise unusable("Destination bucket cannot be the same as the source bucket.")
@@ -106,11 +105,6 @@ class Destination:
         await self.client.aclose()
 
 
-def unusable(message: str) -> ClientError:
-    """The error for a destination that cannot be used."""
-    return ClientError(400, UNUSABLE, message)
-
-
 async def open_destination(services: Services, source: BucketRecord, name: str) -> Destination:
     """The destination with this name, if ``source`` may use it. It sends no request. Raises ClientError."""
     own = identity(services.metadata.store_id, source.id)
@@ -123,7 +117,8 @@ async def open_destination(services: Services, source: BucketRecord, name: str) 
     if bucket is None or not await may_accept_replicas(services, caller, bucket):
         raise unusable(
             f"Destination bucket must exist: {name} is neither in replication.targets of this server, nor a "
-            "bucket that has the same owner or a policy that allows s3:ReplicateObject to s3.amazonaws.com."
+            "bucket that has the same owner or a policy that allows s3:ReplicateObject to s3.amazonaws.com.",
+            "DstBucketNotFound",
         )
     transport = AsgiTransport(partial(_call, as_service(services, caller)), scheme="https")
     auth, region = services.settings.auth, default_region(services.settings)
@@ -144,7 +139,8 @@ def _check_source(services: Services, source: BucketRecord, name: str, target: R
     else:
         is_source = source.owner == services.settings.auth.user_id
     if not is_source:
-        raise unusable(f"The bucket is not one of the sources of the replication target {name}.")
+        message = f"The bucket is not one of the sources of the replication target {name}."
+        raise unusable(message, "DstPutObjectNotPermitted")
 
 
 def _remote_client(services: Services, name: str, target: ReplicationTarget) -> Client:

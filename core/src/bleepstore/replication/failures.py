@@ -8,7 +8,7 @@ from __future__ import annotations
 from bleepstore.client import ClientError
 from bleepstore.client.transport import REPLY_ABORTED, UNREACHABLE
 from bleepstore.errors import S3Error
-from bleepstore.replication.destination import UNUSABLE
+from bleepstore.replication.failure_reasons import UNUSABLE
 from bleepstore.storage import StorageFault, Unavailable
 
 MAX_MESSAGE = 500

@@ -138,7 +138,7 @@ class Sender:
         place = self._target.bucket, self._target.target
         for key in await self._reads.queued_keys(*place, PENDING, after="", limit=1):
             for queued in await self._reads.queued_versions(*place, key, state=PENDING, limit=1):
-                await self._copier.record(queued, state=FAILED, error=failures.message(error))
+                await self._copier.fail(queued, error)
 
     async def _walk(self) -> None:
         """Queue the existing versions after each new configuration."""
@@ -304,7 +304,7 @@ class Sender:
         if is_first and self._link.state != REFUSING:  # one line per retry interval
             trace = None if failures.is_expected(error) else error
             log.warning("%s: %r has failed: %s", self._link.name, queued.key, text, exc_info=trace)
-        await self._copier.record(queued, state=FAILED, error=text)
+        await self._copier.fail(queued, error)
         if isinstance(error, ClientError):
             await self._answered()
 

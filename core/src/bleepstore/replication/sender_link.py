@@ -9,7 +9,8 @@ from time import monotonic
 from bleepstore.exchange import Services
 from bleepstore.metadata.replication import WORKING, TargetState
 from bleepstore.metadata.replication_commands import RecordTarget
-from bleepstore.replication.destination import Destination, open_destination, unusable
+from bleepstore.replication.destination import Destination, open_destination
+from bleepstore.replication.failure_reasons import unusable
 from bleepstore.replication.target_settings import replication_settings
 
 PROBE_INTERVAL = 60.0

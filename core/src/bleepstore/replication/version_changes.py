@@ -15,11 +15,19 @@ from bleepstore.http.dates import iso_time
 from bleepstore.metadata import Lock, ObjectRecord
 from bleepstore.metadata.replication import ACL, LEGAL_HOLD, RETENTION, TAGS
 from bleepstore.replication.destination import Destination
+from bleepstore.replication.failure_reasons import ErrorWithReason
 from bleepstore.replication.replica_protocol import CHANGE, REPLICA
 from bleepstore.xml import shapes
 
 CHANGES = (TAGS, RETENTION, LEGAL_HOLD, ACL)
 """In the order in which they are sent. The ACL is last, because targets refuse it most often."""
+DENIALS = {
+    TAGS: "DstPutTaggingNotPermitted",
+    RETENTION: "DstPutRetentionNotPermitted",
+    LEGAL_HOLD: "DstPutLegalHoldNotPermitted",
+    ACL: "DstPutAclNotPermitted",
+}
+"""The ``failureReason`` if the target denies a change."""
 DELETED = frozenset({"NoSuchKey", "NoSuchVersion"})
 """Errors if the target does not have the copy any more. There is nothing to change then."""
 WITHOUT_ACLS = frozenset({"AccessControlListNotSupported", "NotImplemented"})
@@ -42,6 +50,8 @@ class VersionChanges:
         try:
             await send[change]()
         except ClientError as error:
+            if error.code == "AccessDenied":
+                raise ErrorWithReason(error.status, error.code, error.message, DENIALS[change]) from error
             if error.code not in DELETED and not (change == ACL and error.code in WITHOUT_ACLS):
                 raise
 

@@ -6,16 +6,20 @@ Other servers would store it again, so they are asked for their latest version b
 
 from __future__ import annotations
 
+from time import monotonic
 from typing import Any
 
 from bleepstore.client import ClientError
+from bleepstore.events import NOTIFICATION
 from bleepstore.exchange import Services
-from bleepstore.metadata import ObjectRecord
+from bleepstore.metadata import MetadataBusy, ObjectRecord
 from bleepstore.metadata.encryption import SSE_C
 from bleepstore.metadata.replication import (
     ACL,
     ANNOTATIONS,
     DATA,
+    FAILED,
+    PENDING,
     REPLICATION,
     UNSUPPORTED,
     QueuedVersion,
@@ -29,7 +33,8 @@ from bleepstore.metadata.version_ids import NULL_VERSION
 from bleepstore.replication import copy_headers, replica_protocol
 from bleepstore.replication.annotation_sender import send_annotations
 from bleepstore.replication.destination import Destination
-from bleepstore.replication.failures import is_refusal, is_temporary
+from bleepstore.replication.failure_reasons import NOT_ELIGIBLE, failure_reason
+from bleepstore.replication.failures import is_refusal, is_temporary, message
 from bleepstore.replication.version_changes import CHANGES, VersionChanges
 from bleepstore.replication.version_upload import Progress, VersionUpload
 
@@ -40,6 +45,8 @@ LISTED_VERSIONS = 100
 """Versions that are listed to find the latest one. Some servers do not list delete markers in their order."""
 MAX_INTERRUPTED = 1000
 """Multipart uploads that are remembered. Those of versions that were deleted are never continued."""
+LEVEL_INTERVAL = 60.0
+"""Seconds after which a cluster is asked again whether all nodes know reasons. Each refusal takes seconds."""
 
 
 class VersionCopier:
@@ -51,6 +58,7 @@ class VersionCopier:
         self._target = target
         self._uploads: dict[tuple[str, int], Progress] = {}
         """Multipart uploads that an outage has interrupted, by key and seq."""
+        self._without_reasons_until = 0.0
 
     async def copy(self, destination: Destination, queued: QueuedVersion) -> bool:
         """Returns whether the target was asked. Raises ClientError, StorageFault and the engine's errors."""
@@ -78,13 +86,31 @@ class VersionCopier:
             if queued.work & DATA:
                 encryption = record and record.properties.attributes.encryption
                 if encryption and encryption.algorithm == SSE_C:
-                    await self.record(queued, state=UNSUPPORTED, error=NEEDS_CUSTOMER_KEY)
+                    await self._record_failure(queued, UNSUPPORTED, NEEDS_CUSTOMER_KEY, NOT_ELIGIBLE)
                     return False
                 copy = await self._create(destination, rule, queued, record)
                 await self.record(queued, copy=copy, keeps_order=bool(destination.identity))
         if queued.work != DATA:
             await self._change(destination, rule, queued, record)
         return True
+
+    async def fail(self, queued: QueuedVersion, error: Exception) -> None:
+        """Make a version FAILED. Its first failure causes an event."""
+        reason = failure_reason(error, is_marker=queued.marker)
+        await self._record_failure(queued, FAILED, message(error), reason)
+
+    async def _record_failure(self, queued: QueuedVersion, state: str, error: str, reason: str) -> None:
+        """The reason raises the feature level of a cluster, so it is stored only if an event needs it."""
+        bucket = await self._services.metadata.bucket(self._target.bucket_name)
+        is_followed = bucket is not None and NOTIFICATION in bucket.documents
+        if not is_followed or queued.state != PENDING or monotonic() < self._without_reasons_until:
+            await self.record(queued, state=state, error=error)
+            return
+        try:
+            await self.record(queued, state=state, error=error, reason=reason)
+        except MetadataBusy:  # a node has an older release, or does not answer
+            await self.record(queued, state=state, error=error)
+            self._without_reasons_until = monotonic() + LEVEL_INTERVAL
 
     async def record(self, queued: QueuedVersion, **outcome: Any) -> None:
         """Apply :class:`RecordAttempt` with these fields."""

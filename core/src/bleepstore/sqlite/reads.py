@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
 
-from bleepstore.events import Event, Origin
+from bleepstore.events import Event, Origin, ReplicationFailure
 from bleepstore.metadata import (
     AgedVersion,
     BucketRecord,
@@ -307,8 +307,8 @@ class SqliteReads(MetadataEngine):
 
     async def later_events(self, sink: str, after: int, limit: int) -> Sequence[Event]:
         rows = await self._reader.rows(
-            "SELECT seq, name, bucket, key, size, etag, at, version, origin, storage_class FROM events "
-            "WHERE seq > (SELECT max(cursor, ?) FROM sinks WHERE name = ?) ORDER BY seq LIMIT ?",
+            "SELECT seq, name, bucket, key, size, etag, at, version, origin, storage_class, replication "
+            "FROM events WHERE seq > (SELECT max(cursor, ?) FROM sinks WHERE name = ?) ORDER BY seq LIMIT ?",
             (after, sink, limit),
         )
         return [
@@ -323,8 +323,9 @@ class SqliteReads(MetadataEngine):
                 version=version,
                 origin=None if origin is None else Origin.load(origin),
                 storage_class=storage_class,
+                replication=None if failure is None else ReplicationFailure.load(failure),
             )
-            for seq, name, bucket, key, size, etag, at, version, origin, storage_class in rows
+            for seq, name, bucket, key, size, etag, at, version, origin, storage_class, failure in rows
         ]
 
     async def notified_bucket(self, name: str, seq: int) -> tuple[BucketRecord, bytes] | None:

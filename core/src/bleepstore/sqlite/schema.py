@@ -407,7 +407,8 @@ CREATE INDEX garbage_by_blob ON garbage (blob);
     at             INTEGER NOT NULL,
     version        TEXT,
     origin         TEXT,
-    storage_class  TEXT
+    storage_class  TEXT,
+    replication    TEXT
 );
 CREATE TABLE sinks (
     name           TEXT PRIMARY KEY,
@@ -437,6 +438,7 @@ ADDED_COLUMNS = (
     ("events", "version", "TEXT"),
     ("events", "origin", "TEXT"),
     ("events", "storage_class", "TEXT"),
+    ("events", "replication", "TEXT"),
 )
 """Columns that the first databases of this schema version lack. Tables and columns are added if they are
 missing, and need no new schema version: an older BleepStore ignores them and can still open the file."""

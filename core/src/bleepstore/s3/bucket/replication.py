@@ -109,7 +109,8 @@ async def _check_targets(x: Exchange, names: Collection[str]) -> None:
 async def _check_target(x: Exchange, name: str) -> None:
     """Raises S3Error InvalidRequest if the bucket of a target is missing or cannot take the copies."""
     from bleepstore.client import ClientError
-    from bleepstore.replication.destination import UNUSABLE, open_destination, unusable
+    from bleepstore.replication.destination import open_destination
+    from bleepstore.replication.failure_reasons import UNUSABLE, unusable
 
     try:
         destination = await open_destination(x.services, x.loaded_bucket, name)

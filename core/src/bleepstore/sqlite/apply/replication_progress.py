@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from itertools import groupby
 
+from bleepstore.events import ReplicationFailure
 from bleepstore.metadata import replication_commands as c
 from bleepstore.metadata.replication import DATA, PENDING
 from bleepstore.sqlite.apply import key_versions, replication_queue
@@ -125,9 +126,25 @@ def record_attempt(transaction: Transaction, command: c.RecordAttempt) -> None:
             f"UPDATE replication_queue SET state = ?, error = ?, error_at = ? WHERE {_ENTRY}",
             (command.state if is_current else PENDING, command.error, command.at, *place),
         )
-        found = key_versions.find_state(transaction, command.bucket, place[1], command.seq)
-        if error is None and found is not None:
-            transaction.event(FAILURE_EVENT, command, found.row.size, found.row.etag, found.row.version)
+        if error is None:
+            _failure_event(transaction, command, place)
+
+
+def _failure_event(
+    transaction: Transaction, command: c.RecordAttempt, place: tuple[int, bytes, int, str]
+) -> None:
+    db, found = transaction.connection, key_versions.find_state(transaction, *place[:3])
+    if found is None:
+        return
+    failure, row = None, found.row
+    if command.reason:
+        rule, queued = db.execute(
+            f"SELECT rule, queued FROM replication_queue WHERE {_ENTRY}", place
+        ).fetchone()
+        failure = ReplicationFailure(
+            rule=rule, target=command.target, is_marker=found.marker, queued=queued, reason=command.reason
+        )
+    transaction.event(FAILURE_EVENT, command, row.size, row.etag, row.version, replication=failure)
 
 
 def _queue_newest_again(transaction: Transaction, command: c.RecordAttempt) -> None:

@@ -6,7 +6,7 @@ import sqlite3
 import zlib
 from typing import NamedTuple, Protocol
 
-from bleepstore.events import NOTIFICATION
+from bleepstore.events import NOTIFICATION, ReplicationFailure
 from bleepstore.metadata import Reason, Refused
 from bleepstore.metadata.object_annotations import ANNOTATED
 from bleepstore.metadata.replication import REPLICATION, TRACKED
@@ -184,6 +184,7 @@ class Transaction:
         etag: str,
         version: str | None = None,
         storage_class: str | None = None,
+        replication: ReplicationFailure | None = None,
     ) -> None:
         """Store an event of the command ``write``, if a sink wants events of its bucket.
 
@@ -197,8 +198,8 @@ class Transaction:
             return
         self._event_seq = self.next() if self.seq == self._event_seq else self.seq
         self.connection.execute(
-            "INSERT INTO events (seq, name, bucket, key, size, etag, at, version, origin, storage_class) "
-            "VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+            "INSERT INTO events (seq, name, bucket, key, size, etag, at, version, origin, storage_class, "
+            "replication) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
             (
                 self._event_seq,
                 name,
@@ -210,6 +211,7 @@ class Transaction:
                 version,
                 getattr(write, "origin", None),
                 storage_class,
+                None if replication is None else replication.dump(),
             ),
         )
 
