@@ -160,6 +160,9 @@ class Authentication:
     """The signed ``x-amz-content-sha256``. A presigned URL may have it only in its query."""
     plus_is_space: bool = False
     """The client signed a ``+`` in the path as a space, so the server also reads it as a space."""
+    query_headers: Mapping[str, str] | None = None
+    """Signed headers whose values a presigned URL has only in its query. The server adds them to the headers
+    of the request (since 2.5)."""
 
 
 class Decision(enum.Enum):

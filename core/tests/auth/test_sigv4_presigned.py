@@ -242,3 +242,37 @@ async def test_randomly_changed_query_gets_4xx(
     encoded = "&".join(f"{quote(name, safe='')}={quote(value, safe='')}" for name, value in given.items())
     error = await refusal(authenticator, ask("GET", f"{path}?{encoded}", HOST))
     assert 400 <= error.status < 500
+
+
+@pytest.mark.parametrize(
+    ("query", "value"),
+    [("x-amz-meta-a=b", "b"), ("X-Amz-Meta-A=%20b%20%20c", "b  c"), ("x-amz-meta-a=%C3%BC", "\xc3\xbc")],
+)
+async def test_signed_header_is_taken_from_the_query(
+    authenticator: Any, ask: Any, presigned: Any, query: str, value: str
+) -> None:
+    """Wire trap 189"""
+    target = presigned("PUT", f"/b/k?{query}", {"x-amz-meta-a": value})
+    found = await authenticator.authenticate(ask("PUT", target, HOST))
+    assert found.query_headers == {"x-amz-meta-a": value}
+    for other in ("", "other"):
+        x = ask("PUT", target, {**HOST, "x-amz-meta-a": other})
+        assert (await refusal(authenticator, x)).code == "SignatureDoesNotMatch"
+
+
+async def test_signed_header_with_another_value_in_the_query_must_be_sent(
+    authenticator: Any, ask: Any, presigned: Any
+) -> None:
+    target = presigned("PUT", "/b/k?x-amz-acl=public-read", {"x-amz-acl": "private"})
+    assert (await refusal(authenticator, ask("PUT", target, HOST))).code == "SignatureDoesNotMatch"
+
+
+async def test_request_signed_in_headers_has_no_exceptions_of_urls(
+    authenticator: Any, ask: Any, signed: Any
+) -> None:
+    algorithm, target = "x-amz-server-side-encryption-customer-algorithm", "/b/k?x-amz-acl=private"
+    headers = signed("PUT", target, {algorithm: "AES256", "x-amz-acl": "private"})
+    x = ask("PUT", target, {**headers, algorithm.replace("algorithm", "key"): "key"})
+    assert (await refusal(authenticator, x)).code == "AccessDenied"
+    del headers["x-amz-acl"]
+    assert (await refusal(authenticator, ask("PUT", target, headers))).code == "SignatureDoesNotMatch"

@@ -15,6 +15,7 @@ from email.utils import parsedate_to_datetime
 from urllib.parse import unquote_to_bytes
 
 from bleepstore.access import Accounts, Authentication, Identity
+from bleepstore.auth.presigned_headers import customer_key_headers
 from bleepstore.auth.signers import find_signer
 from bleepstore.auth.sigv4 import check_clock
 from bleepstore.errors import S3Error, invalid_argument
@@ -95,7 +96,11 @@ class SignatureV2(Authenticator):
             raise S3Error("InvalidRequest", f"Signature Version 2 does not cover {min(unsigned)}.")
         if x.headers.get("x-amz-security-token") or x.query.get("x-amz-security-token"):
             raise S3Error("InvalidToken")
-        texts = {_string_to_sign(x, date, path): spaced for path, spaced in _path_readings(x)}
+        texts = {
+            _string_to_sign(x, headers, date, path): spaced
+            for headers in _header_readings(x)
+            for path, spaced in _path_readings(x)
+        }
         identity, text = await self._signed(x, access_key, tuple(texts), signature)
         return Authentication(identity=identity, plus_is_space=texts[text])
 
@@ -157,11 +162,21 @@ def _paths_below_root(x: Exchange) -> Iterator[tuple[str, bool]]:
         yield path.replace("+", "%20"), True
 
 
-def _string_to_sign(x: Exchange, date: str, path: str) -> str:
+def _header_readings(x: Exchange) -> Iterator[Mapping[str, str]]:
+    """The headers that a client may have signed. The user of a URL for SSE-C can add the key and its MD5."""
+    yield x.headers
+    if "authorization" not in x.headers:
+        allowed = set(customer_key_headers(x, x.headers))  # the algorithm stays in the signed text
+        for endings in (("-key", "-key-md5"), "-key", "-key-md5") if allowed else ():
+            added = {name for name in allowed if name.endswith(endings)}
+            yield {name: value for name, value in x.headers.items() if name not in added}
+
+
+def _string_to_sign(x: Exchange, sent: Mapping[str, str], date: str, path: str) -> str:
     # Some parameters in the query of a presigned URL stand for a header, and were signed as this header. As
     # in the pipeline, a real header of the request has priority.
     headers = {name.lower(): value.encode().decode("latin-1") for name, value in x.query.items()}
-    headers |= x.headers
+    headers |= sent
     amz = sorted((name, value) for name, value in headers.items() if name.startswith("x-amz-"))
     lines = [x.method, headers.get("content-md5", ""), headers.get("content-type", ""), date]
     lines += [f"{name}:{value}" for name, value in amz]

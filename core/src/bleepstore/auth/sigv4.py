@@ -16,6 +16,7 @@ from functools import lru_cache
 from bleepstore.access import Accounts, Authentication, Identity
 from bleepstore.auth.canonical import ALGORITHM, UNSIGNED, sign, signing_key
 from bleepstore.auth.chunks import RunningSignature
+from bleepstore.auth.presigned_headers import customer_key_headers
 from bleepstore.auth.regions import CLASSIC_REGION
 from bleepstore.auth.signers import find_signer
 from bleepstore.auth.sigv4_verification import Claim, Signer, verify
@@ -94,6 +95,7 @@ class SignatureV4(Authenticator):
             query_checksums_signed=claim.presigned,
             payload=claim.payload,
             plus_is_space=plus_is_space,
+            query_headers=claim.query_headers,
         )
 
     async def _ask_version_2(self, x: Exchange) -> Authentication:
@@ -257,6 +259,9 @@ def _check_signed(x: Exchange, claim: Claim) -> None:
         for name in x.headers
         if name not in names and name.startswith("x-amz-") and name != "x-amz-content-sha256"
     ]
+    if unsigned and claim.presigned:
+        allowed = set(customer_key_headers(x, names))
+        unsigned = [name for name in unsigned if name not in allowed]
     if unsigned:
         raise S3Error(
             "AccessDenied",

@@ -21,6 +21,7 @@ from bleepstore.auth.canonical import (
     sign,
     string_to_sign,
 )
+from bleepstore.auth.presigned_headers import moved_headers
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.http.mounting import sent_paths
@@ -56,6 +57,8 @@ class Claim:
     signature: str
     payload: str
     presigned: bool
+    query_headers: Mapping[str, str] | None = None
+    """The signed headers that :func:`verify` has taken from the query."""
 
 
 def verify(x: Exchange, claim: Claim) -> bool:
@@ -94,16 +97,19 @@ def _verify_all_forms(x: Exchange, claim: Claim) -> bool:
 
     Returns whether a bare ``+`` in the path was signed as a space.
     """
+    if claim.presigned:
+        claim.query_headers = moved_headers(x, claim.signer.known)
+    headers = {**x.headers, **(claim.query_headers or {})}
     for path, plus_is_space in chain.from_iterable(map(path_readings, sent_paths(x))):
-        for request in _requests(x, claim, path, x.headers):
+        for request in _requests(x, claim, path, headers):
             if _matches(claim, string_to_sign(claim.date, claim.signer.scope, request)):
                 return plus_is_space
-    raise _mismatch(x, claim)
+    raise _mismatch(x, claim, headers)
 
 
-def _mismatch(x: Exchange, claim: Claim) -> S3Error:
+def _mismatch(x: Exchange, claim: Claim, headers: Mapping[str, str]) -> S3Error:
     """The error for a wrong signature. Not even its digest depends on a cookie, which could be guessed."""
-    shown = {name: BROWSER_SECRETS.get(name, value) for name, value in x.headers.items()}
+    shown = {name: BROWSER_SECRETS.get(name, value) for name, value in headers.items()}
     request = next(_requests(x, claim, canonical_path(next(iter(sent_paths(x)))), shown))
     text = string_to_sign(claim.date, claim.signer.scope, request)
     request = without_customer_keys(request)

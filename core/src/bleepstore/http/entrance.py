@@ -128,6 +128,7 @@ class Service(ABC):
                 await self.read_signed(x)
             x.authentication = await authenticate(x)
             x.body.authenticated(x.authentication)
+            x.headers = {**x.headers, **(x.authentication.query_headers or {})}
             assert operation.handler is not None
             reply = await operation.handler(x)
             if is_doubtful(x):

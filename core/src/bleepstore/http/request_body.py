@@ -134,6 +134,8 @@ class RequestBody(VerifiedBody):
         self._signer = authentication.chunk_signer
         account = authentication.identity.account
         self._account = "" if account is None else account.id
+        if authentication.query_headers:
+            self._take({**self._headers, **authentication.query_headers})
         if authentication.payload and not self._sha256:
             self._take({**self._headers, "x-amz-content-sha256": authentication.payload})
         if self._sha256.startswith("STREAMING-"):

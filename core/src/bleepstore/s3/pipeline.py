@@ -132,7 +132,8 @@ class Pipeline:
         x.body.authenticated(x.authentication)
         if x.authentication.plus_is_space:
             self._read_plus_as_space(x)
-        x.headers = headers
+        moved = x.authentication.query_headers
+        x.headers = {**headers, **moved} if moved else headers
         try:
             if self._replicated and (
                 self._services.metadata.strong or headers.get(CONSISTENCY, "").lower() == "strong"
