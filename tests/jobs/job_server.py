@@ -122,6 +122,8 @@ class JobServer(EncryptingServer):
         """The rows of the report as dictionaries by the names of its schema, with decoded keys."""
         manifest = json.loads(self.read(REPORTS, f"done/job-{job}/manifest.json"))
         names, rows = manifest["ReportSchema"].split(", "), []
+        assert names[4:6] == ["ErrorCode", "HTTPStatusCode"]
+        names[4:6] = "HTTPStatusCode", "ErrorCode"  # AWS's rows differ from its schema in this way
         for result in manifest["Results"]:
             text = self.read(result["Bucket"], result["Key"]).decode()
             rows += csv.DictReader(io.StringIO(text), names)

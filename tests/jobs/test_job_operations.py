@@ -16,14 +16,15 @@ UNTAGGING = {"S3DeleteObjectTagging": {}}
 
 
 def test_tags_are_replaced_and_deleted_and_a_missing_object_is_in_the_report(server):
+    """Wire trap 193"""
     bucket = server.bucket("a", ODD, "other")
     manifest = server.manifest([(bucket, key) for key in ("a", "missing", ODD)])
     job = server.create(TAGGING, manifest)
     assert server.wait(job)["Status"] == "Complete"
     assert [list(row.values()) for row in server.report(job)] == [
-        [bucket, "a", "", "succeeded", "", "200", "Successful"],
-        [bucket, ODD, "", "succeeded", "", "200", "Successful"],
-        [bucket, "missing", "", "failed", "NoSuchKey", "404", "The specified key does not exist."],
+        [bucket, "a", "", "succeeded", "200", "", "Successful"],
+        [bucket, ODD, "", "succeeded", "200", "", "Successful"],
+        [bucket, "missing", "", "failed", "404", "NoSuchKey", "The specified key does not exist."],
     ]
     assert [server.tags(bucket, key) for key in ("a", ODD, "other")] == [{"seen": "yes"}, {"seen": "yes"}, {}]
     server.outcomes(UNTAGGING, manifest)

@@ -30,6 +30,7 @@ from bleepstore.metadata.job_records import SUCCEEDED, JobTask
 
 REPORT_FORMAT = "Report_CSV_20180820"
 REPORT_SCHEMA = "Bucket, Key, VersionId, TaskStatus, ErrorCode, HTTPStatusCode, ResultMessage"
+"""The text of AWS. Its rows, and ours, have the HTTP status before the error code."""
 MANIFEST_FORMAT = "S3InventoryReport_CSV_20211130"
 EXPECTED_OWNER = "x-amz-expected-bucket-owner"
 
@@ -100,8 +101,8 @@ async def write_report(job: Job) -> None:
 def _outcome(task: JobTask) -> Sequence[object]:
     place = task.bucket, encoded_cell(task.key), encoded_cell(task.version)
     if task.status == SUCCEEDED:
-        return *place, "succeeded", "", SUCCEEDED, "Successful"
-    return *place, "failed", encoded_cell(task.code), task.status, encoded_cell(task.message, IN_SENTENCE)
+        return *place, "succeeded", SUCCEEDED, "", "Successful"
+    return *place, "failed", task.status, encoded_cell(task.code), encoded_cell(task.message, IN_SENTENCE)
 
 
 async def write_manifest(job: Job) -> str | None:
