@@ -21,6 +21,7 @@ from bleepstore.control.job_documents import (
     list_entry,
 )
 from bleepstore.control.job_rights import is_expired, job_arn, job_to_change, reads_of, requested_job
+from bleepstore.control.task_upload import add_job_tasks
 from bleepstore.exchange import Exchange, Handler, Load, Operation, Reply
 from bleepstore.http.headers import content_length
 from bleepstore.jobs import job_shapes
@@ -167,6 +168,7 @@ ROWS = (
     _row("ListJobs", "GET", "jobs", list_jobs),
     _row("DescribeJob", "GET", "jobs/ID", describe_job),
     _row("ListJobTasks", "GET", "jobs/ID/tasks", list_job_tasks, "DescribeJob"),
+    _row("AddJobTasks", "POST", "jobs/ID/tasks", add_job_tasks, "CreateJob"),
     _row("UpdateJobStatus", "POST", "jobs/ID/status", update_job_status),
     _row("UpdateJobPriority", "POST", "jobs/ID/priority", update_job_priority),
     _row("GetJobTagging", "GET", "jobs/ID/tagging", get_job_tagging),

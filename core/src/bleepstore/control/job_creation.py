@@ -21,7 +21,7 @@ from bleepstore.jobs.job_errors import JobError, bad_request
 from bleepstore.jobs.job_reports import EXPECTED_OWNER, REPORT_FORMAT, manifest_folder, report_folder
 from bleepstore.jobs.job_shapes import CreateJobRequest, CreateJobResult, JobManifest, S3Tag
 from bleepstore.jobs.job_space import make_room
-from bleepstore.jobs.job_values import object_of
+from bleepstore.jobs.job_values import UPLOADED, object_of
 from bleepstore.jobs.manifest_generator import ManifestGenerator
 from bleepstore.jobs.manifest_objects import CSV, DEFAULT_FIELDS, INVENTORY
 from bleepstore.jobs.task_requests import task_requests
@@ -132,7 +132,7 @@ def _check_manifest(manifest: JobManifest) -> None:
     etag = (manifest.location.e_tag or "").strip('"')
     if not etag.replace("-", "").isalnum() or not etag.isascii():
         raise bad_request("The ETag of the manifest is not valid.")
-    if manifest.spec.format not in (CSV, INVENTORY):
+    if manifest.spec.format not in (CSV, INVENTORY, UPLOADED):
         raise bad_request(f"The Format of the manifest must be {CSV} or {INVENTORY}.")
     named = [field for field in manifest.spec.fields or DEFAULT_FIELDS if field != "Ignore"]
     if manifest.spec.format == CSV and not (

@@ -6,21 +6,29 @@ more, and never sees the objects that it creates itself.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
+from time import monotonic
 
 from bleepstore.exchange import Services
 from bleepstore.jobs.account_workers import AccountWorker, AccountWorkers
 from bleepstore.jobs.job_errors import JobFailed
 from bleepstore.jobs.job_reports import write_manifest
 from bleepstore.jobs.job_space import TaskSpace
-from bleepstore.jobs.job_state import PAGE, Job, job_reads
+from bleepstore.jobs.job_state import PAGE, POLL_INTERVAL, Job, job_reads
+from bleepstore.jobs.job_values import UPLOADED
 from bleepstore.jobs.manifest_generator import ManifestGenerator
 from bleepstore.jobs.manifest_lines import INVALID, NewTask
 from bleepstore.jobs.manifest_objects import stored_tasks
 from bleepstore.metadata import MetadataFull
 from bleepstore.metadata.job_commands import AddJobTasks
 from bleepstore.metadata.job_records import NEW, PREPARING, READY, SUSPENDED, is_deletion, task_size
+
+UPLOAD_TIMEOUT = 60.0
+"""Seconds for which a job waits for its creator to send more tasks."""
+MIN_UPLOAD_RATE = 100
+"""Tasks per second. A slower upload uses up the timeout, because the other jobs of the account wait."""
 
 
 async def prepare_jobs(services: Services) -> None:
@@ -48,14 +56,38 @@ async def _prepare(job: Job) -> None:
     """Raises Refused if a client cancels the job, and errors that are temporary."""
     await job.move(PREPARING)
     try:
-        await _store_tasks(job)
-        if not job.record.total:
-            cause = "The manifest has no lines." if job.request.manifest else "No object matches the filter."
-            raise JobFailed(INVALID, cause)
-        status = SUSPENDED if job.request.confirmation_required else READY
-        await job.move(status, PREPARING, manifest_etag=await write_manifest(job))
+        if is_uploaded(job):
+            await _wait_for_upload(job)
+        else:
+            await _store_tasks(job)
+            await end_preparation(job)
     except JobFailed as failure:
         await job.fail(failure)
+
+
+async def end_preparation(job: Job) -> None:
+    """Call it after the last task was added. Raises JobFailed and Refused."""
+    if not job.record.total:
+        cause = "The manifest has no lines." if job.request.manifest else "No object matches the filter."
+        raise JobFailed(INVALID, cause)
+    status = SUSPENDED if job.request.confirmation_required else READY
+    await job.move(status, PREPARING, manifest_etag=await write_manifest(job))
+
+
+def is_uploaded(job: Job) -> bool:
+    manifest = job.request.manifest
+    return manifest is not None and manifest.spec is not None and manifest.spec.format == UPLOADED
+
+
+async def _wait_for_upload(job: Job) -> None:
+    """Wait while the creator adds the tasks, so that only one job of the account takes space at a time."""
+    deadline = monotonic() + UPLOAD_TIMEOUT
+    while (record := await job_reads(job.services).job(job.record.id)) and record.status == PREPARING:
+        deadline += (record.total - job.record.total) / MIN_UPLOAD_RATE
+        deadline, job.record = min(deadline, monotonic() + UPLOAD_TIMEOUT), record
+        if monotonic() > deadline:
+            raise JobFailed(INVALID, f"The upload of the manifest has stalled after {record.total:,} lines.")
+        await asyncio.sleep(POLL_INTERVAL)
 
 
 async def _store_tasks(job: Job) -> None:
@@ -67,15 +99,15 @@ async def _store_tasks(job: Job) -> None:
             if task is not None:
                 waiting.append(task)
             if len(waiting) == PAGE or pace.is_pause_due:
-                await _add(job, space, waiting)
+                await add_tasks(job, space, waiting)
                 waiting = []
                 await pace.pause()
             elif pace.is_turn_over:
                 await pace.next_turn()
-    await _add(job, space, waiting)
+    await add_tasks(job, space, waiting)
 
 
-async def _add(job: Job, space: TaskSpace, tasks: list[NewTask]) -> None:
+async def add_tasks(job: Job, space: TaskSpace, tasks: list[NewTask]) -> None:
     """Raises Refused if the job was cancelled, also without tasks."""
     await job.check_status()
     if not tasks:

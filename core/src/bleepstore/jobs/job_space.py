@@ -1,7 +1,8 @@
 """Limits the bytes that the jobs of an account and their tasks take in the metadata. See ``specs/jobs.md``.
 
-Only the account's worker adds tasks, so it can count them once and then keep the sum. The limit is apart from
-the usage of the quota, because an account whose quota is full needs jobs to delete objects.
+Only the job that the account's worker prepares gets tasks, so they are counted once and the sum is kept.
+The limit is apart from the usage of the quota, because an account whose quota is full needs jobs to delete
+objects.
 """
 
 from __future__ import annotations

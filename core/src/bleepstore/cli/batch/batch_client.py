@@ -41,6 +41,11 @@ class JobClient:
     def describe(self, job_id: str) -> shapes.JobDescriptor:
         return _read(shapes.DescribeJobResult, self._call("GET", f"/{job_id}")).job or shapes.JobDescriptor()
 
+    def add_tasks(self, job_id: str, lines: bytes, *, after: int, is_last: bool) -> None:
+        """Send lines of a manifest to a job that has ``after`` tasks."""
+        query = {"after": str(after), **({"last": ""} if is_last else {})}
+        self._call("POST", f"/{job_id}/tasks", query, lines)
+
     def request_status(self, job_id: str, status: str) -> None:
         self._call("POST", f"/{job_id}/status", {"requestedJobStatus": status})
 

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from bleepstore.cli.batch.batch_client import ACCOUNT, JobClient, Task, job_client
+from bleepstore.cli.batch.batch_keys import read_keys, send_keys, uploaded_manifest
 from bleepstore.cli.batch.batch_operations import ACTIONS, question
 from bleepstore.cli.batch.batch_output import counts, objects, print_job, task_name, wait_for
 from bleepstore.cli.batch.batch_selection import check_selection, generator_of, manifest_of
@@ -32,6 +33,7 @@ def run_job(options: Namespace) -> int:
     asked = None if options.yes or options.dry_run else question(options)
     if asked and not (sys.stdin and sys.stdin.isatty()):
         raise CommandFailed("this cannot be undone: check the objects with --dry-run, and confirm with --yes")
+    keys = read_keys(options.keys) if options.keys else None
     with job_client(options) as jobs:
         request = _request(jobs, options, operation)
         job_id, is_confirmed = "", False
@@ -41,6 +43,8 @@ def run_job(options: Namespace) -> int:
             except KeyboardInterrupt:
                 job_id = jobs.create(request)  # the job may exist, and the same token returns its id
                 raise
+            if keys is not None:
+                send_keys(jobs, job_id, options.source.bucket, keys)
             job = wait_for(jobs, job_id, ("Suspended",))
             if job.status != "Suspended":
                 return print_job(jobs, job, as_json=options.json)
@@ -89,12 +93,17 @@ def _request(jobs: JobClient, options: Namespace, operation: JobOperation) -> Cr
             report_scope="AllTasks",
         )
     bucket, key = options.source or options.manifest
-    description = f"{options.action} {'--manifest ' if options.manifest else ''}s3://{bucket}/{key}"
+    manifest, flag = None, ""
+    if options.manifest:
+        manifest, flag = manifest_of(jobs, options.manifest), "--manifest "
+    elif options.keys:
+        manifest = uploaded_manifest(options.source)
+    description = f"{options.action} {flag}s3://{bucket}/{key}{' --keys' if options.keys else ''}"
     return CreateJobRequest(
         confirmation_required=True,
         operation=operation,
-        manifest=manifest_of(jobs, options.manifest) if options.manifest else None,
-        manifest_generator=generator_of(options) if options.source else None,
+        manifest=manifest,
+        manifest_generator=None if manifest else generator_of(options),
         report=report,
         client_request_token=str(uuid.uuid4()),
         description=f"{DRY_RUN if options.dry_run else ''}{description}"[:MAX_DESCRIPTION],

@@ -1,4 +1,4 @@
-"""The options that select the objects of a job: a prefix with filters, or a manifest."""
+"""The options that select the objects of a job: a prefix with filters, a list of keys, or a manifest."""
 
 from __future__ import annotations
 
@@ -29,6 +29,8 @@ def add_selection_options(parser: ArgumentParser) -> None:
     parser.add_argument("source", nargs="?", type=values.address, metavar="SOURCE", help=text)
     text = "instead of SOURCE: s3://BUCKET/KEY of a CSV file, or of the manifest.json of an inventory"
     parser.add_argument("--manifest", type=values.address, metavar="URL", help=text)
+    text = "a local file with one literal key of the bucket SOURCE on each line; - is standard input"
+    parser.add_argument("--keys", type=values.text, metavar="FILE", help=text)
     filters = parser.add_argument_group("filters for SOURCE")
     for flag, kind, action, metavar, text in _FILTERS:
         filters.add_argument(flag, type=kind, action=action, metavar=metavar, help=text)
@@ -36,11 +38,14 @@ def add_selection_options(parser: ArgumentParser) -> None:
 
 def check_selection(options: Namespace) -> None:
     """Raises CommandFailed."""
+    if options.keys and (options.source is None or options.source.key or options.manifest):
+        raise CommandFailed("--keys needs the bucket as s3://BUCKET, without a prefix or --manifest")
     if (options.source is None) == (options.manifest is None):
         raise CommandFailed("name the objects either with s3://BUCKET[/PREFIX] or with --manifest")
-    for flag, *_ in _FILTERS if options.manifest else ():
+    for flag, *_ in _FILTERS if options.manifest or options.keys else ():
         if getattr(options, flag[2:].replace("-", "_")) is not None:
-            raise CommandFailed(f"{flag} cannot filter a manifest: remove the lines from the file instead")
+            listed = "--keys" if options.keys else "a manifest"
+            raise CommandFailed(f"{flag} cannot filter {listed}: remove the lines from the file instead")
 
 
 def generator_of(options: Namespace) -> shapes.JobManifestGenerator:

@@ -51,7 +51,7 @@ function _shtab_bleepstore_using
 end
 
 set -g _shtab_bleepstore_commands serve health user 'user add' 'user list' 'user remove' 'user key' lifecycle find sql mv batch 'batch tag' 'batch untag' 'batch copy' 'batch acl' 'batch retention' 'batch legal-hold' 'batch encrypt' 'batch delete' 'batch list' 'batch show' 'batch wait' 'batch cancel' undo presign plugins config 'config check' 'config show' 'config schema' 'config init' completion conformance plugin 'plugin new' 'plugin new backend' events 'events status' 'events test' replication 'replication status' 'replication check' 'replication add' admin 'admin server' 'admin usage' 'admin quota' 'admin keep-deleted' 'admin uploads' 'admin inventory' 'admin inventory list' 'admin inventory run' 'admin analytics' 'admin analytics run' 'admin tasks' 'admin requests' 'admin log-level' 'admin configuration' 'admin explain' cluster 'cluster dev' 'cluster status' 'cluster join' 'cluster remove' 'cluster export' 'cluster leave' backup restore console scrub import export rescan compact key 'key create' 'key add' 'key rotate' rekey
-set -g _shtab_bleepstore_opts_with_value --abort --access-key --account --alt-access-key --alt-secret-key --bucket --ca-bundle --compression --config --console-address --days --delimiter --disable --enable --endpoint --expires --format --host --into --json --key --larger-than --last --limit --manifest --mode --new-storage-class --newer-than --nodes --objects --older-than --port --prefix --priority --profile --region --remove --replace --report --rights --secret-key --set --size --smaller-than --source-ip --storage-class --suffix --tag --target --timeout --to --until --user --workers -k -n
+set -g _shtab_bleepstore_opts_with_value --abort --access-key --account --alt-access-key --alt-secret-key --bucket --ca-bundle --compression --config --console-address --days --delimiter --disable --enable --endpoint --expires --format --host --into --json --key --keys --larger-than --last --limit --manifest --mode --new-storage-class --newer-than --nodes --objects --older-than --port --prefix --priority --profile --region --remove --replace --report --rights --secret-key --set --size --smaller-than --source-ip --storage-class --suffix --tag --target --timeout --to --until --user --workers -k -n
 
 complete -c bleepstore -e
 complete -c bleepstore -f
@@ -134,6 +134,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using batch; and test $_shtab_bleep
 complete -c bleepstore -n '_shtab_bleepstore_using batch tag' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using batch tag' -l set -x -d 'a new tag (repeatable). The objects lose all other tags'
 complete -c bleepstore -n '_shtab_bleepstore_using batch tag' -l manifest -x -d 'instead of SOURCE: s3://BUCKET/KEY of a CSV file, or of the manifest.json of an inventory'
+complete -c bleepstore -n '_shtab_bleepstore_using batch tag' -l keys -xka "(__fish_complete_path (commandline -ct))" -d 'a local file with one literal key of the bucket SOURCE on each line; - is standard input'
 complete -c bleepstore -n '_shtab_bleepstore_using batch tag' -l suffix -x -d 'the key ends with TEXT (repeatable: with any of them)'
 complete -c bleepstore -n '_shtab_bleepstore_using batch tag' -l larger-than -x -d 'more bytes than SIZE, such as 100, 500KB or 2GiB'
 complete -c bleepstore -n '_shtab_bleepstore_using batch tag' -l smaller-than -x -d 'fewer bytes than SIZE'
@@ -152,6 +153,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using batch tag' -l config -xka "(_
 complete -c bleepstore -n '_shtab_bleepstore_using batch; and test $_shtab_bleepstore_npos -eq 0' -a untag -d 'Remove all tags of objects.'
 complete -c bleepstore -n '_shtab_bleepstore_using batch untag' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using batch untag' -l manifest -x -d 'instead of SOURCE: s3://BUCKET/KEY of a CSV file, or of the manifest.json of an inventory'
+complete -c bleepstore -n '_shtab_bleepstore_using batch untag' -l keys -xka "(__fish_complete_path (commandline -ct))" -d 'a local file with one literal key of the bucket SOURCE on each line; - is standard input'
 complete -c bleepstore -n '_shtab_bleepstore_using batch untag' -l suffix -x -d 'the key ends with TEXT (repeatable: with any of them)'
 complete -c bleepstore -n '_shtab_bleepstore_using batch untag' -l larger-than -x -d 'more bytes than SIZE, such as 100, 500KB or 2GiB'
 complete -c bleepstore -n '_shtab_bleepstore_using batch untag' -l smaller-than -x -d 'fewer bytes than SIZE'
@@ -172,6 +174,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using batch copy' -s h -l help -d '
 complete -c bleepstore -n '_shtab_bleepstore_using batch copy' -l to -x -d 's3://BUCKET[/FOLDER]. Each copy has the whole key of its source below the folder'
 complete -c bleepstore -n '_shtab_bleepstore_using batch copy' -l new-storage-class -x -d 'storage class of the copies'
 complete -c bleepstore -n '_shtab_bleepstore_using batch copy' -l manifest -x -d 'instead of SOURCE: s3://BUCKET/KEY of a CSV file, or of the manifest.json of an inventory'
+complete -c bleepstore -n '_shtab_bleepstore_using batch copy' -l keys -xka "(__fish_complete_path (commandline -ct))" -d 'a local file with one literal key of the bucket SOURCE on each line; - is standard input'
 complete -c bleepstore -n '_shtab_bleepstore_using batch copy' -l suffix -x -d 'the key ends with TEXT (repeatable: with any of them)'
 complete -c bleepstore -n '_shtab_bleepstore_using batch copy' -l larger-than -x -d 'more bytes than SIZE, such as 100, 500KB or 2GiB'
 complete -c bleepstore -n '_shtab_bleepstore_using batch copy' -l smaller-than -x -d 'fewer bytes than SIZE'
@@ -191,6 +194,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using batch; and test $_shtab_bleep
 complete -c bleepstore -n '_shtab_bleepstore_using batch acl' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using batch acl' -l set -xka "private public-read public-read-write authenticated-read bucket-owner-read bucket-owner-full-control" -d 'the canned ACL: private, public-read, public-read-write, authenticated-read, bucket-owner-read, bucket-owner-full-control'
 complete -c bleepstore -n '_shtab_bleepstore_using batch acl' -l manifest -x -d 'instead of SOURCE: s3://BUCKET/KEY of a CSV file, or of the manifest.json of an inventory'
+complete -c bleepstore -n '_shtab_bleepstore_using batch acl' -l keys -xka "(__fish_complete_path (commandline -ct))" -d 'a local file with one literal key of the bucket SOURCE on each line; - is standard input'
 complete -c bleepstore -n '_shtab_bleepstore_using batch acl' -l suffix -x -d 'the key ends with TEXT (repeatable: with any of them)'
 complete -c bleepstore -n '_shtab_bleepstore_using batch acl' -l larger-than -x -d 'more bytes than SIZE, such as 100, 500KB or 2GiB'
 complete -c bleepstore -n '_shtab_bleepstore_using batch acl' -l smaller-than -x -d 'fewer bytes than SIZE'
@@ -213,6 +217,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using batch retention' -l remove -d
 complete -c bleepstore -n '_shtab_bleepstore_using batch retention' -l until -x -d 'end of the retention: 30d (from now), 2030-01-31 or 2030-01-31T10:05Z'
 complete -c bleepstore -n '_shtab_bleepstore_using batch retention' -l bypass-governance -d 'also shorten or remove a retention in mode GOVERNANCE'
 complete -c bleepstore -n '_shtab_bleepstore_using batch retention' -l manifest -x -d 'instead of SOURCE: s3://BUCKET/KEY of a CSV file, or of the manifest.json of an inventory'
+complete -c bleepstore -n '_shtab_bleepstore_using batch retention' -l keys -xka "(__fish_complete_path (commandline -ct))" -d 'a local file with one literal key of the bucket SOURCE on each line; - is standard input'
 complete -c bleepstore -n '_shtab_bleepstore_using batch retention' -l suffix -x -d 'the key ends with TEXT (repeatable: with any of them)'
 complete -c bleepstore -n '_shtab_bleepstore_using batch retention' -l larger-than -x -d 'more bytes than SIZE, such as 100, 500KB or 2GiB'
 complete -c bleepstore -n '_shtab_bleepstore_using batch retention' -l smaller-than -x -d 'fewer bytes than SIZE'
@@ -232,6 +237,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using batch; and test $_shtab_bleep
 complete -c bleepstore -n '_shtab_bleepstore_using batch legal-hold' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using batch legal-hold' -l set -xka "on off" -d 'the new status'
 complete -c bleepstore -n '_shtab_bleepstore_using batch legal-hold' -l manifest -x -d 'instead of SOURCE: s3://BUCKET/KEY of a CSV file, or of the manifest.json of an inventory'
+complete -c bleepstore -n '_shtab_bleepstore_using batch legal-hold' -l keys -xka "(__fish_complete_path (commandline -ct))" -d 'a local file with one literal key of the bucket SOURCE on each line; - is standard input'
 complete -c bleepstore -n '_shtab_bleepstore_using batch legal-hold' -l suffix -x -d 'the key ends with TEXT (repeatable: with any of them)'
 complete -c bleepstore -n '_shtab_bleepstore_using batch legal-hold' -l larger-than -x -d 'more bytes than SIZE, such as 100, 500KB or 2GiB'
 complete -c bleepstore -n '_shtab_bleepstore_using batch legal-hold' -l smaller-than -x -d 'fewer bytes than SIZE'
@@ -251,6 +257,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using batch; and test $_shtab_bleep
 complete -c bleepstore -n '_shtab_bleepstore_using batch encrypt' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using batch encrypt' -l key -x -d 'name or ARN of the KMS key'
 complete -c bleepstore -n '_shtab_bleepstore_using batch encrypt' -l manifest -x -d 'instead of SOURCE: s3://BUCKET/KEY of a CSV file, or of the manifest.json of an inventory'
+complete -c bleepstore -n '_shtab_bleepstore_using batch encrypt' -l keys -xka "(__fish_complete_path (commandline -ct))" -d 'a local file with one literal key of the bucket SOURCE on each line; - is standard input'
 complete -c bleepstore -n '_shtab_bleepstore_using batch encrypt' -l suffix -x -d 'the key ends with TEXT (repeatable: with any of them)'
 complete -c bleepstore -n '_shtab_bleepstore_using batch encrypt' -l larger-than -x -d 'more bytes than SIZE, such as 100, 500KB or 2GiB'
 complete -c bleepstore -n '_shtab_bleepstore_using batch encrypt' -l smaller-than -x -d 'fewer bytes than SIZE'
@@ -269,6 +276,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using batch encrypt' -l config -xka
 complete -c bleepstore -n '_shtab_bleepstore_using batch; and test $_shtab_bleepstore_npos -eq 0' -a delete -d 'Delete objects.'
 complete -c bleepstore -n '_shtab_bleepstore_using batch delete' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using batch delete' -l manifest -x -d 'instead of SOURCE: s3://BUCKET/KEY of a CSV file, or of the manifest.json of an inventory'
+complete -c bleepstore -n '_shtab_bleepstore_using batch delete' -l keys -xka "(__fish_complete_path (commandline -ct))" -d 'a local file with one literal key of the bucket SOURCE on each line; - is standard input'
 complete -c bleepstore -n '_shtab_bleepstore_using batch delete' -l suffix -x -d 'the key ends with TEXT (repeatable: with any of them)'
 complete -c bleepstore -n '_shtab_bleepstore_using batch delete' -l larger-than -x -d 'more bytes than SIZE, such as 100, 500KB or 2GiB'
 complete -c bleepstore -n '_shtab_bleepstore_using batch delete' -l smaller-than -x -d 'fewer bytes than SIZE'
