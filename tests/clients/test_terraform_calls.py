@@ -14,6 +14,7 @@ from program import Tool, run_program
 
 PROVIDER = [
     *("aws_s3_bucket create", "aws_s3_bucket read", "aws_s3_bucket update of tags"),
+    "errors of S3 Control",
     "aws_s3_bucket_lifecycle_configuration create, update and destroy",
     "aws_s3_bucket_versioning and aws_s3_bucket_object_lock_configuration",
     *("aws_s3_object create", "aws_s3_object read", "aws_s3_object update"),
@@ -91,6 +92,7 @@ def test_the_calls_of_the_provider(
     covered: Callable[[str, Iterable[str]], None],
     tmp_path: Path,
 ) -> None:
+    """Wire trap 191"""
     program = Tool([str(TOOLS / "go" / "bin" / "terraform")], environment, tmp_path)
     run_program(program, s3, bucket, PROVIDER)
     covered("Terraform AWS provider", PROVIDER)

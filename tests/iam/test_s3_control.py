@@ -4,7 +4,9 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_control_ListTagsF
 """
 
 from urllib.parse import urlsplit
+from xml.etree import ElementTree
 
+import httpx
 import pytest
 from expectations import refused
 from iam_policies import allow, deny, policy
@@ -88,6 +90,16 @@ def test_bucket_with_the_name_of_the_api_version_is_a_bucket(s3):
     s3.create_bucket(Bucket="v20180820")
     s3.put_object(Bucket="v20180820", Key="tags/arn:aws:s3:::a", Body=b"object")
     assert s3.get_object(Bucket="v20180820", Key="tags/arn:aws:s3:::a")["Body"].read() == b"object"
+
+
+def test_errors_of_s3_control_have_an_outer_element(server):
+    """Wire trap 191"""
+    with httpx.Client(base_url=server.url, trust_env=False, timeout=60) as client:
+        reply = client.get("/v20180820/jobs", headers={"x-amz-account-id": ACCOUNT})
+        assert ElementTree.fromstring(client.get("/v20180820/jobs").content).tag == "Error"
+    root = ElementTree.fromstring(reply.content)
+    assert (root.tag, root.findtext("Error/Code")) == ("ErrorResponse", "AccessDenied")
+    assert root.findtext("RequestId") == reply.headers["x-amz-request-id"]
 
 
 def test_other_operations_of_s3_control_are_not_implemented(control):

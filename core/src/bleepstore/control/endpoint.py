@@ -1,7 +1,7 @@
 """Requests to S3 Control: paths below ``/v20180820/`` with the header ``x-amz-account-id``.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_Operations_AWS_S3_Control.html
-Signatures and errors are the same as for S3. Clients put the account before the host name
+Signatures and error codes are those of S3. Clients put the account before the host name
 (``000000000000.localhost:9000``), which looks like a bucket, and ``v20180820`` is a valid bucket name. So a
 request belongs to S3 Control only if it has both the path and the header.
 
@@ -23,8 +23,8 @@ from bleepstore.exchange import Access, Exchange, ExchangeWrapper, Handler, Oper
 from bleepstore.http.entrance import Service
 from bleepstore.http.headers import percent_decode
 from bleepstore.s3.authorization import authorize, load
-from bleepstore.s3.error_replies import FAULTS, s3_error
-from bleepstore.s3.pipeline import CONTROL_PATH, wrapped
+from bleepstore.s3.error_replies import CONTROL_PATH, FAULTS, s3_error
+from bleepstore.s3.pipeline import wrapped
 
 ROWS: tuple[tuple[re.Pattern[str], Operation], ...] = (*resource_tags.ROWS, *job_calls.ROWS)
 """Operations by their decoded paths below ``/v20180820/``. The group ``bucket`` is the name of the bucket."""

@@ -17,7 +17,7 @@ from bleepstore.jobs.creator_requests import is_creator
 from bleepstore.jobs.job_errors import JobError
 from bleepstore.metadata.job_records import KEPT_TIME, JobReads, JobRecord
 from bleepstore.s3.authorization import denied
-from bleepstore.s3.pipeline import CONTROL_PATH
+from bleepstore.s3.error_replies import CONTROL_PATH
 
 CHANGE_ANY_JOB = Permission(action="bleepstore:ChangeAnyJob", right=AclRight.SIGNED, on=Scope.SERVICE)
 """It is not an action of S3, so that ``s3:*`` does not include it."""

@@ -34,7 +34,7 @@ from bleepstore.monitoring.shared_counter import DAMAGED_READS
 from bleepstore.objects.body import BodyStream
 from bleepstore.replication.replica_protocol import SCOPE_SERVICES
 from bleepstore.s3.console_redirect import redirect_to_console
-from bleepstore.s3.error_replies import FAULTS, error_reply
+from bleepstore.s3.error_replies import ACCOUNT_ID, CONTROL_PATH, FAULTS, error_reply
 from bleepstore.s3.reply_observers import call_observers, fast_call
 from bleepstore.storage import Damaged, StorageFault
 
@@ -195,7 +195,9 @@ class S3Entry:
         x.error = error.code
         if error.status == 403:
             x.refusal = refusal_reason(x, error)
-        return error_reply(error, x.raw_path, x.request_id, self._host_id)
+        # A request that could not be parsed has no headers.
+        control = x.raw_path.startswith(CONTROL_PATH) and ACCOUNT_ID in getattr(x, "headers", ())
+        return error_reply(error, x.raw_path, x.request_id, self._host_id, control=control)
 
     # --- the reply ------------------------------------------------------------------------------------
 

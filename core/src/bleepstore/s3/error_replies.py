@@ -35,6 +35,9 @@ FAULTS = (Refused, MetadataBusy, MetadataFull, MetadataUnavailable, StorageFault
 """The exceptions that :func:`s3_error` converts."""
 OUTAGES = (MetadataBusy, MetadataUnavailable, Unavailable)
 """Temporary failures that the request did not cause. SDKs retry a request that is answered with a 503."""
+ACCOUNT_ID = "x-amz-account-id"
+CONTROL_PATH = "/v20180820/"
+"""A request with this path and the header ACCOUNT_ID is for S3 Control, whatever bucket its host names."""
 
 log = logging.getLogger("bleepstore.s3")
 
@@ -144,26 +147,32 @@ def _element(name: str, text: str) -> str:
     return f"<{name}>{text.translate(_ESCAPES)}</{name}>"
 
 
-def error_document(error: S3Error, resource: str, request_id: str, host_id: str) -> bytes:
-    """The XML document of an error, in UTF-8. ``resource`` is the path of the request."""
+def error_document(
+    error: S3Error, resource: str, request_id: str, host_id: str, *, control: bool = False
+) -> bytes:
+    """The XML document of an error, in UTF-8. ``resource`` is the path of the request.
+
+    ``control``: in the form of S3 Control. Without its outer element, the SDK for Go finds no code.
+    """
     details = error.elements
     if error.code == "InvalidURI":
         details = {"URI": resource, **details}
-    elements = [
-        ("Code", error.code),
-        ("Message", error.message),
-        *details.items(),
-        ("Resource", resource),
-        ("RequestId", request_id),
-        ("HostId", host_id),
-    ]
+    elements = [("Code", error.code), ("Message", error.message), *details.items(), ("Resource", resource)]
     inner = "".join(_element(name, text) for name, text in elements)
-    return f'<?xml version="1.0" encoding="UTF-8"?>\n<Error>{inner}</Error>'.encode(errors="replace")
+    ids = _element("RequestId", request_id) + _element("HostId", host_id)
+    root = (
+        f"<ErrorResponse><Error>{inner}</Error>{ids}</ErrorResponse>"
+        if control
+        else f"<Error>{inner}{ids}</Error>"
+    )
+    return f'<?xml version="1.0" encoding="UTF-8"?>\n{root}'.encode(errors="replace")
 
 
-def error_reply(error: S3Error, resource: str, request_id: str, host_id: str) -> Reply:
+def error_reply(
+    error: S3Error, resource: str, request_id: str, host_id: str, *, control: bool = False
+) -> Reply:
     return Reply(
         status=error.status,
         headers={**error.headers, "content-type": "application/xml"},
-        body=error.document or error_document(error, resource, request_id, host_id),
+        body=error.document or error_document(error, resource, request_id, host_id, control=control),
     )

@@ -28,14 +28,12 @@ from bleepstore.s3.authorization import REQUESTER_PAYS, authorize, is_owner, loa
 from bleepstore.s3.cors_headers import CORS_DOCUMENT, VARY, origin_headers, preflight
 from bleepstore.s3.documents import read_body
 from bleepstore.s3.encryption_headers import key_of_read
-from bleepstore.s3.error_replies import FAULTS, s3_error
+from bleepstore.s3.error_replies import ACCOUNT_ID, CONTROL_PATH, FAULTS, s3_error
+from bleepstore.s3.foreign_requests import EVENTS, TIGRIS, lacks_foreign_features, refuse_foreign
 from bleepstore.s3.router import OperationTable
 
 CONSISTENCY = "x-bleepstore-consistency"
 """Header of a request to a cluster: with ``strong``, a read finds all writes acknowledged before it."""
-ACCOUNT_ID = "x-amz-account-id"
-CONTROL_PATH = "/v20180820/"
-"""A request with this path and the header ACCOUNT_ID is for S3 Control, whatever bucket its host names."""
 IN_PLUGINS = {
     "SelectObjectContent": "SelectObjectContent needs the plugin bleepstore-select. Install it on the server "
     "with pip install 'bleepstore[select] @ git+URL', where URL is the address of BleepStore's repository."
@@ -68,10 +66,9 @@ class Pipeline:
         self._process = self._process_in_cluster if self._replicated else self._process_request
         self._addressing = addressing
         self._control = control
+        self._wrappers = wrappers
         self._handlers = {
-            row.name: wrapped(partial(_query, row.handler) if row.queries_object else row.handler, wrappers)
-            for row in table.rows
-            if row.handler is not None
+            row.name: wrapped(_handler_of(row), wrappers) for row in table.rows if row.handler is not None
         }
 
     async def answer(self, x: Exchange) -> Reply:
@@ -164,6 +161,8 @@ class Pipeline:
             raise S3Error(
                 "NotImplemented", IN_PLUGINS.get(operation.name, f"{operation.name} is not implemented.")
             )
+        if (EVENTS in x.query or TIGRIS in "".join(x.headers)) and lacks_foreign_features(operation):
+            handler = wrapped(partial(refuse_foreign, _handler_of(operation)), self._wrappers)
         reply = await handler(x)
         if x.bucket is not None and REQUESTER_PAYS in x.bucket.documents and not is_owner(x, x.bucket):
             reply.headers["x-amz-request-charged"] = "requester"
@@ -255,6 +254,11 @@ def wrapped(handler: Handler, wrappers: Sequence[ExchangeWrapper]) -> Handler:
 
 async def _call(wrapper: ExchangeWrapper, handler: Handler, x: Exchange) -> Reply:
     return await wrapper(x, handler)
+
+
+def _handler_of(row: Operation) -> Handler:
+    assert row.handler is not None
+    return partial(_query, row.handler) if row.queries_object else row.handler
 
 
 async def _query(handler: Handler, x: Exchange) -> Reply:

@@ -66,6 +66,7 @@ func main() {
 		_, err := client.GetBucketTagging(ctx, &s3.GetBucketTaggingInput{Bucket: bucket})
 		Equal(code(err), "NoSuchTagSet")
 	})
+	Doing("errors of S3 Control", func() { exerciseControl(settings) })
 	Doing("aws_s3_bucket_lifecycle_configuration create, update and destroy", exerciseLifecycle)
 	Doing("aws_s3_bucket_versioning and aws_s3_bucket_object_lock_configuration", exerciseLock)
 	Doing("aws_s3_object create", func() { putObject([]byte("one")) })

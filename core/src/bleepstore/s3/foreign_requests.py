@@ -1,0 +1,48 @@
+"""Refuses requests for features of other servers that look like a plain operation of S3.
+
+Unknown query names and headers are ignored, as on AWS. For the names here, that would run another operation
+than the client asked for:
+
+- ``events`` listens for MinIO's notifications. minio-py takes a listing for the end of the stream, and asks
+  again without end.
+- With ``X-Tigris-Snapshot-Version``, DeleteBucket deletes a snapshot, and reads return the past.
+
+Authority: https://www.tigrisdata.com/docs/buckets/snapshots-and-forks
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+
+from bleepstore.errors import S3Error
+from bleepstore.exchange import Exchange, Handler, Operation, Reply
+from bleepstore.s3.table import ROWS
+
+EVENTS = "events"
+TIGRIS = "x-tigris-"
+_is_foreign_header = re.compile(f"{TIGRIS}(fork-|.*snapshot)").match
+
+
+def lacks_foreign_features(row: Operation) -> bool:
+    """Whether a row is an operation of S3 whose route has none of these names. Plugins handle the others."""
+    query = [item.partition("=")[0] for item in row.query]
+    return _foreign_name(query, row.headers) is None and any(row.name == known.name for known in ROWS)
+
+
+def _foreign_name(query: Iterable[str], headers: Iterable[str]) -> str | None:
+    return EVENTS if EVENTS in query else next(filter(_is_foreign_header, headers), None)
+
+
+async def refuse_foreign(handler: Handler, x: Exchange) -> Reply:
+    """Call the handler, or raise S3Error NotImplemented.
+
+    It runs inside the wrappers of plugins, which can answer the request, or remove the name and pass it on.
+    """
+    name = _foreign_name(x.query, x.headers)
+    if name == EVENTS:
+        message = "Listening for events (?events) is not implemented. Use bucket notifications instead."
+        raise S3Error("NotImplemented", message)
+    if name is not None:
+        raise S3Error("NotImplemented", Header=name[:256])
+    return await handler(x)

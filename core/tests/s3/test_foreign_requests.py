@@ -1,0 +1,82 @@
+"""Requests for features of MinIO and Tigris that would otherwise run a plain operation of S3."""
+
+from dataclasses import replace
+
+import pytest
+from bleepstore.access import Scope
+from bleepstore.errors import S3Error
+from bleepstore.exchange import Reply
+from bleepstore.http.address import Addressing
+from bleepstore.http.entrance import new_exchange, read_head
+from bleepstore.http.forwarded import TrustedProxies
+from bleepstore.s3.pipeline import Pipeline
+from bleepstore.s3.router import OperationTable, row
+from bleepstore.s3.table import ROWS
+
+pytestmark = pytest.mark.anyio
+VERSION = "x-tigris-snapshot-version"
+
+
+@pytest.mark.parametrize(
+    ("method", "path", "header"),
+    [
+        ("GET", "/bucket?events=s3:ObjectCreated:*&prefix=&suffix=", "x_other"),
+        ("GET", "/?events=s3:ObjectCreated:*", "x_other"),
+        ("DELETE", "/bucket?events", "x_other"),
+        ("DELETE", "/bucket", "X_Tigris_Snapshot_Version"),
+        ("GET", "/bucket?list-type=2", "X_Tigris_Snapshot_Version"),
+        ("GET", "/", "X_Tigris_Snapshot"),
+        ("PUT", "/new", "X_Tigris_Enable_Snapshot"),
+        ("PUT", "/new", "X_Tigris_Fork_Source_Bucket"),
+    ],
+)
+async def test_request_for_a_foreign_feature_gets_501_and_changes_nothing(house, method, path, header):
+    """Wire trap 192"""
+    answer = await house.send(method, path, **{header: "1"})
+    assert (answer.status, b"<Code>NotImplemented<" in answer.body) == (501, True)
+    assert [(await house.send("HEAD", name)).status for name in ("/bucket", "/new")] == [200, 404]
+
+
+async def test_other_unknown_names_are_ignored(house):
+    answer = await house.send("GET", "/bucket?event=1&prefix=events", x_tigris_regions="fra", x_snapshot="1")
+    assert answer.status == 200
+
+
+async def status(house, method, query=b"", headers=(), *, rows=(), wrappers=()):
+    """The status of a request about the bucket, on a server with these rows and wrappers of plugins."""
+
+    async def receive():
+        return {"type": "http.request", "body": b""}
+
+    x = new_exchange(house.services, "host", lambda: "id", method, b"/bucket", query, "127.0.0.1", "http")
+    read_head(x, [(name.encode(), b"1") for name in headers], receive, TrustedProxies(()), 0)
+    pipeline = Pipeline(house.services, OperationTable((*ROWS, *rows)), Addressing(()), wrappers)
+    try:
+        return (await pipeline.answer(x)).status
+    except S3Error as error:
+        return error.status
+
+
+async def accept(x):
+    return Reply(status=202)
+
+
+async def test_operation_of_a_plugin_gets_its_foreign_requests(house):
+    """Wire trap 192"""
+    listen = row("Listen", "GET", Scope.BUCKET, "events", handler=accept)
+    fork = replace(row("Fork", "PUT", Scope.BUCKET, handler=accept), headers=("x-tigris-fork-source-bucket",))
+    assert await status(house, "GET", b"events=all", rows=[listen]) == 202
+    assert await status(house, "PUT", headers=[*fork.headers, VERSION], rows=[fork]) == 202
+    assert await status(house, "DELETE", headers=fork.headers, rows=[fork]) == 501
+
+
+async def test_wrapper_of_a_plugin_answers_or_removes_a_foreign_header(house):
+    async def wrapper(x, proceed):
+        if x.method == "DELETE":
+            return await accept(x)
+        if x.method == "HEAD":
+            x.headers = {}
+        return await proceed(x)
+
+    for method, expected in (("DELETE", 202), ("HEAD", 200), ("GET", 501)):
+        assert await status(house, method, headers=[VERSION], wrappers=[wrapper]) == expected
