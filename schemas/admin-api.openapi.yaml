@@ -1073,7 +1073,7 @@ components:
           type: array
           items:
             type: object
-            required: [key, version, bytes, etag, modified]
+            required: [key, version, bytes, etag, modified, undated]
             additionalProperties: false
             properties:
               key: {type: string}
@@ -1081,6 +1081,7 @@ components:
               bytes: {type: integer}
               etag: {type: string}
               modified: {$ref: "#/components/schemas/Time"}
+              undated: {type: boolean, description: Whether it may have been written after that time.}
         after: {type: [string, "null"]}
     ReplicationFindings:
       type: object
@@ -1112,12 +1113,17 @@ components:
     UndoneChanges:
       type: object
       required:
-        [to, before, restored, deleted, lost, denied, newer, bytes, missing_objects, missing_bytes, stopped]
+        [to, before, restored, restored_undated, deleted, lost, undated, denied, newer, bytes,
+         missing_objects, missing_bytes, stopped]
       additionalProperties: false
       properties:
         to: {type: string}
         before: {type: string, description: The time before the first change. Use it to undo this call.}
         restored: {type: integer, description: Objects with the version of that time again.}
+        restored_undated:
+          type: integer
+          description: Those of the restored objects whose version may have been written after that time.
+        undated: {type: integer, description: Unchanged objects that may have been written after that time.}
         deleted: {type: integer, description: Objects that did not exist at that time.}
         lost: {type: integer, description: Unchanged objects whose version of that time was not kept.}
         denied: {type: integer, description: Unchanged objects that the caller may not change.}

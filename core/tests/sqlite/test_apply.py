@@ -27,6 +27,7 @@ from bleepstore.metadata.commands import Command
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.rename_commands import RenameObject
 from bleepstore.metadata.version_ids import version_id
+from bleepstore.metadata.write_times import RecordWriteTimes
 from bleepstore.sqlite.apply.machine import APPLY, State
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD
 from bleepstore.sqlite.apply.usage_counters import COUNT
@@ -496,6 +497,7 @@ def script_of_everything() -> list[Command]:
         *script_of_replication(common),
         c.DeleteBucket(**common(), bucket=LOCKED),
         DropEvents(**common(), seqs=(10, 12)),
+        RecordWriteTimes(**common()),
     ]
 
 

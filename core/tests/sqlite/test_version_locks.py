@@ -17,6 +17,7 @@ from bleepstore.metadata.commands import Command
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.rename_commands import RenameObject
 from bleepstore.metadata.version_ids import version_id
+from bleepstore.metadata.write_times import RecordWriteTimes
 from bleepstore.sqlite.apply import key_versions, version_locks
 from bleepstore.sqlite.apply.machine import APPLY, State
 from bleepstore.sqlite.shrinking import Shrink
@@ -118,6 +119,7 @@ def attempts(lock: Lock) -> dict[type[Command], Iterable[Command]]:
         c.KeepAccount: [c.KeepAccount(**common, account="o")],
         c.FollowEvents: [c.FollowEvents(**common, sinks=())],
         c.MoveCursor: [c.MoveCursor(**common, sink="s", seq=FAR)],
+        RecordWriteTimes: [RecordWriteTimes(**common)],
         DropEvents: [DropEvents(**common, seqs=(1, 2, 3))],
         r.WalkExisting: [r.WalkExisting(**common, bucket=1, target="t", keys=1)],
         r.QueueVersions: [r.QueueVersions(**common, bucket=1, target="t", versions=(("k", 2, 1),))],

@@ -6,14 +6,17 @@ from typing import Any
 import pytest
 from bleepstore import xml
 from bleepstore.events import Origin
-from bleepstore.metadata import Attributes, ObjectProperties, PastObject
+from bleepstore.metadata import Attributes, Encryption, ObjectProperties, PastObject
 from bleepstore.metadata.commands import (
+    CommitObject,
     FollowEvents,
     LockVersion,
     PutBucketDocument,
     PutObjectDocument,
+    RekeyVersion,
     SetQuota,
 )
+from bleepstore.metadata.encryption import SSE_S3
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.sqlite import past_versions
 from bleepstore.testing.metadata.kit_store import OWNER
@@ -329,3 +332,64 @@ async def test_object_whose_older_versions_may_have_expired_stays(store, bucket,
     await store.put(bucket, "k")
     store.now += 3 * DAY
     assert await undo(time).plan() == expected
+
+
+async def test_import_is_undone_although_a_rule_removes_old_versions(store, bucket, undo):
+    """The days of the rule count from the import, not from the date of the file."""
+    old = NoncurrentVersionExpiration(noncurrent_days=1)
+    rule = LifecycleRule(
+        id="r", status="Enabled", filter=LifecycleRuleFilter(prefix=""), noncurrent_version_expiration=old
+    )
+    body = b"\n" + xml.write(LifecycleConfiguration(rules=(rule,)))
+    await store.apply(PutBucketDocument, bucket=bucket.id, name=LIFECYCLE, body=body)
+    time = store.now
+    await store.put(bucket, "k", modified=time - 100 * DAY)
+    assert await undo(time).plan() == Changes(deleted=1)
+
+
+async def test_import_with_a_future_date_exists_from_its_import(store, bucket, undo, contents_at):
+    written = await store.put(bucket, "k", modified=store.now + DAY)
+    assert await contents_at(store.now) == {"k": written.etag}
+    assert await undo(store.now).plan() == Changes()
+
+
+async def put_as_before(store, bucket, key, *, date, named, encrypted=True):
+    """A version as release d012972 left it: no time is recorded, and its blob has the time ``named``."""
+    attributes = Attributes(encryption=Encryption(SSE_S3, 1, "key") if encrypted else None)
+    command = CommitObject(
+        id=store.stamp()["id"],
+        at=date,
+        bucket=bucket.id,
+        key=key,
+        content=store.content(blob=f"{named:012x}{store.now:020x}"),
+        etag=f"etag-{store.now}",
+        properties=ObjectProperties(owner=OWNER, attributes=attributes),
+    )
+    return await store.engine.apply(command)
+
+
+async def test_version_that_an_earlier_release_rekeyed_or_imported_is_kept(store, bucket, undo, contents):
+    time = store.now
+    for key in ("kept", "deleted", "plain import"):
+        await put_as_before(store, bucket, key, date=time, named=time + 500, encrypted=key != "plain import")
+    await store.delete(bucket, "deleted")
+    page = await store.engine.objects_at(bucket.id, time, prefix="", delimiter="", after="", limit=9)
+    assert [(one.key, one.is_undated) for one in page.entries] == [("deleted", True), ("kept", True)]
+    expected = Changes(restored=1, restored_undated=1, deleted=1, undated=1, bytes=10)
+    assert await undo(time).plan() == await run(undo(time)) == expected
+    assert (await contents()).keys() == {"kept", "deleted"}
+
+
+async def test_version_is_dated_by_the_version_that_it_replaced(store, bucket, undo):
+    await store.put(bucket, "k")
+    await put_as_before(store, bucket, "k", date=store.now + 1, named=store.now + DAY)
+    assert await undo(store.now).plan() == Changes()
+
+
+async def test_plain_import_of_an_earlier_release_is_undone_after_its_encryption(store, bucket, undo):
+    time = store.now
+    old = await put_as_before(store, bucket, "k", date=time, named=time + 500, encrypted=False)
+    change = {"replaces": None, "encryption": Encryption(SSE_S3, 1, "key")}
+    blobs = ((f"{time + 500:012x}{0:020x}", 10),)
+    await store.apply(RekeyVersion, bucket=bucket.id, key="k", seq=old.seq, blobs=blobs, **change)
+    assert await undo(time).plan() == Changes(deleted=1)

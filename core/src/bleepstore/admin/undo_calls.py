@@ -46,6 +46,7 @@ async def list_objects_at(call: Call) -> Json:
                 "bytes": entry.size,
                 "etag": entry.etag,
                 "modified": iso(entry.modified),
+                "undated": entry.is_undated,
             }
             for entry in page.entries
             if not isinstance(entry, str)

@@ -37,6 +37,7 @@ from bleepstore.metadata import (
     rename_commands,
     replication,
     replication_commands,
+    write_times,
 )
 from bleepstore.metadata.commands import Command
 
@@ -105,6 +106,7 @@ _RECORDS: dict[str, type] = {
         replication_commands.RecordAttempt,
         replication_commands.RecordTarget,
         replication_commands.WalkExisting,
+        write_times.RecordWriteTimes,
     )
 }
 FIELDS = {cls: tuple(f.name for f in fields(cls)) for cls in _RECORDS.values()}

@@ -11,6 +11,7 @@ from contextlib import aclosing
 
 from bleepstore.metadata import MetadataBusy, MetadataFull, ObjectRecord, Refused
 from bleepstore.metadata.commands import RekeyVersion
+from bleepstore.metadata.write_times import TIME_DIGITS, time_in_name
 from bleepstore.objects.encryption.ciphers import ObjectKey
 from bleepstore.objects.encryption.encrypted_blobs import EncryptingBlob
 from bleepstore.objects.store import ObjectStore
@@ -31,7 +32,7 @@ async def rekey_version(
     try:
         with objects.metadata.reading():
             for start in range(0, record.size, MAX_BLOB_BYTES):
-                name, length = storage.new_name(new_id()), min(MAX_BLOB_BYTES, record.size - start)
+                name, length = _new_name(objects, record, new_id()), min(MAX_BLOB_BYTES, record.size - start)
                 blobs.append((name, length))
                 async with aclosing(objects.read(record, start, length)) as pieces:
                     if record.inline:
@@ -62,6 +63,13 @@ async def rekey_version(
         raise
     for one in written:
         await one.settle()
+
+
+def _new_name(objects: ObjectStore, record: ObjectRecord, new_id: str) -> str:
+    """It keeps the time in the name of the old blob: undo takes a newer blob as a sign of an import."""
+    if record.blob is not None and time_in_name(record.blob) is not None:
+        new_id = record.blob[:TIME_DIGITS] + new_id[TIME_DIGITS:]
+    return objects.storage.new_name(new_id)
 
 
 async def _discard(written: list[StagedBlob]) -> None:

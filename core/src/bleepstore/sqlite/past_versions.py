@@ -1,8 +1,7 @@
 """The objects of a bucket at an earlier time, from the versions that still exist.
 
 A version was the latest one from the time at which it was written until ``since``, when a newer version or a
-delete marker replaced it. An import gives ``modified`` the date of the file. Then the name of its blob shows
-when it was written: it begins with 12 hex digits of the time (:attr:`bleepstore.exchange.Services.new_id`).
+delete marker replaced it. The module ``write_evidence`` finds out when it was written.
 
 A statement reads a limited range of keys, so that other reads do not wait long.
 """
@@ -16,6 +15,7 @@ from bleepstore.metadata import ChangedKey, ChangedKeys, PastListing, PastObject
 from bleepstore.sqlite.apply.key_versions import NO_ATTRIBUTES
 from bleepstore.sqlite.apply.overhead import ENTRY
 from bleepstore.sqlite.key_listing import common_prefix, start_after, successor
+from bleepstore.sqlite.write_evidence import LATER, UNDATED, WRITTEN
 
 RANGE = 5000
 """Rows of each table that one statement reads. It reads more only if a single key has more versions."""
@@ -26,8 +26,6 @@ MARKER = ENTRY + len(NO_ATTRIBUTES)
 MOST_ROWS = 50_000
 """Rows of each table that are read for one page of a listing."""
 
-_LATER = "(v.modified > :time OR coalesce(v.blob, '') > :name AND coalesce(v.blob, '') < '1')"
-"""Whether a version was written after the time. ``:name`` is higher than all blobs of that millisecond."""
 _IN_RANGE = "v.bucket_id = :bucket AND v.key >= :start AND v.key < :end"
 _LAST_KEY = "SELECT min(key) FROM ({})".format(
     " UNION ALL ".join(
@@ -35,46 +33,50 @@ _LAST_KEY = "SELECT min(key) FROM ({})".format(
         for table in ("current", "history")
     )
 )
-_COLUMNS = "v.key AS key, v.seq AS seq, v.version, v.size, v.etag, v.modified"
+_COLUMNS = f"v.key AS key, v.seq AS seq, v.version, v.size, v.etag, v.modified, {UNDATED}"
 _OBJECTS = f"""
-    SELECT {_COLUMNS} FROM current v WHERE {_IN_RANGE} AND NOT {_LATER}
+    SELECT {_COLUMNS} FROM current v WHERE {_IN_RANGE} AND NOT {LATER}
     UNION ALL
     SELECT {_COLUMNS} FROM history v WHERE {_IN_RANGE} AND NOT v.marker
-        AND (v.since > :time OR v.since IS NULL) AND NOT {_LATER}
+        AND (v.since > :time OR v.since IS NULL) AND NOT {LATER}
     ORDER BY key, seq DESC"""
-_CONTENT = ", ".join(
-    f"v.{name} AS {name}" for name in ("modified", "size", "etag", "owner", "acl", "tags", "attributes")
-)
+_CONTENT = ", ".join(f"v.{name} AS {name}" for name in ("size", "etag", "owner", "acl", "tags", "attributes"))
+_ANNOTATIONS = """(SELECT group_concat(etag || quote(name)) FROM (
+    SELECT name, etag FROM annotations WHERE bucket_id = :bucket AND key = l.key AND seq = {}.seq
+    ORDER BY name))"""
 _CHANGED = f"""
     WITH latest AS (
-        SELECT v.key AS key, v.seq AS seq, 0 AS marker, {_CONTENT}
-        FROM current v WHERE {_IN_RANGE} AND {_LATER}
+        SELECT v.key AS key, v.seq AS seq, 0 AS marker, {WRITTEN} AS written, {_CONTENT}
+        FROM current v WHERE {_IN_RANGE} AND {LATER}
         UNION ALL
-        SELECT v.key, v.seq, 1, {_CONTENT}
-        FROM history v WHERE {_IN_RANGE} AND v.marker AND v.since IS NULL AND {_LATER})
+        SELECT v.key, v.seq, 1, {WRITTEN}, {_CONTENT}
+        FROM history v WHERE {_IN_RANGE} AND v.marker AND v.since IS NULL AND {LATER})
     SELECT l.key, l.seq, NOT l.marker, old.seq, old.version, old.marker, old.size,
         {ENTRY} + length(CAST(old.attributes AS BLOB)) + coalesce(length(old.acl), 0)
             + coalesce(length(old.tags), 0),
         NOT l.marker AND (l.size, l.etag, l.owner, l.attributes) = (old.size, old.etag, old.owner,
-            old.attributes) AND l.acl IS old.acl AND l.tags IS old.tags,
+            old.attributes) AND l.acl IS old.acl AND l.tags IS old.tags
+            AND {_ANNOTATIONS.format("l")} IS {_ANNOTATIONS.format("old")},
         CASE WHEN old.seq IS NOT NULL THEN coalesce(old.since <= :time, FALSE)
             ELSE EXISTS (SELECT 1 FROM current v
                          WHERE v.bucket_id = :bucket AND v.key = l.key AND v.version IS NULL)
                 OR EXISTS (SELECT 1 FROM history v
                            WHERE v.bucket_id = :bucket AND v.key = l.key AND v.version IS NULL) END,
         CASE WHEN old.seq IS NULL THEN
-            coalesce((SELECT min(v.modified) FROM history v WHERE v.bucket_id = :bucket AND v.key = l.key),
-                     l.modified) END
+            coalesce((SELECT min({WRITTEN}) FROM history v WHERE v.bucket_id = :bucket AND v.key = l.key),
+                     l.written) END,
+        (SELECT {UNDATED} FROM history v WHERE v.bucket_id = :bucket AND v.key = l.key AND v.seq = old.seq)
     FROM latest l LEFT JOIN history old ON old.bucket_id = :bucket AND old.key = l.key AND old.seq =
         (SELECT v.seq FROM history v
-         WHERE v.bucket_id = :bucket AND v.key = l.key AND NOT {_LATER}
+         WHERE v.bucket_id = :bucket AND v.key = l.key AND NOT {LATER}
          ORDER BY v.seq DESC LIMIT 1)
     ORDER BY l.key"""
 """Keys with a later latest version, each with its newest version that is not later.
 
-The last but one column: whether the state at the time is unknown, because another version followed that one
-before the time, or because a version without an id may have replaced another one.
+The columns are the arguments of :func:`_change`. The state at the time is unknown if another version followed
+that one before the time, or if a version without an id may have replaced another one.
 """
+_UNDATED_LATEST = f"SELECT v.key, v.seq, v.version, v.size FROM current v WHERE {_IN_RANGE} AND {UNDATED}"
 
 
 def objects_at(
@@ -89,14 +91,14 @@ def objects_at(
         values = _values(bucket, time, start, end)
         last = _last_key(db, values, size)
         newest = None
-        for key, _, *columns in db.execute(_OBJECTS, values):
+        for key, _, version, length, etag, modified, undated in db.execute(_OBJECTS, values):
             if key < start or key == newest:  # below the last common prefix, or an older version
                 continue
             if len(entries) >= limit:
                 return PastListing(entries, mark.decode())
             rolled = common_prefix(key, first, split)
             if rolled is None:
-                entries.append(PastObject(key.decode(), *columns))
+                entries.append(PastObject(key.decode(), version, length, etag, modified, undated == 1))
                 newest = mark = key
             else:
                 entries.append(rolled.decode())
@@ -123,6 +125,11 @@ def changed_keys(db: sqlite3.Connection, bucket: int, time: int, prefix: str, af
     values = _values(bucket, time, max(first, mark + b"\0" if mark else b""), successor(first))
     last = _last_key(db, values, RANGE)
     keys = [change for row in db.execute(_CHANGED, values) if (change := _change(*row)) is not None]
+    keys += (
+        ChangedKey(key.decode(), latest, True, latest, version, size, 0, is_known=True, is_undated=True)
+        for key, latest, version, size in db.execute(_UNDATED_LATEST, values)
+    )
+    keys.sort()
     return ChangedKeys(keys, None if last is None else last.decode(), seq)
 
 
@@ -154,6 +161,7 @@ def _change(
     is_same: int | None,
     is_unknown: int,
     oldest: int | None,
+    undated: int | None,
 ) -> ChangedKey | None:
     """The change of a key from a row of ``_CHANGED``; ``None`` if its object is the same as before."""
     if is_unknown:
@@ -165,5 +173,5 @@ def _change(
     if is_same:
         return None
     return ChangedKey(
-        key.decode(), latest, exists == 1, seq, version, size or 0, overhead or 0, is_known=True
+        key.decode(), latest, exists == 1, seq, version, size or 0, overhead or 0, True, None, undated == 1
     )

@@ -24,6 +24,7 @@
     keys              data keys of encrypted objects, wrapped by a root key or a KMS key
     replication_*     targets of buckets, their queue and their ledger (``metadata.replication``)
     replicas          bucket_id, key, version -> seq of a version that was copied from another bucket
+    write_times       bucket_id, key, seq -> when a version was written, if that is not its date
     rename_tokens     client tokens of the latest renames, with their results
     jobs, job_tasks   batch jobs, and the objects of each with their outcomes
     notes             other facts about the store, by name (``first_account``)
@@ -188,6 +189,15 @@ _RENAME_TOKENS = """CREATE TABLE IF NOT EXISTS rename_tokens (
 );
 """
 
+_WRITE_TIMES = """CREATE TABLE IF NOT EXISTS write_times (
+    bucket_id  INTEGER NOT NULL,
+    key        BLOB NOT NULL,
+    seq        INTEGER NOT NULL,
+    at         INTEGER NOT NULL,
+    PRIMARY KEY (bucket_id, key, seq)
+) WITHOUT ROWID;
+"""
+
 _ANNOTATIONS = """CREATE TABLE IF NOT EXISTS annotations (
     bucket_id   INTEGER NOT NULL,
     key         BLOB NOT NULL,
@@ -290,7 +300,7 @@ _LOG_WRITERS = """CREATE TABLE IF NOT EXISTS log_writers (
 
 ADDITIONS = (
     f"{_NOTES}{_DELETED_BUCKETS}{_NOTIFIED_BUCKETS}{_USAGE}{_IAM}{_VERSIONS}{_LOG_WRITERS}{_OVERHEAD}{_KEYS}"
-    f"{_REPLICATION}{_RENAME_TOKENS}{_ANNOTATIONS}{_JOBS}"
+    f"{_REPLICATION}{_RENAME_TOKENS}{_ANNOTATIONS}{_JOBS}{_WRITE_TIMES}"
 )
 """Tables that the first databases of this schema version lack. See :data:`ADDED_COLUMNS`."""
 

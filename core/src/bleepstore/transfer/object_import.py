@@ -10,14 +10,23 @@ from __future__ import annotations
 import asyncio
 from argparse import Namespace
 from collections.abc import AsyncGenerator
-from contextlib import aclosing, nullcontext
+from contextlib import aclosing, nullcontext, suppress
 from dataclasses import replace
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, Lock, ObjectProperties, ObjectRecord, Reason, Refused
+from bleepstore.metadata import (
+    BucketRecord,
+    Lock,
+    MetadataBusy,
+    ObjectProperties,
+    ObjectRecord,
+    Reason,
+    Refused,
+)
 from bleepstore.metadata.commands import CommitObject, Condition
 from bleepstore.metadata.replication import Replica
 from bleepstore.metadata.version_ids import VERSIONING
+from bleepstore.metadata.write_times import RecordWriteTimes
 from bleepstore.objects.server_body import ServerBody
 from bleepstore.objects.store import DEFAULT_ALGORITHM, NewObject
 from bleepstore.storage import OutOfSpace, StorageFault, Unavailable, Unsupported
@@ -63,6 +72,7 @@ class Importer:
         self._dated_upstream = gateway is not None and gateway.storage.repeats_tokens
         self._backend, self._outside = CircuitBreaker(), CircuitBreaker()
         self._large = asyncio.Semaphore(AT_ONCE)
+        self._level_lock, self._may_lack_level = asyncio.Lock(), services.metadata.replicated
 
     async def import_item(self, bucket: BucketRecord | None, item: Item) -> None:
         """Copy an item if the store does not have it. Report errors that concern only this item.
@@ -164,6 +174,8 @@ class Importer:
         # The time of the item is in `modified`. Nodes of earlier releases cannot read that field, but in a
         # cluster with such nodes, no bucket has versioning.
         versioned, modified = VERSIONING in bucket.documents, max(item.modified, 0)
+        if versioned and (received.encryption is not None or not item.size or modified > services.clock()):
+            await self._record_write_times()  # otherwise the name of the blob shows the time
         await received.commit(
             CommitObject(
                 id=services.new_id(),
@@ -183,6 +195,14 @@ class Importer:
                 replica=replica,
             )
         )
+
+    async def _record_write_times(self) -> None:
+        """Ask a cluster once to record the times that undo needs. A node of an older release refuses it."""
+        async with self._level_lock:
+            if self._may_lack_level:
+                self._may_lack_level, services = False, self._services
+                with suppress(MetadataBusy):
+                    await services.metadata.apply(RecordWriteTimes(id=services.new_id(), at=services.clock()))
 
     def _add_finding(self, kind: str, item: Item, detail: str) -> None:
         self._report.add_finding(kind, item.bucket, item.key, detail)

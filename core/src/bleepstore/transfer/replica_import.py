@@ -159,6 +159,7 @@ class ReplicaImporter(Importer):
         return NO_HISTORY if bucket is None or reads is None else await reads.key_history(bucket.id, key)
 
     async def _add_marker(self, bucket: BucketRecord, item: Item, replica: Replica) -> None:
+        await self._record_write_times()
         services = self._services
         command = DeleteObject(
             id=services.new_id(), at=services.clock(), bucket=bucket.id, key=item.key, replica=replica

@@ -41,10 +41,14 @@ class Changes:
     """Objects that did not exist at that time."""
     lost: int = 0
     """Objects that stay as they are, because their version of that time does not exist any more."""
+    undated: int = 0
+    """Objects that stay as they are, because it is not known whether they were written before that time."""
     denied: int = 0
     """Objects that stay as they are, because the caller may not change them."""
     newer: int = 0
     """Objects that stay as they are, because they were written or deleted after the undo began."""
+    restored_undated: int = 0
+    """Those of the restored objects whose version may have been written after that time."""
     bytes: int = 0
     """Total size of the restored objects."""
     missing_objects: int = 0
@@ -55,6 +59,7 @@ class Changes:
         """Count a change that is made."""
         if change.seq:
             self.restored += 1
+            self.restored_undated += change.is_undated
             self.bytes += change.size
         else:
             self.deleted += 1
@@ -99,6 +104,8 @@ class Undo:
         async for change in self._changes():
             if not change.is_known:
                 planned.lost += 1
+            elif change.seq == change.latest:
+                planned.undated += 1
             elif not await self._may(change):
                 planned.denied += 1
             else:
@@ -126,6 +133,8 @@ class Undo:
                 self.done.newer += 1
             elif not change.is_known:
                 self.done.lost += 1
+            elif change.seq == change.latest:
+                self.done.undated += 1
             elif not await self._may(change):
                 self.done.denied += 1
             else:

@@ -17,6 +17,7 @@ UNITS = {"s": 1, "m": 60, "min": 60, "h": 3600, "d": 86400}
 _AGO = re.compile(r"([0-9]{1,9}) ?(s|m|min|h|d)( ago)?")
 _TODAY = re.compile(r"[0-9]{1,2}:[0-9]{2}(:[0-9]{2})?")
 EXPECTED = "10:05 (today), 2h (ago), 2026-01-31T10:05 or 2026-01-31T10:05Z"
+UNDATED = "an earlier release has rekeyed or imported them"
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -77,13 +78,15 @@ def _show(reply: Json, *, done: bool) -> Iterator[Shown]:
     size = format_bytes(reply["bytes"])
     lines = {
         "restored": f"restored ({size}, which need no disk space)" if done else f"to restore ({size})",
+        "restored_undated": f"of these may not have existed: {UNDATED}",
         "deleted": "deleted, because they did not exist" if done else "to delete, because they did not exist",
         "lost": "unchanged, because their version of that time was not kept",
+        "undated": f"unchanged, because it is not known whether they existed: {UNDATED}",
         "denied": "unchanged, because you may not change them",
         "newer": "unchanged, because they were written after the undo began",
         "missing_objects": "more than the quota allows",
     }
-    rows = [(f"{reply[name]:,}", text) for name, text in lines.items() if reply[name] > 0]
+    rows = [(f"{reply[name]:,}", text) for name, text in lines.items() if reply.get(name, 0) > 0]
     if reply["missing_bytes"] > 0:
         rows.append((format_bytes(reply["missing_bytes"]), "more than the quota allows"))
     yield facts(rows) if rows else "no object is different"

@@ -52,6 +52,7 @@ def delete_bucket(transaction: Transaction, command: c.DeleteBucket) -> None:
     if facts.tracked:
         db.execute("DELETE FROM replication_targets WHERE bucket_id = ?", (bucket,))
         db.execute("DELETE FROM replicas WHERE bucket_id = ?", (bucket,))  # the ids of deleted versions
+    db.execute("DELETE FROM write_times WHERE bucket_id = ?", (bucket,))  # older releases leave rows
     db.execute("DELETE FROM bucket_documents WHERE bucket_id = ?", (bucket,))
     db.execute("DELETE FROM buckets WHERE id = ?", (bucket,))
     transaction.forget_facts(bucket)

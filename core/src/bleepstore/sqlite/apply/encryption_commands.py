@@ -6,8 +6,9 @@ from dataclasses import replace
 
 from bleepstore.metadata import Reason, Refused
 from bleepstore.metadata import commands as c
-from bleepstore.metadata.encryption import stored_size
-from bleepstore.sqlite.apply import key_versions, overhead
+from bleepstore.metadata.encryption import blob_key, stored_size
+from bleepstore.metadata.write_times import time_in_name
+from bleepstore.sqlite.apply import key_versions, overhead, write_times
 from bleepstore.sqlite.apply.references import Span, add_segments, drop_bytes, release
 from bleepstore.sqlite.apply.transaction import Transaction
 from bleepstore.sqlite.rows import dump_attributes
@@ -40,6 +41,8 @@ def rekey_version(transaction: Transaction, command: c.RekeyVersion) -> None:
     if before.encryption != command.replaces or sum(size for _, size in command.blobs) != row.size:
         raise Refused(Reason.OBJECT_CHANGED)
     seq, inline = transaction.next(), int(command.data is not None)
+    if blob_key(before.encryption) is None and (written := time_in_name(row.blob)) is not None:
+        write_times.record_before_encryption(transaction, command, row, written)
     if command.data is not None:
         transaction.put_inline(command.blobs[0][0], command.data)
     if row.blob is not None:

@@ -25,6 +25,7 @@ from bleepstore.sqlite.apply import (
     overhead,
     replication_queue,
     version_locks,
+    write_times,
 )
 from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow, drop_list, release
 from bleepstore.sqlite.apply.replication_queue import Version
@@ -229,6 +230,7 @@ def put_latest(
     more = overhead.of_properties(properties) if transaction.usage.counts_overhead(bucket) else 0
     if versioning is not None:
         _make_room(transaction, write, key, old, row.seq, versioning)
+        write_times.record(transaction, write, row)
         old = None
         if versioning != SUSPENDED:
             row = row._replace(version=row.version or version_id(row.seq, write.id))
@@ -256,6 +258,7 @@ def put_older(
     bucket, key = write.bucket, write.key.encode()
     values = (bucket, key, *row, *dump_properties(properties), parts, write.at)
     transaction.connection.execute(_PUT_OLDER, values)
+    write_times.record(transaction, write, row)
     if transaction.facts(bucket).locked:
         version_locks.lock_new(transaction, bucket, key, row.seq, properties.lock, write.at)
     more = overhead.of_properties(properties) if transaction.usage.counts_overhead(bucket) else 0
@@ -321,6 +324,7 @@ def put_marker(
         db.execute("DELETE FROM current WHERE bucket_id = ? AND key = ?", (bucket, key))
     since = None if is_latest else write.at
     db.execute(_PUT_MARKER, (key, marker.seq, marker.version, marker.modified, NO_ATTRIBUTES, since, bucket))
+    write_times.record(transaction, write, marker)
     if transaction.usage.counts_overhead(bucket):  # no quota is checked, because deletions must always work
         transaction.usage.add(bucket, overhead=overhead.ENTRY + len(NO_ATTRIBUTES))
     transaction.event(f"{event}:DeleteMarkerCreated", write, 0, "", marker.version or NULL_VERSION)
@@ -374,6 +378,7 @@ def _remove(transaction: Transaction, write: Write, key: bytes, found: Found, se
     transaction.connection.execute(
         f"DELETE FROM {table} WHERE bucket_id = ? AND key = ? AND seq = ?", (write.bucket, key, found.row.seq)
     )
+    write_times.delete(transaction, write.bucket, key, found.row.seq)
     if transaction.facts(write.bucket).tracked:
         deleted_versions.record(transaction, write, key, found.row)
         replication_queue.version_removed(transaction, write.bucket, key, found.row.seq, found.row.version)

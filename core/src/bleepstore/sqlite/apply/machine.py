@@ -14,6 +14,7 @@ from bleepstore.metadata import commands as c
 from bleepstore.metadata import job_commands, object_annotations, rename_commands, replication_commands
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.job_records import TASK_PREFIX
+from bleepstore.metadata.write_times import RecordWriteTimes
 from bleepstore.sqlite.apply import (
     adopt_object,
     annotation_commands,
@@ -64,6 +65,7 @@ APPLY: dict[type[c.Command], Callable[[Transaction, Any], Any]] = {
     c.CountUsage: upkeep_commands.count_usage,
     c.AddOverhead: upkeep_commands.add_overhead,
     c.Barrier: lambda transaction, command: None,
+    RecordWriteTimes: lambda transaction, command: None,
     c.FollowEvents: event_commands.follow_events,
     c.MoveCursor: event_commands.move_cursor,
     DropEvents: event_commands.drop_events,
