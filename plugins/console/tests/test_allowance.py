@@ -13,10 +13,9 @@ from bleepstore.client import AsgiTransport, Client
 from bleepstore.secret import Secret
 from bleepstore.settings import Settings
 from bleepstore_console import allowance, deletions, sessions, zip_directory
-from bleepstore_console.disconnects import while_connected
 from bleepstore_console.own_server import own_server
 from bleepstore_console.sessions import MAX_OWN_SESSIONS, MAX_SESSIONS, Sessions
-from starlette.requests import ClientDisconnect
+from server_process import PATIENCE
 
 URL = "http://127.0.0.1:9001"
 FORM = {"content-type": "application/x-www-form-urlencoded"}
@@ -35,10 +34,12 @@ class Scene:
     def __init__(self, app):
         auth = app.services.settings.auth
         self.s3 = Client(AsgiTransport(app.services.application), auth.access_key, auth.secret_key)
-        self._console = httpx.ASGITransport(own_server(app.services))
+        self.console = own_server(app.services)
 
     async def sign_in(self, keys):
-        browser = httpx.AsyncClient(transport=self._console, base_url=URL, headers={"origin": URL})
+        browser = httpx.AsyncClient(
+            transport=httpx.ASGITransport(self.console), base_url=URL, headers={"origin": URL}
+        )
         assert (await browser.post("/sign-in", data=keys)).status_code == 303
         return browser
 
@@ -152,10 +153,11 @@ async def test_only_one_session_of_a_person_remembers_a_large_deletion(scene, mo
 
 PART = b'--b\r\nContent-Disposition: form-data; name="a"\r\n\r\n\r\n'
 LONG_WORK = {
-    "many fields": (1, "ask-before-deletion", FORM, b"key=%41&" * 50_000),
-    "escapes": (1, "settings/tags", FORM, b"a=" + b"%" * 1_000_000),
-    "many parts": (1, "upload", {"content-type": "multipart/form-data; boundary=b"}, PART * 20_000),
-    "many requests": (60, "ask-before-deletion", FORM, b"key=%41&" * 500),
+    "many fields": (1, "/ask-before-deletion", FORM, b"key=%41&" * 50_000),
+    "escapes": (1, "/settings/tags", FORM, b"a=" + b"%" * 1_000_000),
+    "many parts": (1, "/upload", {"content-type": "multipart/form-data; boundary=b"}, PART * 20_000),
+    "previews": (3, "?object=json", {}, b""),
+    "many requests": (60, "/ask-before-deletion", FORM, b"key=%41&" * 500),
 }
 
 
@@ -164,8 +166,12 @@ async def test_long_work_of_one_person_delays_another_less_than_200_ms(scene, co
     """In processor time of the event loop, which a busy machine does not change."""
     await scene.ada.post("/buckets/bucket/ask-before-deletion", data={"key": "loads the template"})
     await scene.administrator.get("/buckets/bucket")
-    path, waits = f"/buckets/bucket/{page}", []
-    work = asyncio.gather(*(scene.ada.post(path, content=body, headers=headers) for _ in range(count)))
+    await scene.s3.put_object("bucket", "json", b"[" + b"1," * 40_000)
+    path, waits = f"/buckets/bucket{page}", []
+    method = "POST" if body else "GET"
+    work = asyncio.gather(
+        *(scene.ada.request(method, path, content=body, headers=headers) for _ in range(count))
+    )
     while not work.done():
         for request in (scene.s3.list_buckets, lambda: scene.administrator.get("/buckets/bucket")):
             begun = time.thread_time()
@@ -176,9 +182,29 @@ async def test_long_work_of_one_person_delays_another_less_than_200_ms(scene, co
     assert max(waits) < 0.2
 
 
-async def test_reading_ends_when_the_browser_leaves():
+async def test_page_ends_when_the_browser_leaves_and_counts_until_its_call_has_ended(scene, monkeypatch):
+    called, answered, call_may_end = asyncio.Event(), asyncio.Event(), asyncio.Event()
+
+    async def slow_server(*_):
+        called.set()
+        await call_may_end.wait()
+
     async def receive():
+        await called.wait()
         return {"type": "http.disconnect"}
 
-    with pytest.raises(ClientDisconnect):
-        await while_connected(receive, asyncio.Event().wait())
+    async def send(_):
+        answered.set()
+
+    monkeypatch.setattr(allowance, "MAX_REQUESTS", 1)
+    cookie = "; ".join(map("=".join, scene.ada.cookies.items())).encode()
+    headers = [(b"host", b"127.0.0.1:9001"), (b"cookie", cookie)]
+    scope = {"type": "http", "method": "GET", "path": "/", "query_string": b"", "headers": headers}
+    with monkeypatch.context() as patch:
+        patch.setattr(scene.console._application.state.server, "_application", slow_server)
+        request = asyncio.create_task(scene.console(scope, receive, send))
+        await asyncio.wait_for(answered.wait(), PATIENCE)
+    during = await scene.ada.get("/")
+    call_may_end.set()
+    await request
+    assert (during.status_code, (await scene.ada.get("/")).status_code) == (429, 200)

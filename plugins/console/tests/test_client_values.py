@@ -1,5 +1,6 @@
 """No text that a client stores or sends makes a page fail."""
 
+import asyncio
 import encodings
 import pkgutil
 import re
@@ -109,7 +110,8 @@ def test_pages_show_any_value_of_a_client(console, s3, send, value, bucket):
 
 def test_preview_takes_every_codec_of_python_as_charset():
     for module in pkgutil.iter_modules(encodings.__path__):
-        assert shown(CONTENT, "k", f"text/plain; charset={module.name}", 9).kind in ("text", "none")
+        preview = asyncio.run(shown(CONTENT, "k", f"text/plain; charset={module.name}", 9))
+        assert preview.kind in ("text", "none")
 
 
 @pytest.mark.parametrize(

@@ -1,5 +1,6 @@
 """How content is shown, decided by its beginning."""
 
+import asyncio
 import gzip
 
 import pytest
@@ -12,7 +13,7 @@ PNG = b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR"
 
 
 def preview(content, key="k", declared="binary/octet-stream", is_cut=False):
-    return shown(content, key, declared, len(content), is_cut=is_cut)
+    return asyncio.run(shown(content, key, declared, len(content), is_cut=is_cut))
 
 
 @pytest.mark.parametrize(
@@ -92,26 +93,26 @@ def test_json_is_indented_and_keeps_its_values():
     text = '{"a":[1.000000000000000000001,{}, []],"a": "x: [1,2]\\"", "b":null}'
     lines = ["{", '  "a": [', "    1.000000000000000000001,", "    {},", "    []", "  ],"]
     lines += ['  "a": "x: [1,2]\\"",', '  "b": null', "}"]
-    assert indented(text, is_cut=False) == "\n".join(lines)
+    assert asyncio.run(indented(text, is_cut=False)) == "\n".join(lines)
 
 
 def test_beginning_of_json_is_indented():
-    assert indented('{"a": [1, "tex', is_cut=True) == '{\n  "a": [\n    1,\n    "tex'
+    assert asyncio.run(indented('{"a": [1, "tex', is_cut=True)) == '{\n  "a": [\n    1,\n    "tex'
 
 
 @pytest.mark.parametrize("text", ['{"a": 1}\n{"a": 2}', "{a}", "words", "", "[1, 2"])
 def test_text_that_is_not_json_is_not_indented(text):
-    assert indented(text, is_cut=False) is None
+    assert asyncio.run(indented(text, is_cut=False)) is None
 
 
 def test_json_lines_are_not_indented():
-    assert indented('{"a": 1}\n{"a": 2}\n{"a', is_cut=True) is None
+    assert asyncio.run(indented('{"a": 1}\n{"a": 2}\n{"a', is_cut=True)) is None
 
 
 def test_deep_json_has_a_bounded_size():
     text = "[" * 65_536
-    assert len(indented(text, is_cut=True)) < 50 * len(text)
-    assert indented(text + "]" * 65_536, is_cut=False) is None
+    assert len(asyncio.run(indented(text, is_cut=True))) < 50 * len(text)
+    assert asyncio.run(indented(text + "]" * 65_536, is_cut=False)) is None
 
 
 def test_csv_is_a_table():

@@ -10,8 +10,8 @@ from __future__ import annotations
 
 import asyncio
 import types
-from collections.abc import Awaitable, Coroutine, Generator, Iterator
-from contextlib import contextmanager
+from collections.abc import AsyncIterator, Awaitable, Coroutine, Generator
+from contextlib import asynccontextmanager
 from contextvars import ContextVar
 from time import monotonic
 from typing import Any, TypeVar
@@ -29,8 +29,11 @@ NO_ALLOWANCE = "TooManyRequests"
 RECENT = 0.1
 """Seconds after a step during which its person counts as active."""
 LONGEST_PAUSE = 0.1
+LONGEST_CALL = 10.0
+"""Seconds for which a call that has outlived its request still counts."""
 
-_CURRENT: ContextVar[Allowance] = ContextVar("allowance")
+_CURRENT: ContextVar[tuple[Allowance, set[asyncio.Task[Any]]]] = ContextVar("allowance")
+"""The allowance of the current request, and its further tasks."""
 
 
 class Activity:
@@ -62,16 +65,19 @@ class Allowance:
         """Seconds since the last pause."""
         self._pause = asyncio.Lock()
 
-    @contextmanager
-    def request(self) -> Iterator[Memory]:
-        """Count a request. Raises ClientError if the person has too many."""
+    @asynccontextmanager
+    async def request(self) -> AsyncIterator[Memory]:
+        """Count a request until its calls of the server have ended. Raises ClientError for too many."""
         if self._requests >= MAX_REQUESTS:
             message = f"You have {MAX_REQUESTS} requests running. Try again when some of them have ended."
             raise ClientError(429, NO_ALLOWANCE, message)
-        memory, before = Memory(self), _CURRENT.set(self)
+        memory, tasks = Memory(self), set[asyncio.Task[Any]]()
+        before = _CURRENT.set((self, tasks))
         self._requests += 1
         try:
             yield memory
+            if tasks:
+                await asyncio.wait(tasks, timeout=LONGEST_CALL)
         finally:
             self._requests -= 1
             self.memory -= memory.reserved
@@ -131,8 +137,13 @@ class Memory:
 
 async def in_allowance(work: Awaitable[T], *, pauses: bool = True) -> T:
     """Await ``work`` for the person of the current request, if there is one. Each new task needs this."""
-    allowance = _CURRENT.get(None)
-    return await (work if allowance is None else allowance.run(work, pauses=pauses))
+    current, task = _CURRENT.get(None), asyncio.current_task()
+    if current is None or task is None:
+        return await work
+    allowance, tasks = current
+    tasks.add(task)
+    task.add_done_callback(tasks.discard)
+    return await allowance.run(work, pauses=pauses)
 
 
 async def gather(*works: Coroutine[Any, Any, Any]) -> list[Any]:

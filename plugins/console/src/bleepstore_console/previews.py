@@ -64,10 +64,10 @@ async def preview(client: Client, bucket: str, found: Object, version: str | Non
     stored, is_cut = start, found.size > len(start)
     if found.headers.get("content-encoding", "").lower() == "gzip" and start.startswith(GZIP):
         start, is_cut = _unpacked(start, is_cut=is_cut)
-    return replace(shown(start, found.key, found.content_type, found.size, is_cut=is_cut), start=stored)
+    return replace(await shown(start, found.key, found.content_type, found.size, is_cut=is_cut), start=stored)
 
 
-def shown(start: bytes, key: str, declared: str, size: int, *, is_cut: bool = False) -> Preview:
+async def shown(start: bytes, key: str, declared: str, size: int, *, is_cut: bool = False) -> Preview:
     """The preview of content that begins with ``start``."""
     name = essence(declared)
     found = detect(start, declared)
@@ -75,7 +75,9 @@ def shown(start: bytes, key: str, declared: str, size: int, *, is_cut: bool = Fa
     if decoded is not None:
         text, encoding = decoded
         note = _note(declared, "text") if kind_of(name) else ""
-        return _text_preview(text, f"{TEXT}; charset={encoding}", key.lower(), name, note, is_cut=is_cut)
+        return await _text_preview(
+            text, f"{TEXT}; charset={encoding}", key.lower(), name, note, is_cut=is_cut
+        )
     content_type = found or name
     kind = kind_of(content_type)
     if kind is None:
@@ -97,13 +99,13 @@ def _note(declared: str, content: str) -> str:
     return f"The content type is {declared}, but the content is {content}."
 
 
-def _text_preview(text: str, sent: str, key: str, name: str, note: str, *, is_cut: bool) -> Preview:
+async def _text_preview(text: str, sent: str, key: str, name: str, note: str, *, is_cut: bool) -> Preview:
     if name in TABLES or key.endswith((".csv", ".tsv")):
         rows = table(text, is_cut=is_cut)
         if rows:
             return Preview("table", sent, rows=rows, is_cut=is_cut, note=note)
     if name.endswith("json") or key.endswith(("json", ".ipynb")):
-        text = indented(text, is_cut=is_cut) or text
+        text = await indented(text, is_cut=is_cut) or text
     return Preview("text", sent, text, is_cut=is_cut, note=note)
 
 

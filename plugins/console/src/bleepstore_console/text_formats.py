@@ -5,6 +5,9 @@ from __future__ import annotations
 import csv
 import json
 import re
+from collections.abc import Iterator
+
+from bleepstore.client.pages import in_turns
 
 MAX_DEPTH = 20
 """Deeper values of JSON are not indented further."""
@@ -14,7 +17,7 @@ MAX_COLUMNS = 50
 _TOKEN = re.compile(r"""\s*("(?:[^"\\]|\\.)*"|[\[\]{},:]|[-+.\w]+)""", re.DOTALL)
 
 
-def indented(text: str, *, is_cut: bool) -> str | None:
+async def indented(text: str, *, is_cut: bool) -> str | None:
     """JSON with a line for each value; ``None`` if the text is not JSON.
 
     Numbers and strings stay as they are. If ``is_cut``, the text can end anywhere.
@@ -30,7 +33,7 @@ def indented(text: str, *, is_cut: bool) -> str | None:
     depth = at = 0
     opened = False
     """Whether the last token began an object or a list."""
-    while token := _TOKEN.match(text, at):
+    async for token in in_turns(_tokens(text)):
         mark, at = token[1], token.end()
         if mark in ("}", "]"):
             depth -= 1
@@ -46,6 +49,13 @@ def indented(text: str, *, is_cut: bool) -> str | None:
         opened = mark in ("{", "[")
         depth += opened
     return "".join(parts) + text[at:].strip()
+
+
+def _tokens(text: str) -> Iterator[re.Match[str]]:
+    at = 0
+    while token := _TOKEN.match(text, at):
+        at = token.end()
+        yield token
 
 
 def _line(depth: int) -> str:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Sequence
-from contextlib import ExitStack, suppress
+from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
+from contextlib import AsyncExitStack, suppress
 from functools import cached_property
 from typing import Any
 from urllib.parse import urlencode, urlsplit
@@ -120,10 +120,10 @@ class _Screen:
             await sign_in_first(request)(scope, receive, send)
             return
         allowance = session.person.allowance
-        with ExitStack() as running:
+        async with AsyncExitStack() as running:
             try:
                 _check_query(request)
-                memory = running.enter_context(allowance.request())
+                memory = await running.enter_async_context(allowance.request())
             except ClientError as error:
                 await _plain_error(request, error)(scope, receive, send)
                 return
@@ -137,9 +137,16 @@ class _Screen:
         except ClientDisconnect:
             response = Response(status_code=400)
         sending = response(request.scope, request.receive, send)
-        with suppress(ClientDisconnect):
-            is_stream = isinstance(response, StreamingResponse)
-            await (while_connected(request.receive, sending) if is_stream else sending)
+        if not isinstance(response, StreamingResponse):
+            with suppress(OSError):  # the browser has left
+                await sending
+            return
+        try:
+            with suppress(ClientDisconnect):
+                await while_connected(request.receive, sending)
+        finally:
+            if isinstance(response.body_iterator, AsyncGenerator):
+                await response.body_iterator.aclose()
 
     async def _response(self, visitor: Visitor) -> Response:
         try:
