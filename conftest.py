@@ -67,6 +67,11 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.enable()
 
 
+def pytest_make_parametrize_id(val: object) -> str | None:
+    """Data of gzip contain the time, and parallel processes must give their tests the same names."""
+    return "gzip" if isinstance(val, bytes) and val.startswith(b"\x1f\x8b") else None
+
+
 def pytest_runtest_teardown() -> None:
     """A command that ran in this process has left its log on a standard error that is gone."""
     root = logging.getLogger()
