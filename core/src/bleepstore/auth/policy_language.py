@@ -15,7 +15,7 @@ from typing import Any
 from bleepstore.access import Decision
 from bleepstore.auth.actions import ARN
 from bleepstore.auth.policy_conditions import Condition, InvalidCondition, Subject, read_conditions
-from bleepstore.auth.strict_json import read_json
+from bleepstore.auth.strict_json import InvalidJson, read_json
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access
 from bleepstore.http.wildcards import Wildcard
@@ -244,17 +244,26 @@ def _wide(network: ipaddress.IPv4Network | ipaddress.IPv6Network) -> bool:
     return network.prefixlen < _WIDEST[network.version] and not private
 
 
+def read_root(document: bytes) -> dict[str, Any]:
+    """The JSON object of a policy. Raises S3Error MalformedPolicy.
+
+    A byte order mark must have been removed, because earlier releases cannot read a stored policy with one.
+    """
+    try:
+        root = read_json(document)
+    except InvalidJson as error:
+        raise malformed(f"Policies must be valid JSON: {error}") from None
+    if not isinstance(root, dict) or document[:1] != b"{":
+        raise malformed("Policies must be valid JSON and the first byte must be '{'")
+    return root
+
+
 def read_policy(document: bytes, statement: Callable[[dict[str, Any]], Statement], origin: str) -> Policy:
     """Read a policy, with the function ``statement`` for each statement. Raises S3Error MalformedPolicy.
 
     ``origin``: the name of the policy in explanations of a decision.
     """
-    try:
-        root = read_json(document)
-    except (ValueError, RecursionError):
-        root = None
-    if not isinstance(root, dict) or document[:1] != b"{":
-        raise malformed("Policies must be valid JSON and the first byte must be '{'")
+    root = read_root(document)
     if root.get("Version", VERSIONS[0]) not in VERSIONS:
         raise malformed("The policy must contain a valid version string")
     unknown = root.keys() - {"Version", "Id", "Statement"}

@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any
 
-from bleepstore.auth.strict_json import read_json
+from bleepstore.auth.strict_json import InvalidJson, read_json
 from bleepstore.errors import S3Error
 from bleepstore.secret import without_customer_keys
 from bleepstore.values import dataclass
@@ -80,7 +80,9 @@ def read_policy(encoded: str) -> PostPolicy:
     """The policy of a form's ``policy`` field. Raises S3Error InvalidPolicyDocument."""
     try:
         document = read_json(base64.b64decode("".join(encoded.split()), validate=True))
-    except (binascii.Error, ValueError, RecursionError):
+    except InvalidJson as error:
+        raise _invalid(f"Invalid JSON: {error}.") from None
+    except (binascii.Error, ValueError):
         raise _invalid("Invalid JSON.") from None
     if not isinstance(document, dict):
         raise _invalid("Invalid JSON.")

@@ -21,6 +21,7 @@ from bleepstore.auth.policy_language import (
     read_conditions_of,
     read_patterns,
     read_policy,
+    read_root,
 )
 from bleepstore.auth.required_actions import required_actions
 from bleepstore.exchange import Access
@@ -66,7 +67,10 @@ def _policy(texts: tuple[PolicyText, ...], name: str) -> Policy:
 
 def read_user_policy(document: str, name: str, origin: str = "") -> Policy:
     """Read a policy of the user with this name. Raises S3Error MalformedPolicy."""
-    return read_policy(_USER_NAME.sub(name, document).encode(), _statement, origin)
+    expanded = _USER_NAME.sub(name, document)
+    if expanded != document:
+        read_root(document.encode())  # a mistake is reported with its column in the original text
+    return read_policy(expanded.encode(), _statement, origin)
 
 
 def check_user_policy(document: str) -> None:

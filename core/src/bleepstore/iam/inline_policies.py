@@ -6,6 +6,7 @@ from urllib.parse import quote
 
 from bleepstore.auth.iam_records import Entity, GroupRecord, UserRecord
 from bleepstore.auth.user_policy import check_user_policy
+from bleepstore.byte_order_marks import without_mark
 from bleepstore.iam.call import Action, Call, Result
 from bleepstore.iam.iam_errors import IamError
 
@@ -19,7 +20,7 @@ def _actions(kind: type[Entity]) -> dict[str, Action]:
 
     async def put(call: Call) -> Result:
         entity, name = await call.change(kind), call.parameter("PolicyName")
-        entity.policies[name] = document = call.parameters.get("PolicyDocument", "")
+        entity.policies[name] = document = without_mark(call.parameters.get("PolicyDocument", ""))
         if sum(map(len, entity.policies.values())) > MAX_DOCUMENT:
             raise IamError(
                 "LimitExceeded", f"All inline policies together may have at most {MAX_DOCUMENT} characters."

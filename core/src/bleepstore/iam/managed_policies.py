@@ -16,6 +16,7 @@ from bleepstore.auth.attached_policies import BuiltInPolicy, built_in_policy
 from bleepstore.auth.built_in_policies import MANAGED
 from bleepstore.auth.iam_records import Entity, GroupRecord, PolicyRecord, UserRecord, VersionRecord, all_of
 from bleepstore.auth.user_policy import check_user_policy
+from bleepstore.byte_order_marks import without_mark
 from bleepstore.http.dates import iso_time
 from bleepstore.iam.call import Action, Call, Result
 from bleepstore.iam.iam_errors import IamError
@@ -60,7 +61,7 @@ async def find_policy(call: Call, parameter: str = "PolicyArn", *, change: bool 
 
 def read_document(call: Call) -> str:
     """The checked policy document of a call. Raises IamError LimitExceeded, S3Error MalformedPolicy."""
-    document = call.parameters.get("PolicyDocument", "")
+    document = without_mark(call.parameters.get("PolicyDocument", ""))
     if sum(map(len, document.split())) > MAX_DOCUMENT:
         raise IamError("LimitExceeded", f"Cannot exceed quota for PolicySize: {MAX_DOCUMENT}")
     check_user_policy(document)

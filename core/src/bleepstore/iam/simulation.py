@@ -25,6 +25,7 @@ from bleepstore.auth.actions import ARN, OF_VERSIONS
 from bleepstore.auth.condition_keys import ELSEWHERE, KEYS, normalized
 from bleepstore.auth.decision import decide, refusal
 from bleepstore.auth.user_policy import read_user_policy, user_decision
+from bleepstore.byte_order_marks import without_mark
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange, Load, Operation
 from bleepstore.iam.call import Action, Call, Result
@@ -74,7 +75,8 @@ def _given(call: Call) -> tuple[tuple[PolicyText, ...], PolicyText | None]:
     """The policies and the permissions boundary in the parameters of a call. Raises IamError InvalidInput."""
     texts = {
         name: [
-            PolicyText(f"{name}.{number}", document) for number, document in enumerate(call.listed(name), 1)
+            PolicyText(f"{name}.{number}", without_mark(document))
+            for number, document in enumerate(call.listed(name), 1)
         ]
         for name in ("PolicyInputList", "PermissionsBoundaryPolicyInputList")
     }

@@ -9,6 +9,7 @@ from __future__ import annotations
 from bleepstore.auth.actions import POLICY, POLICY_USERS
 from bleepstore.auth.controls import public_access
 from bleepstore.auth.refusal_reasons import access_denied
+from bleepstore.byte_order_marks import decode_text
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.s3.bucket.configuration import Configuration
@@ -19,7 +20,12 @@ from bleepstore.xml.shapes import PolicyStatus
 
 class _BucketPolicy(Configuration):
     async def read(self, x: Exchange) -> bytes:
-        return await read_body(x, too_long="MalformedPolicy")
+        """The policy in UTF-8 without a byte order mark, as all releases can read it."""
+        body = await read_body(x, too_long="MalformedPolicy")
+        try:
+            return decode_text(body).encode()
+        except UnicodeDecodeError:
+            return body  # the check reports the position
 
     async def get(self, x: Exchange) -> Reply:
         """The original document, but with current ARNs of renamed users, and unique ids of deleted ones."""
