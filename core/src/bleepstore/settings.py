@@ -10,6 +10,7 @@ A plugin defines its own section, such as ``storage.local``, in the same way: a 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import MISSING, Field, field, fields, is_dataclass
 from pathlib import Path
@@ -203,6 +204,21 @@ class ConsoleSettings:
 
 class ByteSize(int):
     """A number of bytes. A configuration may add a unit: ``50GiB``, ``500 MB``."""
+
+    @classmethod
+    def parse(cls, text: str) -> ByteSize:
+        """Read a size such as ``4096``, ``500 MB`` or ``1.5GiB``. Raises ValueError.
+
+        KB to PB are powers of 1000, and KiB to PiB powers of 1024, in upper or lower case. Commas may
+        separate thousands. ``50G`` is refused, because programs disagree about it. Since API 2.5.
+        """
+        number = r"([0-9]{1,19}|[1-9][0-9]{0,2}(?:,[0-9]{3}){1,5})(?:\.([0-9]{1,9}))?"
+        match = re.fullmatch(number + r"\s*(?:([kmgtp])(b|ib?)|b|bytes?)?", text.strip().lower())
+        if match is None or (match[2] and not match[3]):
+            raise ValueError("expected a number of bytes, such as 50GiB or 500MB")
+        whole, fraction, prefix, base = match.groups("")
+        unit = (1000 if base == "b" else 1024) ** " kmgtp".index(prefix or " ")
+        return cls(int(whole.replace(",", "") + fraction) * unit // 10 ** len(fraction))
 
 
 class Duration(int):
@@ -524,6 +540,17 @@ class Settings:
     sources: Mapping[str, str] = field(default_factory=dict, compare=False, metadata={"internal": True})
     """Source of each configured setting, by dotted path: ``FILE:LINE``, the name of a variable, or
     ``command line``."""
+    expanded_secrets: tuple[Secret, ...] = field(default=(), compare=False, metadata={"internal": True})
+    """Secrets that the file took from variables, also for settings whose type is not :class:`Secret`."""
+
+    def shown(self, value: Any) -> Any:
+        """Like :func:`plain`, with ``***`` for each text in ``expanded_secrets``. Since API 2.5."""
+        value = plain(value)
+        if isinstance(value, list):
+            return [self.shown(item) for item in value]
+        if isinstance(value, dict):
+            return {name: self.shown(item) for name, item in value.items()}
+        return "***" if isinstance(value, str) and Secret(value) in self.expanded_secrets else value
 
     @property
     def cluster(self) -> Any:

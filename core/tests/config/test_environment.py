@@ -96,7 +96,7 @@ def test_variable_together_with_its_file_variable_is_refused(load_text, name):
 def test_file_that_cannot_be_read_is_named(load_text, tmp_path):
     with pytest.raises(ConfigError, match="BLEEPSTORE_AUTH_SECRET_KEY_FILE: /absent/file: No such file"):
         load_text(environ={"BLEEPSTORE_AUTH_SECRET_KEY_FILE": "/absent/file"})
-    (tmp_path / "binary").write_bytes(b"\xff\xfe")
+    (tmp_path / "binary").write_bytes(b"\xff\xfd")
     with pytest.raises(ConfigError, match="binary: is not UTF-8 text"):
         load_text(environ={"BLEEPSTORE_AUTH_SECRET_KEY_FILE": str(tmp_path / "binary")})
 

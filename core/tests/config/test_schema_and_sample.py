@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
+from bleepstore.config.expansion import REFERENCE
 from bleepstore.config.schema_and_sample import config_schema, sample, show
 from bleepstore.secret import Secret
 from bleepstore.settings import REQUIRED, setting
@@ -111,7 +112,8 @@ def test_plain_dataclass_can_be_a_section(choices):
     schema = config_schema(sections)
     assert schema["properties"]["webhooks"]["required"] == ["bucket", "secret"]
     assert schema["properties"]["storage"]["properties"]["plain"]["properties"]["retries"] == {
-        "type": "integer",
+        "type": ["integer", "string"],
+        "pattern": f"^{REFERENCE}$",
         "default": 3,
     }
 

@@ -7,7 +7,7 @@ from dataclasses import Field, is_dataclass
 from typing import Any
 
 from bleepstore.admin.calls import Call, Json, Row
-from bleepstore.settings import default_of, has_default, plain, settable
+from bleepstore.settings import default_of, has_default, settable
 
 DEFAULT, COMPUTED = "default", "computed"
 """Sources of values that are not configured. COMPUTED: chosen by the server or the program that runs it."""
@@ -21,7 +21,10 @@ async def get_configuration(call: Call) -> Json:
         values += _values(section, f"{name}.")
     return {
         "settings": {
-            name: {"value": plain(value), "source": settings.sources.get(name) or _source(value, item)}
+            name: {
+                "value": settings.shown(value),
+                "source": settings.sources.get(name) or _source(value, item),
+            }
             for name, value, item in sorted(values, key=lambda entry: entry[0])
         }
     }

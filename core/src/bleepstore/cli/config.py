@@ -40,9 +40,11 @@ def run(options: Namespace) -> int:
 
 
 def _check(options: Namespace) -> None:
+    from bleepstore.config.named_files import check_files
+
     loaded, _ = configuration(options.config)
     check_exposure(loaded)
-    for warning in loaded.warnings:
+    for warning in (*loaded.warnings, *check_files(loaded.settings)):
         print_result(f"warning: {warning}")
     print_result(f"{loaded.path or 'no file'}: ok")
 

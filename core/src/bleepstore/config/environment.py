@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, get_args, get_origin
 
-from bleepstore.config.file import KeyPath
+from bleepstore.config.file import KeyPath, read_text
 from bleepstore.config.setting_values import Place, RawValue
 from bleepstore.secret import Secret
 from bleepstore.settings import ConfigError
@@ -67,12 +67,12 @@ def _read(file: str, named: str, name: str, kind: Any) -> str:
     try:
         if path.name == named and not path.exists():
             path = SECRETS / named
-        text = path.read_text(encoding="utf-8")
+        text = read_text(path)
     except OSError as error:
         raise ConfigError(f"{file}: {path}: {error.strerror}") from None
     except UnicodeDecodeError:
         raise ConfigError(f"{file}: {path}: is not UTF-8 text") from None
-    text = text.removesuffix("\n").removesuffix("\r")
+    text = text.removesuffix("\n")
     if "\n" in text and kind is not Secret and get_origin(kind) not in (tuple, Mapping):
         # Certificates and keys are settings that name a file. The message does not show the content.
         hint = f"; set {name} to the path instead" if Path in (kind, *get_args(kind)) else ""

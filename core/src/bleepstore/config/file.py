@@ -6,6 +6,7 @@ import re
 from pathlib import Path
 from typing import Any
 
+from bleepstore.byte_order_marks import decode_text
 from bleepstore.settings import ConfigError
 from bleepstore.values import dataclass
 
@@ -30,15 +31,20 @@ class ConfigFile:
         return f"{self.path}:{self.lines[at]}" if at else str(self.path)
 
 
+def read_text(path: Path) -> str:
+    """The text without a byte order mark, with line feeds. Raises OSError, UnicodeDecodeError."""
+    return decode_text(path.read_bytes()).replace("\r\n", "\n").replace("\r", "\n")
+
+
 def read_file(path: Path) -> ConfigFile:
     """Read a file with the suffix ``.toml`` as TOML, and any other as YAML. Raises :class:`ConfigError`."""
     try:
-        text = path.read_text(encoding="utf-8")
+        text = read_text(path)
     except OSError as error:
         raise ConfigError(f"{path}: {error.strerror}") from None
     except UnicodeDecodeError:
         raise ConfigError(f"{path}: is not UTF-8 text") from None
-    if path.suffix == ".toml":
+    if path.suffix.lower() == ".toml":
         return _toml(path, text)
     return _yaml(path, text)
 
@@ -51,11 +57,17 @@ def _toml(path: Path, text: str) -> ConfigFile:
     except tomllib.TOMLDecodeError as error:
         message, _, at = str(error).rpartition(" (at ")
         found = re.match(r"line (\d+), column \d+\)$", at)
-        where = f"{path}:{found[1]}" if found else f"{path}:{text.count(chr(10)) + 1}"
-        raise ConfigError(f"{where}: {message or error}") from None
+        line = int(found[1]) if found else text.count("\n") + 1
+        raise ConfigError(f"{path}:{line}: {message or error}{_quoting_hint(text, line)}") from None
     except RecursionError:
         raise ConfigError(f"{path}: is nested too deeply") from None
     return ConfigFile(path, tree, _toml_lines(text))
+
+
+def _quoting_hint(text: str, line: int) -> str:
+    """The end of a message about a line that has a variable without quotes."""
+    content = "".join(text.split("\n")[line - 1 : line])
+    return '; write a variable in quotes: "${NAME}"' if re.search(r"[\s=,\[]\$\{", content) else ""
 
 
 def _toml_lines(text: str) -> dict[KeyPath, int]:
@@ -100,8 +112,9 @@ def _yaml(path: Path, text: str) -> ConfigFile:
         mark = error.problem_mark or error.context_mark
         line = f":{mark.line + 1}" if mark is not None else ""
         reason = error.problem or error.context
+        hint = _quoting_hint(text, mark.line + 1) if mark is not None else ""
         raise ConfigError(
-            f"{path}{line}: invalid YAML ({reason}): check indentation, colons, quotes and brackets"
+            f"{path}{line}: invalid YAML ({reason}): check indentation, colons, quotes and brackets{hint}"
         ) from None
     except yaml.YAMLError as error:
         raise ConfigError(f"{path}: {' '.join(str(error).split())}") from None

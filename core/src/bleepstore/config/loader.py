@@ -17,6 +17,7 @@ import importlib_metadata
 
 from bleepstore.config.bucket_references import check_bucket_references
 from bleepstore.config.environment import FILE, PREFIX, is_of_kubernetes, variables
+from bleepstore.config.expansion import Expansion
 from bleepstore.config.file import KeyPath, dotted, read_file
 from bleepstore.config.notification_targets import TARGETS, minio_targets
 from bleepstore.config.setting_values import Place, RawValue, convert, nearest
@@ -26,7 +27,7 @@ from bleepstore.notifications import TargetSpec
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.values import dataclass
 
-FILES = ("bleepstore.yaml", "bleepstore.yml", "bleepstore.toml")
+FILES = ("bleepstore.yaml", "bleepstore.yml", "bleepstore.toml", "bleepstore.TOML")
 """Names of the file that is read from the current folder, if no file is given."""
 OTHER_VARIABLES = frozenset(
     {"CONFIG", "ENDPOINT", "COMMAND"}
@@ -140,7 +141,9 @@ def disabled_plugins(path: Path | None, environ: Mapping[str, str]) -> Disabled:
         file = read_file(path)
         section = file.tree.get("plugins")
         value = section.get("disabled") if isinstance(section, dict) else None
-        raw = None if value is None else RawValue(value, Place(at, file.where))
+        expansion = Expansion(file, environ)
+        place = replace(expansion.place, at=at)
+        raw = None if value is None else RawValue(expansion.expand(value, place), place)
     if raw is None:
         return Disabled((), dotted(at))
     return Disabled(convert(raw.value, kind, raw.place), str(raw.place))
@@ -163,12 +166,40 @@ def load(
     raw |= {
         value.place.at: value for value in variables(environ, MINIO_VARIABLES, tree.leaves) if value.value
     }
-    if path is not None:
-        file = read_file(path)
-        tree.take(file.tree, Place((), file.where, path.absolute().parent), raw)
+    if path is None:
+        return _configuration(tree, raw, environ, overrides or {}, choices)
+    file = read_file(path)
+    expansion = Expansion(file, environ, tree.absent)
+    try:
+        tree.take(expansion.expand(file.tree, expansion.place), expansion.place, raw)
+        loaded = _configuration(tree, raw, environ, overrides or {}, choices, used=expansion.values)
+    except ConfigError as error:
+        if not expansion.values:
+            raise
+        raise ConfigError(expansion.without_values(str(error))) from None
+    return replace(
+        loaded,
+        settings=replace(loaded.settings, expanded_secrets=tuple(expansion.secrets)),
+        warnings=tuple(map(expansion.without_values, loaded.warnings)),
+        path=path,
+    )
+
+
+def _configuration(
+    tree: SettingsTree,
+    raw: dict[KeyPath, RawValue],
+    environ: Mapping[str, str],
+    overrides: Mapping[str, Any],
+    choices: Choices,
+    used: Collection[str] = (),
+) -> Configuration:
+    """Add the environment and the command line to ``raw``, and check the result.
+
+    ``used``: the variables that the file names.
+    """
     written = tuple(raw)
-    warnings = _take_environment(tree, environ, raw)
-    for name, value in (overrides or {}).items():
+    warnings = _take_environment(tree, environ, raw, used)
+    for name, value in overrides.items():
         option = tuple(name.split("."))
         raw[option] = RawValue(value, Place(option, lambda _: "command line"))
     settings, minio = tree.build(raw), minio_targets(environ, choices.targets)
@@ -194,12 +225,12 @@ def load(
         sources.setdefault(dotted(TARGETS), "MINIO_NOTIFY_WEBHOOK_ENABLE")
     settings = replace(settings, sources=sources)
     return Configuration(
-        settings=settings, warnings=warnings, credentials=_credentials(raw, where), path=path
+        settings=settings, warnings=warnings, credentials=_credentials(raw, where), path=None
     )
 
 
 def _take_environment(
-    tree: SettingsTree, environ: Mapping[str, str], raw: dict[KeyPath, RawValue]
+    tree: SettingsTree, environ: Mapping[str, str], raw: dict[KeyPath, RawValue], used: Collection[str]
 ) -> tuple[str, ...]:
     """Read the ``BLEEPSTORE_*`` variables. Returns warnings about unknown ones."""
     names = {PREFIX + "_".join(at).upper(): at for at in tree.leaves}
@@ -209,7 +240,7 @@ def _take_environment(
     warnings = []
     for name, value in environ.items():
         rest = name.removeprefix(PREFIX)
-        if rest == name or name in names or name.removesuffix(FILE) in names:
+        if rest == name or name in names or name in used or name.removesuffix(FILE) in names:
             continue
         if rest in OTHER_VARIABLES or rest.startswith(others) or is_of_kubernetes(name, value, names):
             continue

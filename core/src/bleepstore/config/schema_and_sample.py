@@ -6,6 +6,7 @@ All three are generated from the dataclasses of the settings.
 from __future__ import annotations
 
 import json
+import re
 import types
 import typing
 from collections.abc import Callable, Iterator, Mapping
@@ -13,6 +14,7 @@ from dataclasses import Field, is_dataclass
 from operator import attrgetter
 from typing import Any
 
+from bleepstore.config.expansion import REFERENCE
 from bleepstore.notifications import TargetSpec
 from bleepstore.secret import Secret
 from bleepstore.settings import (
@@ -31,12 +33,13 @@ from bleepstore.settings import (
 DIALECT = "https://json-schema.org/draft/2020-12/schema"
 SECTION = ["object", "null"]
 """A section is null if all its keys are commented out."""
-SWITCH = {"type": [*SECTION, "boolean", "string"], "pattern": "^(on|off)$"}
+SWITCH = {"type": [*SECTION, "boolean", "string"], "pattern": f"^(on|off|{REFERENCE})$"}
 """A section with the setting ``enabled``, which ``NAME: off`` turns off. Not all editors read it as false."""
 _INTRO = """\
 # The configuration of a BleepStore server. All settings are optional. The commented lines show the defaults.
 # Environment variables have priority: BLEEPSTORE_SERVER_PORT sets server.port. To read the value from a
-# file, set BLEEPSTORE_SERVER_PORT_FILE to its path.
+# file, set BLEEPSTORE_SERVER_PORT_FILE to its path. A value "${NAME}" or "${NAME:-default}" in this file is
+# taken from the variable NAME.
 """
 Entry = tuple[str, Any, Field[Any] | None]
 """Name, type and field of a setting or a section. The section of a plugin has no field."""
@@ -111,12 +114,28 @@ def _object(shape: Any, at: str, sections: Mapping[str, type]) -> dict[str, Any]
 
 
 def _value(kind: Any) -> dict[str, Any]:
+    """The schema of a value, which can also be ``${NAME}``."""
+    schema, variable = _written_value(kind), f"^{REFERENCE}$"
+    if "enum" in schema:
+        return {"anyOf": [schema, {"type": "string", "pattern": variable}]}
+    kinds = _types(schema)
+    if not kinds or "string" in kinds or kind is BucketSettings:
+        return schema
+    return schema | {"type": [*kinds, "string"], "pattern": variable}  # a pattern applies only to strings
+
+
+def _types(schema: dict[str, Any]) -> list[str]:
+    kinds = schema.get("type", [])
+    return kinds if isinstance(kinds, list) else [kinds]
+
+
+def _written_value(kind: Any) -> dict[str, Any]:
     if kind is BucketSettings:  # {NAME: SETTINGS}
         return {"type": "object", "maxProperties": 1, "additionalProperties": _object(kind, "-", {})}
     if kind is ByteSize:
         return {"type": ["integer", "string"]}
     if kind is Duration:
-        return {"type": "string", "pattern": "^[0-9]+(ms|s|m|h|d)$"}
+        return {"type": "string", "pattern": f"^([0-9]+(ms|s|m|h|d)|{REFERENCE})$"}
     origin, arguments = typing.get_origin(kind), typing.get_args(kind)
     if origin is Mapping:
         if arguments[1] is TargetSettings:  # its settings depend on its type
@@ -130,8 +149,9 @@ def _value(kind: Any) -> dict[str, Any]:
             return {"anyOf": [_value(kind) for kind in kinds]}
         (kind,) = kinds
         schema = _value(kind)
-        types_ = schema["type"] if isinstance(schema["type"], list) else [schema["type"]]
-        return schema | {"type": [*types_, "null"]}
+        if "anyOf" in schema:
+            return {"anyOf": [*schema["anyOf"], {"type": "null"}]}
+        return schema | {"type": [*_types(schema), "null"]}
     if origin is tuple:
         item = arguments[0]
         items = {**_object(item, "-", {}), "type": "object"} if is_dataclass(item) else _value(item)
@@ -166,7 +186,9 @@ def show(settings: Settings) -> str:
             yield f"{name}:"
             return
         prefix, holder = next((one for one in plugins.items() if path.startswith(one[0])), ("", settings))
-        yield f"{name}: {_text(attrgetter(path.removeprefix(prefix))(holder))}"
+        text = _text(settings.shown(attrgetter(path.removeprefix(prefix))(holder)))
+        # A value that starts with ${ is escaped, so that the output can be read again.
+        yield f"{name}: " + re.sub(r'(^|[ \[])"\$\{', r'\1"$${', text)
 
     return _yaml(Settings, "", {name: type(section) for name, section in settings.sections.items()}, lines)
 

@@ -50,6 +50,13 @@ class Place:
     """The folder of relative paths."""
     warnings: list[str] = field(default_factory=list)
     """Warnings about accepted values. All places of one source share the list."""
+    references: Mapping[KeyPath, str] = field(default_factory=dict)
+    """``${NAME}`` for each value of a file that was expanded; ``${NAME:-}`` if its default is empty."""
+
+    def reference_at(self, at: KeyPath) -> str:
+        """The variable that has the value at a path, or a list or section around it; or ``""``."""
+        around = (at[:length] for length in range(len(at), 0, -1))
+        return next((self.references[path] for path in around if path in self.references), "")
 
     def inside(self, name: str) -> Place:
         """The place of a key or an item inside of this value."""
@@ -62,6 +69,8 @@ class Place:
         return ConfigError(f"{self}: {text}")
 
     def wrong(self, wanted: str, value: Any) -> ConfigError:
+        if any(at[: len(self.at)] == self.at[: len(at)] for at in self.references):
+            return self.error(f"expected {wanted}")  # the value of a variable can be a secret
         return self.error(f"expected {wanted}, found {_shown(value)}")
 
 
@@ -90,7 +99,8 @@ def convert(value: Any, kind: Any, place: Place) -> Any:
     if origin in (typing.Union, types.UnionType):
         if BucketSettings in arguments:
             return bucket(value, place)
-        if value is None and type(None) in arguments:
+        is_unset = value is None or (value == "" and place.references.get(place.at, "").endswith(":-}"))
+        if is_unset and type(None) in arguments:
             return None
         return _either(value, [a for a in arguments if a is not type(None)], place)
     if origin is tuple:
@@ -98,21 +108,36 @@ def convert(value: Any, kind: Any, place: Place) -> Any:
     if origin is Mapping:
         return _named_sections(value, arguments[1], place)
     if origin is typing.Literal:
-        if value is False and "off" in arguments:
-            return "off"  # YAML reads the word without quotes as false
-        if value not in arguments:
-            raise place.wrong(" or ".join(json.dumps(a) for a in arguments), value)
-        return value
+        return _choice(value, arguments, place)
     if is_dataclass(kind):
         assert isinstance(kind, type)
         return read_section(value, kind, place)
     if kind is Path:
         return _path(value, place)
     if kind in (Secret, SecretUrl):
-        if not isinstance(value, str):
-            raise place.error("expected a text (put numbers in quotes)")
-        return kind(_trimmed(value, place))
+        return kind(_secret(value, place))
     return _plain(value, kind, place)
+
+
+def _choice(value: Any, choices: Sequence[Any], place: Place) -> Any:
+    if value is False and "off" in choices:
+        return "off"  # YAML reads the word without quotes as false
+    if value in choices:
+        return value
+    for choice in choices:
+        if not isinstance(choice, str) and value == json.dumps(choice):  # a number in a variable
+            return choice
+    raise place.wrong(" or ".join(map(json.dumps, choices)), value)
+
+
+def _secret(value: Any, place: Place) -> str:
+    if not isinstance(value, str):
+        raise place.error("expected a text (put numbers in quotes)")
+    reference = place.references.get(place.at)
+    if not value and reference and not reference.endswith(":-}"):
+        # Compose passes a missing variable as an empty one. An empty root key would turn encryption off.
+        raise place.error(f"the variable is empty; set it, or write {reference[:-1]}:-}} to allow that")
+    return _trimmed(value, place)
 
 
 def what_cannot_be_set(shape: Any) -> str:
@@ -211,11 +236,10 @@ def _plain(value: Any, kind: Any, place: Place) -> Any:
 
 
 def _byte_size(value: Any, place: Place) -> ByteSize:
-    match = re.fullmatch(r"\s*([0-9]{1,18})\s*(?:([KMGTP]i?)?B)?\s*", str(value))
-    if match is None or isinstance(value, bool):
-        raise place.wrong("a number of bytes, such as 50GiB or 500MB", value)
-    number, unit = int(match[1]), match[2] or ""
-    return ByteSize(number * (1024 if unit.endswith("i") else 1000) ** " KMGTP".index(unit[:1] or " "))
+    try:
+        return ByteSize.parse(str(value))
+    except ValueError:
+        raise place.wrong("a number of bytes, such as 50GiB or 500MB", value) from None
 
 
 def _duration(value: Any, place: Place) -> Duration:

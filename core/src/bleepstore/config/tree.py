@@ -39,7 +39,8 @@ class SettingsTree:
         """Type by path."""
         self._shapes: dict[KeyPath, type] = {}
         self._plugins = {tuple(name.split(".")): shape for name, shape in sections.items()}
-        self._absent = frozenset(absent) - self._plugins.keys()
+        self.absent = frozenset(absent) - self._plugins.keys()
+        """The sections that are ignored."""
         self._complete = complete
         self._walk(Settings, ())
         for at, shape in self._plugins.items():
@@ -75,7 +76,7 @@ class SettingsTree:
                 raw[inside.at] = RawValue(value, inside)
             elif inside.at in self._shapes:
                 self.take(value, inside, raw)
-            elif inside.at not in self._absent and (self._complete or place.at not in EXTENSIBLE):
+            elif inside.at not in self.absent and (self._complete or place.at not in EXTENSIBLE):
                 raise inside.error(f"unknown key{self._hint(inside.at)}")
 
     def _hint(self, at: KeyPath) -> str:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import gc
 import logging
+import os
 import shutil
 import sys
 from importlib import import_module
@@ -56,10 +57,14 @@ def configured(file: Path) -> tuple[Settings, Plugins]:
 
     from bleepstore.config.loader import Choices, disabled_plugins, load
 
-    disabled = disabled_plugins(file, {})
+    # The file can name variables. Those that would override it belong to other servers.
+    environ = {
+        name: text for name, text in os.environ.items() if not name.startswith(("BLEEPSTORE_", "MINIO_"))
+    }
+    disabled = disabled_plugins(file, environ)
     found = (*entry_points(group=PROJECT), *OF_TESTS)
     plugins = discover(disabled.names, found, source=disabled.source)
-    return load(file, environ={}, choices=Choices.of(plugins.manager.hook)).settings, plugins
+    return load(file, environ=environ, choices=Choices.of(plugins.manager.hook)).settings, plugins
 
 
 def main(folder: str, access_key: str, secret_key: str) -> int:

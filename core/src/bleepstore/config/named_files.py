@@ -1,0 +1,81 @@
+"""Opens the files that settings name, for ``bleepstore config check``.
+
+The server itself starts without some of them, such as the root key or the authorities of a webhook.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+from collections.abc import Iterator, Mapping
+from dataclasses import is_dataclass
+from pathlib import Path
+from typing import Any
+
+from bleepstore.config.file import KeyPath, dotted
+from bleepstore.settings import ConfigError, Settings, TargetSettings, settable
+
+READ = frozenset(
+    {"ca_file", "certificate", "client_certificate", "client_key", "key", "root_key_file", "token_file"}
+)
+"""Names of the settings, in any section, whose files must exist."""
+CREATED = frozenset({"auth.key_file", "metadata.sqlite.path", "metadata.raft.path"})
+"""Settings with files that the server creates."""
+
+
+def check_files(settings: Settings) -> list[str]:
+    """Raises ConfigError with all files that cannot be read. Returns warnings.
+
+    A plugin may create its own files and folders, so its other settings cause only warnings.
+    """
+    errors, warnings = list[str](), list[str]()
+    sections = [((), settings), *((tuple(name.split(".")), one) for name, one in settings.sections.items())]
+    for at, path in (item for start, section in sections for item in _paths(section, start)):
+        problem = None if dotted(at) in CREATED else _problem(path)
+        if problem is None:
+            continue
+        message = f"{_setting(settings, at)}: {settings.shown(path)}: {os.strerror(problem)}"
+        if at[-1] in READ:
+            errors.append(message)
+        elif at[-1].endswith(("_file", "_files")):
+            warnings.append(
+                message if problem != errno.ENOENT else f"{message}, unless the plugin creates it"
+            )
+    if errors:
+        raise ConfigError("; ".join(errors))
+    return warnings
+
+
+def _paths(value: Any, at: KeyPath) -> Iterator[tuple[KeyPath, Path]]:
+    if isinstance(value, Path):
+        yield at, value
+    elif isinstance(value, tuple):
+        for item in value:
+            yield from _paths(item, at)
+    elif isinstance(value, Mapping):
+        for name, item in value.items():
+            yield from _paths(item, (*at, name))
+    elif isinstance(value, TargetSettings):
+        yield from _paths(value.options, at)
+    elif is_dataclass(value) and not isinstance(value, type):
+        for field in settable(type(value)):
+            yield from _paths(getattr(value, field.name), (*at, field.name))
+
+
+def _problem(path: Path) -> int | None:
+    """The number of the error that reading the file would cause."""
+    try:
+        mode = path.stat().st_mode
+        if stat.S_ISREG(mode):  # opening a pipe would wait for its writer
+            path.open("rb").close()
+    except OSError as error:
+        return error.errno
+    return errno.EISDIR if stat.S_ISDIR(mode) else None
+
+
+def _setting(settings: Settings, at: KeyPath) -> str:
+    """The name of a setting, after its source or the source of the nearest setting around it."""
+    around = (dotted(at[:length]) for length in range(len(at), 0, -1))
+    source = next((settings.sources[name] for name in around if name in settings.sources), None)
+    return f"{source}: {dotted(at)}" if source else dotted(at)
