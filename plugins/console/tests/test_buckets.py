@@ -11,9 +11,9 @@ from bleepstore_console.own_server import own_server
 
 def test_bucket_has_its_size_against_the_quota_and_a_mark_if_public(console, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=bytes(2048))
-    console.post(f"/buckets/{bucket}/settings/quota", data={"size": "1 MB", "objects": ""})
+    console.post(f"/buckets/{bucket}/settings/quota", data={"size": "1 MiB", "objects": ""})
     private = console.get("/", params={"bucket": bucket}).text
-    assert ("2.0 KB of 1.0 MB" in private, 'class="public"' in private) == (True, False)
+    assert ("2.0 KiB of 1.0 MiB" in private, 'class="public"' in private) == (True, False)
     s3.put_bucket_policy(
         Bucket=bucket,
         Policy=f"""{{"Statement": [{{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
@@ -38,4 +38,4 @@ def test_last_of_more_than_a_thousand_buckets_is_found_with_its_size(tmp_path):
 
     first, found = asyncio.run(pages())
     assert ("and 810 more" in first, "bucket-1009" in first) == (True, False)
-    assert ("bucket-1009" in found, "2.0 KB" in found) == (True, True)
+    assert ("bucket-1009" in found, "2.0 KiB" in found) == (True, True)

@@ -19,8 +19,8 @@ def test_administrator_sees_version_disk_and_tasks(console):
     found = facts(reply.text)
     assert reply.status_code == 200
     assert found["Version"] == __version__
-    assert re.fullmatch(r"[\d.,]+ [KMGTP]B free of [\d.,]+ [KMGTP]B", found["Disk"])
-    assert re.fullmatch(r"1 with \d.* MB of memory", found["Processes"])
+    assert re.fullmatch(r"[\d.,]+ [KMGTP]iB free of [\d.,]+ [KMGTP]iB", found["Disk"])
+    assert re.fullmatch(r"1 with \d.* MiB of memory", found["Processes"])
     assert "<td>Serve this console</td>" in reply.text
     assert "Nodes" not in reply.text
 

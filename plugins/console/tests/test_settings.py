@@ -93,6 +93,22 @@ def test_quota_accepts_units_and_no_limit(bucket, page, save):
     assert "50 GB" not in save("quota", size="", objects="")
 
 
+@pytest.mark.parametrize(
+    ("typed", "count"),
+    [("50 GB", 50 * 10**9), ("50 GiB", 50 * 2**30), ("1.5 tb", 1500 * 10**9), ("1001", 1001)],
+)
+def test_quota_has_the_units_of_the_configuration(save, typed, count):
+    shown = re.search(r'name="size"[^>]* value="([^"]*)"', page := save("quota", size=typed, objects=""))
+    assert f'max="{count}"' in page
+    assert shown
+    assert f'max="{count}"' in save("quota", size=shown[1], objects="")
+
+
+def test_quota_with_decimal_comma_is_refused(save):
+    assert "enter a size such as" in save("quota", 400, size="1,5 GB")
+    assert "enter a whole number" in save("quota", 400, size="", objects="1,5")
+
+
 def test_origins_are_written_as_one_cors_rule(s3, bucket, page, save):
     save("cors", origins="https://a.example\r\nhttps://b.example/\r\n")
     (rule,) = s3.get_bucket_cors(Bucket=bucket)["CORSRules"]
@@ -135,6 +151,16 @@ def test_refused_document_is_shown_again_with_the_error(save, section, text, sho
     page = save(section, 400, document=text)
     assert f'role="{shown}"' in page
     assert text.replace("<", "&lt;").replace(">", "&gt;").replace('"', "&#34;") in page
+
+
+def test_pasted_policy_can_have_a_byte_order_mark_but_no_trailing_comma(s3, bucket, save):
+    statement = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject"}
+    text = json.dumps({"Statement": [{**statement, "Resource": f"arn:aws:s3:::{bucket}/*"}]})
+    save("readers", document=f"\ufeff{text}\r\n")
+    assert s3.get_bucket_policy(Bucket=bucket)["Policy"] == text
+    assert "line 2, column 12: remove the trailing comma" in save(
+        "readers", 400, document='{\r\n  "Id": "a",}'
+    )
 
 
 def test_document_is_edited_as_text(s3, bucket, page, save):

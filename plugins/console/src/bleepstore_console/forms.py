@@ -63,7 +63,7 @@ async def read_form(
         async for piece in slices(request):
             size += len(piece)
             if size > limits.size:
-                raise too_large(f"It can have {limits.size // KIB:,} KB.", 413)
+                raise too_large(f"It can have {limits.size // KIB:,} KiB.", 413)
             reserve(len(piece))
             yield piece
 
@@ -96,7 +96,7 @@ async def _read_encoded(pieces: AsyncGenerator[bytes, None], limits: FormLimits)
                 field.clear()
             field += part
             if len(field) > limits.field_size:
-                raise too_large(f"A field can have {limits.field_size // KIB:,} KB.")
+                raise too_large(f"A field can have {limits.field_size // KIB:,} KiB.")
     if field:
         fields.append(await _name_and_value(field))
     return FormData(fields)

@@ -13,7 +13,7 @@ from starlette.responses import HTMLResponse, Response, StreamingResponse
 
 from bleepstore_console.static_files import STATIC
 
-UNITS = ("bytes", "KB", "MB", "GB", "TB", "PB")
+UNITS = ("bytes", "KiB", "MiB", "GiB", "TiB", "PiB")
 SPANS = ((86_400, "day"), (3600, "hour"), (60, "minute"))
 """Units of time in seconds, and their names."""
 PIECE = 1024 * 1024
@@ -21,7 +21,7 @@ PIECE = 1024 * 1024
 
 
 def size(count: int | None) -> str:
-    """A number of bytes: ``2.4 MB``. A KB has 1,024 bytes."""
+    """A number of bytes: ``2.4 MiB``."""
     if count is None:
         return ""
     value, unit = float(count), 0

@@ -5,9 +5,10 @@ from __future__ import annotations
 import re
 
 from bleepstore.client import ClientError
+from bleepstore.settings import ByteSize
 from starlette.datastructures import FormData
 
-UNITS = {"": 1, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40, "P": 1 << 50}
+UNITS = ("PiB", "PB", "TiB", "TB", "GiB", "GB", "MiB", "MB", "KiB", "KB")
 MAX_DAYS = 36_500
 
 
@@ -29,7 +30,7 @@ def named_values(form: FormData) -> list[tuple[str, str]]:
 
 def number(form: FormData, name: str, label: str, *, least: int = 1, most: int = MAX_DAYS) -> int | None:
     """A whole number; ``None`` if the field is empty."""
-    given = text(form, name).replace(",", "")
+    given = re.sub(r",(?=[0-9]{3}(,|$))", "", text(form, name))  # 1,000 but not 1,5
     if not given:
         return None
     if not re.fullmatch(r"[0-9]{1,18}", given) or not least <= int(given) <= most:
@@ -38,23 +39,20 @@ def number(form: FormData, name: str, label: str, *, least: int = 1, most: int =
 
 
 def byte_size(form: FormData, name: str, label: str) -> int | None:
-    """A size such as ``50 GB``; ``None`` if the field is empty. A KB has 1,024 bytes, as on all pages."""
-    given = text(form, name).replace(",", "")
-    if not given:
-        return None
-    match = re.fullmatch(r"([0-9]{1,12}(?:\.[0-9]{1,3})?)\s*([KMGTP]?)(?:i?B|bytes?)?", given, re.IGNORECASE)
-    if match is None:
-        raise invalid(f"{label}: enter a size such as 500 MB or 50 GB.")
-    return int(float(match[1]) * UNITS[match[2].upper()])
+    """A size such as ``50 GB`` or ``50 GiB``; ``None`` if the field is empty."""
+    given = text(form, name)
+    try:
+        return int(ByteSize.parse(given)) if given else None
+    except ValueError:
+        raise invalid(f"{label}: enter a size such as 500 MB, 1.5 TB or 50 GiB.") from None
 
 
 def exact_size(count: int | None) -> str:
     """A size for a field: the largest unit without a fraction."""
     if count is None:
         return ""
-    unit = max(
-        (unit for unit, size in UNITS.items() if count % size == 0 and count >= size),
-        key=UNITS.__getitem__,
-        default="",
-    )
-    return f"{count // UNITS[unit]} {unit}B" if unit else str(count)
+    for unit in UNITS:
+        size = ByteSize.parse(f"1 {unit}")
+        if count >= size and count % size == 0:
+            return f"{count // size} {unit}"
+    return str(count)

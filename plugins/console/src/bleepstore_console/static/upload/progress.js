@@ -3,7 +3,7 @@
 import { connection } from "../requests.js";
 
 const WINDOW = 10_000; // milliseconds over which the rate is measured
-const UNITS = ["bytes", "KB", "MB", "GB", "TB"];
+const UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB"];
 const TROUBLES = {
   lost: "The connection was lost. The upload continues as soon as the server answers.",
   "signed out": "You are signed out. Sign in again in another tab, and the upload continues.",
