@@ -51,3 +51,26 @@ def test_health_exits_with_1_without_a_server(port, capsys):
     health, admin = capsys.readouterr().err.splitlines()
     assert health == f"bleepstore: {url}: not ready: no server is running there"
     assert admin.startswith(f"bleepstore: {url} does not answer: no server is running there: start it")
+
+
+def test_health_takes_the_option_endpoint(port, capsys):
+    url = f"http://127.0.0.1:{port}"
+    assert main(["health", "--endpoint", url]) == 0
+    assert capsys.readouterr() == (f"{url}: ready\n", "")
+    assert main(["health", f"{url}/other", "--endpoint", url]) == 2
+    assert "give only one address" in capsys.readouterr().err
+
+
+def test_health_asks_its_own_server_and_notes_another_endpoint_variable(port, monkeypatch, capsys):
+    url = f"http://127.0.0.1:{port}"
+    monkeypatch.setenv("BLEEPSTORE_SERVER_PORT", str(port))
+    monkeypatch.setenv("AWS_ENDPOINT_URL", f"http://localhost:{port}/")
+    assert main(["health"]) == 0
+    assert capsys.readouterr() == (f"{url}: ready\n", "")
+    monkeypatch.setenv("AWS_ENDPOINT_URL", f"https://me:password@127.0.0.1:{port}")
+    assert main(["health"]) == 0
+    out, err = capsys.readouterr()
+    assert out == f"{url}: ready\n"
+    assert f"not AWS_ENDPOINT_URL (https://127.0.0.1:{port}/***)" in err
+    assert main(["health", url]) == 0
+    assert capsys.readouterr().err == ""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import ssl
 from argparse import ArgumentParser, Namespace
 from http.client import HTTPException
@@ -11,6 +12,7 @@ from urllib.request import HTTPSHandler, ProxyHandler, build_opener
 
 from bleepstore.auth.signed_connection import connection_fault
 from bleepstore.cli.options import add_config_option, configuration, local_endpoint
+from bleepstore.secret import SecretUrl
 from bleepstore.terminal import DONE, FOUND, CommandFailed, print_error, print_result
 
 TIMEOUT = 10.0
@@ -18,18 +20,22 @@ TIMEOUT = 10.0
 
 
 def configure(parser: ArgumentParser) -> None:
+    parser.add_argument("url", nargs="?", metavar="URL", help="the same as --endpoint URL")
     parser.add_argument(
-        "url", nargs="?", metavar="URL", help="URL of the server (default: from the configuration)"
+        "--endpoint", metavar="URL", help="URL of the server (default: from the configuration)"
     )
     add_config_option(parser)
 
 
 def run(options: Namespace) -> int:
-    url = options.url or local_endpoint(configuration(options.config, store=False)[0].settings.server)
-    if urlsplit(url).scheme not in ("http", "https"):
+    if options.url and options.endpoint not in (None, options.url):
+        raise CommandFailed(f"{options.url} and --endpoint {options.endpoint}: give only one address")
+    given = options.url or options.endpoint
+    url = given or _own_server(options)
+    if _origin(url) is None:
         raise CommandFailed(f"{url}: expected http://HOST:PORT")
     context = ssl.create_default_context()
-    if not options.url:  # the certificate is for the public name; the request has no secrets
+    if not given:  # the certificate is for the public name; the request has no secrets
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     opener = build_opener(ProxyHandler({}), HTTPSHandler(context=context))
     try:
@@ -42,3 +48,26 @@ def run(options: Namespace) -> int:
         reason = connection_fault(error.reason if isinstance(error, URLError) else error)
     print_error(f"{url}: not ready: {reason}")
     return FOUND
+
+
+def _own_server(options: Namespace) -> str:
+    """The address in the configuration. In a gateway's container, ``AWS_ENDPOINT_URL`` names the upstream."""
+    url = local_endpoint(configuration(options.config, store=False)[0].settings.server)
+    other = os.environ.get("AWS_ENDPOINT_URL")
+    if other and _origin(other) != _origin(url):
+        shown = f" ({SecretUrl(other)})" if _origin(other) else ""
+        print_error(
+            f"asking {url} from the configuration, not AWS_ENDPOINT_URL{shown}; --endpoint selects a server"
+        )
+    return url
+
+
+def _origin(url: str) -> tuple[str, str | None, int] | None:
+    """Scheme, host and port; ``None`` if the text is not a URL of HTTP."""
+    try:
+        parts = urlsplit(url)
+        port = {"http": 80, "https": 443}[parts.scheme]
+        port = port if parts.port is None else parts.port
+    except (KeyError, ValueError):
+        return None
+    return parts.scheme, "127.0.0.1" if parts.hostname == "localhost" else parts.hostname, port

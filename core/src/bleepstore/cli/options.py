@@ -52,11 +52,28 @@ def server_address(options: Namespace, settings: Settings) -> str:
     return given or local_endpoint(settings.server)
 
 
+def signing_settings(options: Namespace) -> Settings:
+    """The settings of a command that signs with the keys of the first account.
+
+    If the shell has another key for AWS, its user may expect the rights of that key. This is noted once.
+    """
+    settings = configuration(options.config, store=False)[0].settings
+    access_key = settings.auth.access_key
+    if os.environ.get("AWS_ACCESS_KEY_ID", "") not in ("", access_key) and "keys_noted" not in options:
+        options.keys_noted = True
+        source = settings.sources.get("auth.access_key", "the defaults")
+        print_error(
+            f"using the access key {access_key} from {source}, not AWS_ACCESS_KEY_ID; to use other keys, set "
+            "BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY"
+        )
+    return settings
+
+
 def server_connection(options: Namespace) -> SignedConnection:
     """A connection to a running server, signed with the keys of the first account. Raises CommandFailed."""
     from bleepstore.auth.signed_connection import SignedConnection, tls_context
 
-    settings = configuration(options.config, store=False)[0].settings
+    settings = signing_settings(options)
     auth, address = settings.auth, server_address(options, settings)
     # The configured certificate is for the public name of the server. A local address does not match it.
     own = settings.server.tls.certificate if address == local_endpoint(settings.server) else None
@@ -71,7 +88,7 @@ def s3_client(options: Namespace, *, max_idle: int = 16) -> Client:
     from bleepstore.client.signed_client import Client
     from bleepstore.client.transport import ClientError
 
-    settings = configuration(options.config, store=False)[0].settings
+    settings = signing_settings(options)
     auth, address = settings.auth, server_address(options, settings)
     own = settings.server.tls.certificate if address == local_endpoint(settings.server) else None
     tls = tls_context(own) if address.startswith("https:") else None

@@ -6,7 +6,7 @@ from argparse import ArgumentParser, Namespace
 
 from bleepstore.auth.presign import presign
 from bleepstore.auth.regions import default_region
-from bleepstore.cli.options import add_server_options, configuration, server_address
+from bleepstore.cli.options import add_server_options, server_address, signing_settings
 from bleepstore.terminal import DONE, CommandFailed, print_result
 
 
@@ -24,7 +24,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    settings = configuration(options.config, store=False)[0].settings
+    settings = signing_settings(options)
     name: str = options.object
     bucket, _, key = name.removeprefix("s3://").partition("/")
     if not name.startswith("s3://") or not bucket or not key:

@@ -20,7 +20,7 @@ _shtab_bleepstore_key_subparsers=(create add rotate)
 _shtab_bleepstore_subparsers=(serve health user lifecycle find sql mv batch undo presign plugins config completion conformance plugin events replication admin cluster backup restore console scrub import export rescan compact key rekey)
 
 _shtab_bleepstore_serve_option_strings=(-h --help --config --host --port --console-address --workers --bucket --json --json-logs)
-_shtab_bleepstore_health_option_strings=(-h --help --config)
+_shtab_bleepstore_health_option_strings=(-h --help --endpoint --config)
 _shtab_bleepstore_user_add_option_strings=(-h --help --rights --endpoint --config)
 _shtab_bleepstore_user_list_option_strings=(-h --help --json --endpoint --config)
 _shtab_bleepstore_user_remove_option_strings=(-h --help --endpoint --config)

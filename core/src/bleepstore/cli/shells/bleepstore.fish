@@ -71,6 +71,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using serve' -l json-logs -d 'write
 complete -c bleepstore -n '_shtab_bleepstore_using serve; and test $_shtab_bleepstore_npos -eq 0' -ka "(__fish_complete_directories)" -d 'data directory (default: ./bleepstore-data)'
 complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a health -d 'Check whether a server is ready (exit code 0) or not (1).'
 complete -c bleepstore -n '_shtab_bleepstore_using health' -s h -l help -d 'show this help message and exit'
+complete -c bleepstore -n '_shtab_bleepstore_using health' -l endpoint -x -d 'URL of the server (default: from the configuration)'
 complete -c bleepstore -n '_shtab_bleepstore_using health' -l config -xka "(__fish_complete_path (commandline -ct))" -d 'configuration file (default: $BLEEPSTORE_CONFIG, else ./bleepstore.yaml or ./bleepstore.toml)'
 complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a user -d 'Create, list and delete users of a running server and their keys.'
 complete -c bleepstore -n '_shtab_bleepstore_using user' -s h -l help -d 'show this help message and exit'

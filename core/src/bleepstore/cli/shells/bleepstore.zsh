@@ -835,8 +835,9 @@ _shtab_bleepstore_find_defaults_added=0
 
 _shtab_bleepstore_health_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--endpoint[URL of the server (default\: from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":URL of the server (default\: from the configuration):"
+  ":the same as --endpoint URL:"
 )
 
 # guard to ensure default positional specs are added only once per session
