@@ -18,6 +18,7 @@ from bleepstore.metadata.commands import (
 )
 from bleepstore.metadata.encryption import SSE_S3
 from bleepstore.metadata.version_ids import VERSIONING
+from bleepstore.metadata.write_times import UndatedObject
 from bleepstore.sqlite import past_versions
 from bleepstore.testing.metadata.kit_store import OWNER
 from bleepstore.upkeep import undo as undo_module
@@ -374,7 +375,8 @@ async def test_version_that_an_earlier_release_rekeyed_or_imported_is_kept(store
         await put_as_before(store, bucket, key, date=time, named=time + 500, encrypted=key != "plain import")
     await store.delete(bucket, "deleted")
     page = await store.engine.objects_at(bucket.id, time, prefix="", delimiter="", after="", limit=9)
-    assert [(one.key, one.is_undated) for one in page.entries] == [("deleted", True), ("kept", True)]
+    assert [one.key for one in page.entries if isinstance(one, UndatedObject)] == ["deleted", "kept"]
+    assert len(page.entries) == 2
     expected = Changes(restored=1, restored_undated=1, deleted=1, undated=1, bytes=10)
     assert await undo(time).plan() == await run(undo(time)) == expected
     assert (await contents()).keys() == {"kept", "deleted"}

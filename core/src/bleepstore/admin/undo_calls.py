@@ -17,6 +17,7 @@ from bleepstore.errors import S3Error
 from bleepstore.events import NOTIFICATION, Origin
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
+from bleepstore.metadata.write_times import UndatedObject
 from bleepstore.upkeep.undo import Stopped, Undo
 
 PAGE = 1000
@@ -46,7 +47,7 @@ async def list_objects_at(call: Call) -> Json:
                 "bytes": entry.size,
                 "etag": entry.etag,
                 "modified": iso(entry.modified),
-                "undated": entry.is_undated,
+                "undated": isinstance(entry, UndatedObject),
             }
             for entry in page.entries
             if not isinstance(entry, str)

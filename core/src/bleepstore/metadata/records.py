@@ -256,8 +256,6 @@ class PastObject(NamedTuple):
     size: int
     etag: str
     modified: int
-    is_undated: bool = False
-    """The version has an earlier date, but it is not known whether it was written before that time."""
 
 
 class PastListing(NamedTuple):
@@ -290,9 +288,6 @@ class ChangedKey(NamedTuple):
     oldest: int | None = None
     """When the oldest version of the key was written, if that was after the time. An even older version may
     have been deleted permanently."""
-    is_undated: bool = False
-    """The version ``seq`` has an earlier date, but it is not known whether it was written before the time. If
-    it is the ``latest`` one, there is nothing to change."""
 
 
 class ChangedKeys(NamedTuple):

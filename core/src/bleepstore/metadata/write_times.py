@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 
 from bleepstore.metadata.commands import Command
+from bleepstore.metadata.records import ChangedKey, PastObject
 from bleepstore.values import dataclass
 
 WRITE_TIME_LEVEL = 11
@@ -21,6 +22,21 @@ class RecordWriteTimes(Command):
     is_short = True
     level = WRITE_TIME_LEVEL
     raises_level = False  # a single server records the times at any level
+
+
+# These two are subclasses, because programs that unpack the published tuples would fail with a further field.
+
+
+class UndatedObject(PastObject):
+    """The version has an earlier date, but it is not known whether it was written before the time."""
+
+    __slots__ = ()
+
+
+class UndatedChange(ChangedKey):
+    """The same is true of the version ``seq``. If it is the ``latest`` one, there is nothing to change."""
+
+    __slots__ = ()
 
 
 def time_in_name(blob: str | None) -> int | None:

@@ -12,6 +12,7 @@ import sqlite3
 from typing import Any
 
 from bleepstore.metadata import ChangedKey, ChangedKeys, PastListing, PastObject
+from bleepstore.metadata.write_times import UndatedChange, UndatedObject
 from bleepstore.sqlite.apply.key_versions import NO_ATTRIBUTES
 from bleepstore.sqlite.apply.overhead import ENTRY
 from bleepstore.sqlite.key_listing import common_prefix, start_after, successor
@@ -91,14 +92,14 @@ def objects_at(
         values = _values(bucket, time, start, end)
         last = _last_key(db, values, size)
         newest = None
-        for key, _, version, length, etag, modified, undated in db.execute(_OBJECTS, values):
+        for key, _, *columns, undated in db.execute(_OBJECTS, values):
             if key < start or key == newest:  # below the last common prefix, or an older version
                 continue
             if len(entries) >= limit:
                 return PastListing(entries, mark.decode())
             rolled = common_prefix(key, first, split)
             if rolled is None:
-                entries.append(PastObject(key.decode(), version, length, etag, modified, undated == 1))
+                entries.append((UndatedObject if undated else PastObject)(key.decode(), *columns))
                 newest = mark = key
             else:
                 entries.append(rolled.decode())
@@ -126,7 +127,7 @@ def changed_keys(db: sqlite3.Connection, bucket: int, time: int, prefix: str, af
     last = _last_key(db, values, RANGE)
     keys = [change for row in db.execute(_CHANGED, values) if (change := _change(*row)) is not None]
     keys += (
-        ChangedKey(key.decode(), latest, True, latest, version, size, 0, is_known=True, is_undated=True)
+        UndatedChange(key.decode(), latest, True, latest, version, size, 0, is_known=True)
         for key, latest, version, size in db.execute(_UNDATED_LATEST, values)
     )
     keys.sort()
@@ -172,6 +173,5 @@ def _change(
         return ChangedKey(key.decode(), latest, True, 0, None, 0, MARKER, is_known=True, oldest=oldest)
     if is_same:
         return None
-    return ChangedKey(
-        key.decode(), latest, exists == 1, seq, version, size or 0, overhead or 0, True, None, undated == 1
-    )
+    kind = UndatedChange if undated else ChangedKey
+    return kind(key.decode(), latest, exists == 1, seq, version, size or 0, overhead or 0, is_known=True)

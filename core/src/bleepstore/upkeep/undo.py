@@ -15,6 +15,7 @@ from typing import Any
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, ChangedKey, MetadataFull, Reason, Refused
 from bleepstore.metadata.commands import DeleteObject, RestoreVersion
+from bleepstore.metadata.write_times import UndatedChange
 from bleepstore.turns import in_turns
 from bleepstore.upkeep.lifecycle.rules import Rules, next_midnight
 from bleepstore.upkeep.lifecycle.stored_rules import stored_rules
@@ -59,7 +60,7 @@ class Changes:
         """Count a change that is made."""
         if change.seq:
             self.restored += 1
-            self.restored_undated += change.is_undated
+            self.restored_undated += isinstance(change, UndatedChange)
             self.bytes += change.size
         else:
             self.deleted += 1
