@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import json
+import os
+import sqlite3
 import subprocess
+from contextlib import closing
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -11,8 +14,13 @@ from typing import Any
 import httpx
 import pytest
 import server_process
-from cluster_nodes import client, running, until
+from bucket_model import next_moment
+from cluster_nodes import Node, client, running, until
+from encrypting_server import run
+from release_code import environment_of
+from replicating_server import versioned_bucket
 from server_process import FIRST, PATIENCE
+from stored_versions import Command
 
 pytestmark = pytest.mark.system
 
@@ -60,3 +68,35 @@ def test_undo_on_one_node_restores_a_folder_on_all_nodes(tmp_path: Path) -> None
             console.post("/sign-in", data={"access_key": FIRST.access_key, "secret_key": FIRST.secret_key})
             until(lambda: console.get("/server").text.count("<td>in service</td>") == 3, "list of the nodes")
         assert [node.tracebacks for node in nodes] == [[]] * 3
+
+
+def test_write_times_are_recorded_when_the_last_node_is_upgraded(tmp_path: Path) -> None:
+    """Only they show when an empty file was imported."""
+    with running(tmp_path, None, codes=[environment_of("d012972", tmp_path / "code")]) as nodes:
+        old, new = nodes[:2]
+        s3 = client(new)
+        versioned_bucket(s3, "photos")
+
+        def import_empty_file(key: str) -> None:
+            file = tmp_path / key / "photos" / key
+            file.parent.mkdir(parents=True)
+            file.touch()
+            os.utime(file, (1e9, 1e9))
+            Command(new, "import", then=[tmp_path / key]).finish()
+
+        def recorded(node: Node) -> list[tuple[bytes]]:
+            with closing(sqlite3.connect(f"file:{node.directory}/data/metadata.db?mode=ro", uri=True)) as db:
+                return db.execute("SELECT key FROM write_times").fetchall()
+
+        import_empty_file("mixed")
+        assert (contents(s3), recorded(new)) == ({"mixed": b""}, [])
+        old.stop()
+        old.code = {}
+        old.start()
+        moment = next_moment()
+        import_empty_file("upgraded")
+        until(lambda: all(recorded(node) == [(b"upgraded",)] for node in nodes), "recorded time")
+        keys = {"AWS_ACCESS_KEY_ID": FIRST.access_key, "AWS_SECRET_ACCESS_KEY": FIRST.secret_key}
+        run("undo", "photos", "--to", moment.isoformat(), "--endpoint", new.url, environ=keys)
+        assert contents(s3) == {"mixed": b""}
+        assert [node.tracebacks for node in nodes[1:]] == [[], []]
