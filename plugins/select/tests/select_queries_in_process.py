@@ -29,6 +29,9 @@ class BytesChannel(ServerChannel):
     def pieces(self, start):
         return (self.read(offset, self.piece) for offset in range(start, self.size, self.piece))
 
+    def send(self, payload):
+        self.result += payload
+
     def send_records(self, data):
         self.result += data
 
@@ -57,7 +60,7 @@ def run(data, expression, source, output=PLAIN, *, piece=1 << 16, **more):
     finally:
         if channel.error is not None:
             raise channel.error
-    return channel.result.decode()
+    return channel.result.decode(errors="replace")
 
 
 def records(data, expression, source, **more):

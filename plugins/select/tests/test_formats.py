@@ -14,6 +14,7 @@ from select_queries_in_process import DOCUMENT, HEADER, LINES, PARQUET, PLAIN, p
 ALL = "SELECT * FROM S3Object"
 TABLE = [{"a": "1", "b": "ü"}, {"a": "2", "b": ""}]
 TEXT = "a,b\n1,ü\n2,\n"
+MARKS = "\ufdd0\ufdd1\ufdd3\ufdd4\ufde1"
 MANY = b"1,2\n" * 30_000
 
 
@@ -48,6 +49,8 @@ def test_csv_dialects_give_the_same_records(data, source):
         (b'a\n"x\\"y"\n', csv(QuoteEscapeCharacter="\\"), ['x"y']),
         (b'a\n5" disk #1\n x \n', HEADER, ['5" disk #1', " x "]),
         (b'a;x\ny;"p;q"', csv(RecordDelimiter=";", AllowQuotedRecordDelimiter="true"), ["x\ny", "p;q"]),
+        (b'a\n5",x\n"\r\n""\r"\n', csv(AllowQuotedRecordDelimiter="true"), ['5"', '\r\n"\r']),
+        (f'a\n"{MARKS}\n"\n'.encode(), csv(AllowQuotedRecordDelimiter="true"), [f"{MARKS}\n"]),
         (b"a\n#1\n", csv(Comments=""), ["#1"]),
         (b"a\n1\n\n2\n", csv(FileHeaderInfo="IGNORE"), ["1", "2"]),
         (b"a\n", HEADER, []),
@@ -56,6 +59,21 @@ def test_csv_dialects_give_the_same_records(data, source):
 )
 def test_csv_fields_keep_their_text(data, source, fields):
     assert [record["_1"] for record in records(data, "SELECT _1 FROM S3Object", source)] == fields
+
+
+@pytest.mark.parametrize("piece", [1, 5, 1000])
+def test_quoted_line_ends_are_kept_in_header_and_values(piece):
+    data = b'"a\nb",c\r\n"1\n\n#2","""\n"\r\n#x\n3, "4\r\n"\n'
+    expected = [{"a\nb": "1\n\n#2", "c": '"\n'}, {"a\nb": "3", "c": "4\r\n"}]
+    assert records(data, ALL, csv(AllowQuotedRecordDelimiter="true"), piece=piece) == expected
+
+
+@pytest.mark.parametrize("encoding", ["windows-1250", "utf-16", "utf-8"])
+@pytest.mark.parametrize("piece", [1, 1000])
+def test_own_options_name_the_encoding_and_skip_lines(encoding, piece):
+    data = f'"Title\r\n\r\n{TEXT}'.encode(encoding)
+    options = {"Encoding": encoding, "SkipLines": 2}
+    assert records(data, ALL, HEADER, piece=piece, BleepStoreOptions=options) == TABLE
 
 
 def test_record_with_many_fields_is_returned():
@@ -94,6 +112,7 @@ def test_ragged_records_keep_their_own_fields():
         (b'"Hello,"she said\n', PLAIN, "CSVParsingError", "Text follows the closing quote"),
         (b'1, "x\n2,y\n', PLAIN, "CSVParsingError", "quote"),
         (b'1,5"\n2,"x\n3,4\n', PLAIN, "CSVParsingError", "quote"),
+        (b'"' + MANY * 10, csv(AllowQuotedRecordDelimiter="true"), "OverMaxRecordSize", "closing quote"),
         (b"x" * 1_100_000 + b"\n", PLAIN, "OverMaxRecordSize", "select.record_bytes"),
         (b'"%b"' % (b"x" * 1_100_000), DOCUMENT, "OverMaxRecordSize", "S3Object[*].items[*]"),
         (b'{"a": 1}\n{"a": }\n', LINES, "JSONParsingError", "at byte 7 of record 2."),
@@ -186,6 +205,9 @@ def test_adjacent_scan_ranges_give_each_record_once(source):
         (request(ALL, PLAIN | {"CompressionType": "ZSTD"}, PLAIN), "InvalidCompressionFormat"),
         (request(ALL, PLAIN, PLAIN, ScanRange={"Start": 2, "End": 1}), "InvalidScanRange"),
         (request(ALL, DOCUMENT, PLAIN, ScanRange={"Start": 2}), "UnsupportedScanRangeInput"),
+        (request(ALL, PLAIN, PLAIN, BleepStoreOptions={"Encoding": "zlib"}), "InvalidRequestParameter"),
+        (request(ALL, PLAIN, PLAIN, BleepStoreOptions={"SkipLines": -1}), "InvalidRequestParameter"),
+        (request(ALL, LINES, PLAIN, BleepStoreOptions={"SkipLines": 1}), "InvalidRequestParameter"),
         (request(ALL + " " * 262_144, PLAIN, PLAIN), "ExpressionTooLong"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",

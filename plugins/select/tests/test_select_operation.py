@@ -93,6 +93,16 @@ def test_stream_has_records_progress_stats_and_end(server):
     assert events[-3:] == [{"Progress": details}, {"Stats": details}, {"End": {}}]
 
 
+def test_quoted_line_ends_need_less_memory_than_the_object_has(server):
+    part = gzip.compress(b'1,"%b\n%b"\n' % (b"x" * 497, b"y" * 497) * 1000)
+    server.s3.put_object(Bucket="data", Key="object", Body=part * 300)  # 300 MB, and the limit is 256 MiB
+    source = {"CSV": {"AllowQuotedRecordDelimiter": True}, "CompressionType": "GZIP"}
+    assert (
+        select(server.s3, Expression="SELECT COUNT(*) FROM S3Object", InputSerialization=source)
+        == b"300000\n"
+    )
+
+
 def test_encrypted_object_in_parts_is_read_with_the_key_of_the_client(server):
     server.upload("data", "object", [ROWS[: 5 << 20], ROWS[5 << 20 :]], "customer")
     assert select(server.s3, **to_read("customer")) == ROWS

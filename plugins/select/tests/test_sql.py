@@ -7,7 +7,8 @@ from bleepstore_select.query_error import QueryError
 from select_queries_in_process import DOCUMENT, HEADER, LINES, PLAIN, records, run
 
 RECORD = b"""{"n": 7, "f": 2.5, "Text": "it's", "none": null, "yes": true, "id": 9007199254740993,
-    "list": [1, {"Deep": "x"}], "a/b": 1, "time": "2020-02-29T23:30:00+01:00"}"""
+    "list": [1, {"Deep": "x"}], "a/b": 1, "colours": ["red", "blue"],
+    "time": "2020-02-29T23:30:00+01:00"}"""
 TIME = "TO_TIMESTAMP('1969-07-20T20:18+08:00')"
 EXPRESSIONS = {
     "arithmetic": {
@@ -46,6 +47,21 @@ EXPRESSIONS = {
         "'9' > 10": True,
         "yes IS TRUE": True,
     },
+    "arrays": {
+        "'red' IN s.colours": True,
+        "'red' IN s.colours[*]": True,
+        "'pink' IN colours": False,
+        "'pink' NOT IN s.colours[*]": True,
+        "n - 6 IN s.list": True,
+        "'1' IN s.list": False,
+        "s.colours[1] IN s.colours": True,
+        "'x' IN s.list[*].deep": True,
+        "'x' IN s.list[*].*": True,
+        "7 IN s.*": True,
+        "'red' NOT IN s.absent": None,
+        "7 IN s.n": None,
+        "s.none IN s.colours": None,
+    },
     "conditional": {
         "CASE n WHEN 1 THEN 'one' WHEN 7 THEN 'seven' END": "seven",
         "CASE WHEN n < 0 THEN 'negative' ELSE n END": 7,
@@ -63,7 +79,10 @@ EXPRESSIONS = {
         "CAST(n AS STRING) || '!'": "7!",
         "CAST('1.50' AS DECIMAL)": 1.5,
         "CAST('100' AS DECIMAL)": 100,
-        "CAST(1.256 AS DECIMAL(5, 2))": 1.26,
+        "CAST(1.256 AS DECIMAL(5, 2))": 1.256,
+        "CAST('123456.789' AS DECIMAL(5, 2))": 123456.789,
+        "CAST('0.123456789012' AS DECIMAL(2, 50))": 0.123456789012,
+        "CAST('1.5' AS NUMERIC(5))": 1.5,
         "CAST('true' AS BOOL)": True,
         "CAST('nan' AS FLOAT)": "nan",
     },
@@ -162,6 +181,9 @@ def test_path_in_from_selects_the_records(query, result):
         ("SELECT * FROM S3Object WHERE COUNT(*) > 1", "UnsupportedSqlStructure", "column 30"),
         ('SELECT "name" FROM S3Object', "MissingHeaders", "(Name, age, AGE2, x, X) has no column 'name'"),
         ("SELECT x FROM S3Object", "AmbiguousFieldName", "column 8"),
+        ("SELECT 'a' IN name FROM S3Object", "InvalidDataType", "IN needs a list in parentheses"),
+        ("SELECT SUM(name) FROM S3Object", "CastFailed", "'Ada'"),
+        ("SELECT age / 0 FROM S3Object", "EvaluatorDivisionByZero", "zero"),
         ("SELECT _0 FROM S3Object", "InvalidColumnIndex", "column 8"),
         ("SELECT CAST(name AS INT) FROM S3Object", "CastFailed", "'Ada'"),
         ("SELECT TO_TIMESTAMP('01/02/24') FROM S3Object", "CastFailed", "01/02/24"),

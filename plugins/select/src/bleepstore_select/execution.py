@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from contextlib import closing
+from itertools import islice
 
 import duckdb
 
+from bleepstore_select import event_stream
 from bleepstore_select.formats.csv_table import CsvTable
 from bleepstore_select.formats.json_table import JsonTable
 from bleepstore_select.formats.result_records import record_of_items, record_of_json
@@ -19,6 +21,7 @@ from bleepstore_select.sql.tables import Table
 from bleepstore_select.sql.translator import Translator
 
 ROWS_AT_ONCE = 64
+MAX_NOTES = 10
 
 
 def execute(request: SelectRequest, statement: Statement, channel: ServerChannel, limits: Limits) -> None:
@@ -26,7 +29,11 @@ def execute(request: SelectRequest, statement: Statement, channel: ServerChannel
     try:
         with closing(Pipe(channel)) as pipe:
             database, table = _open(request, statement, channel, limits, pipe)
-            result = database.execute(_sql(statement, table, request.output))
+            translator = Translator(statement, table)
+            sql = _sql(statement, translator, table, request.output)
+            for note in islice(translator.notes, MAX_NOTES if request.notes else 0):
+                channel.send(event_stream.event("BleepStoreNote", note.encode(), "text/plain"))
+            result = database.execute(sql)
             _send(result, request.output.record_delimiter.encode(), channel, limits.record_bytes)
     except duckdb.Error as error:
         raise query_error(error, request.input.format, limits) from None
@@ -54,8 +61,7 @@ def _open(
     return database, JsonTable(request, channel, limits, pipe, path)
 
 
-def _sql(statement: Statement, table: Table, output: Serialization) -> str:
-    translator = Translator(statement, table)
+def _sql(statement: Statement, translator: Translator, table: Table, output: Serialization) -> str:
     if table.record is not None and not statement.items:
         record = record_of_json(table.record.sql, output)
     else:

@@ -5,6 +5,7 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_SelectObjectConte
 
 from __future__ import annotations
 
+import codecs
 from typing import NamedTuple, NoReturn
 from xml.etree.ElementTree import Element, ParseError, TreeBuilder, XMLParser
 
@@ -33,6 +34,8 @@ class Serialization(NamedTuple):
     always_quote: bool = False
     lines: bool = False
     compression: str = "NONE"
+    encoding: str = "utf-8"
+    skip_lines: int = 0
 
 
 class SelectRequest(NamedTuple):
@@ -42,6 +45,7 @@ class SelectRequest(NamedTuple):
     progress: bool
     scan_start: int | None
     scan_end: int | None
+    notes: bool
 
     def scan_range(self, size: int) -> range:
         """The offsets at which the selected records begin."""
@@ -75,10 +79,11 @@ def parse_request(document: bytes) -> SelectRequest:
         raise QueryError("ExpressionTooLong", "The SQL expression is longer than 256 KB.")
     _required(root, "ExpressionType")
     _choice(root, "ExpressionType", "InvalidExpressionType", "SQL")
-    source = _input(_required(root, "InputSerialization"))
+    source = _with_own_options(root, _input(_required(root, "InputSerialization")))
     output = _output(_required(root, "OutputSerialization"))
     progress = _flag(root, "RequestProgress/Enabled")
-    return SelectRequest(expression, source, output, progress, *_scan_range(root, source))
+    notes = _flag(root, "BleepStoreOptions/Notes")
+    return SelectRequest(expression, source, output, progress, *_scan_range(root, source), notes)
 
 
 def _with_carriage_returns(document: bytes) -> bytes:
@@ -168,6 +173,23 @@ def _input(parent: Element) -> Serialization:
     if compression != "NONE":
         raise QueryError("InvalidRequestParameter", "CompressionType must be NONE for Parquet.")
     return Serialization("Parquet")
+
+
+def _with_own_options(root: Element, source: Serialization) -> Serialization:
+    """``BleepStoreOptions`` is not part of S3. ``bleepstore sql`` and the console send it."""
+    name, lines = (root.findtext(f"BleepStoreOptions/{tag}") for tag in ("Encoding", "SkipLines"))
+    if name is None and lines is None:
+        return source
+    if source.format != "CSV" or root.find("ScanRange") is not None:
+        raise QueryError("InvalidRequestParameter", "Encoding and SkipLines need CSV without ScanRange.")
+    if lines is not None and not (lines.isdecimal() and len(lines) < 10):
+        raise QueryError("InvalidRequestParameter", "SkipLines must be a number from 0 to 999,999,999.")
+    try:
+        encoding = codecs.lookup(name or "utf-8").name
+        "a".encode(encoding)  # fails for codecs that are not character sets, such as zlib
+    except (LookupError, ValueError):
+        raise QueryError("InvalidRequestParameter", f"The encoding {name!r:.40} is unknown.") from None
+    return source._replace(encoding=encoding, skip_lines=int(lines or 0))
 
 
 def _output(parent: Element) -> Serialization:

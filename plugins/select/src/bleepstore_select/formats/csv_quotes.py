@@ -7,6 +7,7 @@ follows a closing quote. It skips one space before an opening quote, and spaces 
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 
 from bleepstore_select.query_error import QueryError, quoted_delimiter
 from bleepstore_select.select_request import Serialization
@@ -24,6 +25,11 @@ class QuoteCheck:
         # The first alternative only saves time if all fields are quoted.
         fields = rf"(?:{quote}{plain}{quote}(?:{delimiter}|\r?\n))++|{field} *(?:{delimiter}|[\r\n]|\Z)"
         valid = rf"[^{quote}]*+(?:(?:{in_unquoted_field}|{fields})[^{quote}]*+)*+"
+        in_line = rf"[^{quote}{escape}\r\n]*+"
+        escaped_in_line = quote * 2 if escape == quote else rf"{escape}[^\r\n]"
+        one_line = f"{quote}{in_line}(?:{escaped_in_line}{in_line})*+{quote}"
+        without_line_ends = f"[^{quote}]*+(?:(?:{in_unquoted_field}|{one_line})[^{quote}]*+)*+"
+        self._next_multiline = re.compile(f"({without_line_ends})({field}|.*)".encode(), re.DOTALL)
         self._field = re.compile(field.encode(), re.DOTALL)
         self._valid = re.compile(valid.encode(), re.DOTALL)
 
@@ -43,3 +49,13 @@ class QuoteCheck:
         if not self._quoted_delimiters:
             raise quoted_delimiter()
         return True
+
+    def replace_multiline(
+        self, text: bytes, change: Callable[[bytes], bytes], *, begins_inside: bool
+    ) -> bytes:
+        """Apply ``change`` to the quoted fields that have line ends. ``ends_inside`` has checked the text."""
+        if not self._quoted_delimiters or not self._quote or not (begins_inside or self._quote in text):
+            return text
+        opening = self._quote if begins_inside else b""
+        parts = self._next_multiline.findall(opening + text)
+        return b"".join([before + change(field) for before, field in parts])[len(opening) :]

@@ -13,8 +13,9 @@ from collections.abc import Iterable, Iterator
 from itertools import chain, islice
 
 from bleepstore_select.formats import text_stream
+from bleepstore_select.formats.csv_line_ends import LINE_ENDS, HiddenLineEnds
 from bleepstore_select.formats.csv_quotes import QuoteCheck
-from bleepstore_select.query_error import Position, QueryError
+from bleepstore_select.query_error import Position, QueryError, record_too_large
 from bleepstore_select.select_request import Limits, SelectRequest
 from bleepstore_select.server_channel import ServerChannel
 from bleepstore_select.sql.syntax_tree import Step
@@ -23,9 +24,8 @@ from bleepstore_select.sql.typed_values import Value, quoted, raised
 
 SAMPLE_RECORDS = 5000
 """The longest of the first records decides how many columns ``SELECT *`` has."""
-LINE_ENDS = ("\n", "\r\n", "\r")
-_HIDDEN = {"\n": "\ufdd0", "\r": "\ufdd1"}
-"""Unicode noncharacters that stand for line ends if these are not the record delimiter."""
+NOTE_RECORDS = 1000
+"""The first records show whether a column has numbers."""
 
 
 class CsvTable(Table):
@@ -37,20 +37,23 @@ class CsvTable(Table):
         self._pipe = pipe
         self._star = False
         self._quotes = QuoteCheck(options)
+        self._line_ends = HiddenLineEnds(options)
+        self._indexes: dict[Value, int] = {}
         csv.field_size_limit(2**31 - 1)
         starts = request.scan_range(channel.size)
         if len(starts) == channel.size:
-            pieces = text_stream.whole_text(channel, options.compression)
-            start = next(pieces)
+            pieces = text_stream.whole_text(channel, options.compression, options.encoding)
+            pieces = text_stream.without_lines(pieces, options.skip_lines)
+            start = next(pieces, b"")
             blocks = text_stream.whole_records(chain([start], pieces), self._delimiter(start), self._limit)
             header, self._blocks = self._split_header(self._lines(blocks))
         else:
             header = self._open_range(channel, starts)
         first = next((block for block in self._blocks if block), b"")
         self._blocks = chain([first], self._blocks)
-        self._names = header if options.header == "USE" else []
-        rows = islice(self._reader(io.StringIO(first.decode(), newline="")), SAMPLE_RECORDS)
-        self._width = max(1, len(header), *map(len, rows))
+        self._names = list(map(self._line_ends.restored, header)) if options.header == "USE" else []
+        self._sample = list(islice(self._reader(io.StringIO(first.decode(), newline="")), SAMPLE_RECORDS))
+        self._width = max(1, len(header), *map(len, self._sample))
         if self._width > MAX_COLUMNS:
             raise QueryError("OverMaxColumn", f"A record has more than {MAX_COLUMNS:,} fields.")
 
@@ -77,27 +80,31 @@ class CsvTable(Table):
         return b"\r" if b"\n" not in start and b"\r" in start[:-1] else b"\n"
 
     def _lines(self, blocks: Iterable[bytes]) -> Iterator[bytes]:
-        """The blocks with line ends between the records, and without comments."""
-        options, in_quotes = self._options, False
-        comment = options.comment.encode()
+        """Blocks of whole records, each in one line, and without comments."""
+        comment, in_quotes, unfinished = self._options.comment.encode(), False, b""
         comments = re.compile(rb"(?<![^\r\n])" + re.escape(comment) + rb"[^\r\n]*\r?\n?")
-        for block in blocks:
-            if options.record_delimiter not in LINE_ENDS:
-                block = block.replace(options.record_delimiter.encode(), b"\xff")
-                for line_end, hidden in _HIDDEN.items():
-                    block = block.replace(line_end.encode(), hidden.encode())
-                block = block.replace(b"\xff", b"\n")
-            kept, start = [], 0
+        for block in map(self._line_ends.in_block, blocks):
+            kept, start = [unfinished], 0
             if comment and comment in block and _begins_line(comment, block):
                 for match in comments.finditer(block):
-                    kept.append(block[start : match.start()])
-                    in_quotes = self._quotes.ends_inside(kept[-1], begins_inside=in_quotes)
+                    in_quotes = self._keep(block[start : match.start()], kept, in_quotes=in_quotes)
                     start = match.start() if in_quotes else match.end()
-            kept.append(block[start:])
-            in_quotes = self._quotes.ends_inside(kept[-1], begins_inside=in_quotes)
-            yield b"".join(kept)
+            in_quotes = self._keep(block[start:], kept, in_quotes=in_quotes)
+            text = b"".join(kept)
+            end = max(text.rfind(b"\n"), text.rfind(b"\r")) + 1 if in_quotes else len(text)
+            unfinished = text[end:]
+            if len(unfinished) > self._limit:
+                message = f"{record_too_large(self._limit).message} A closing quote may be missing."
+                raise QueryError("OverMaxRecordSize", message)
+            yield text[:end]
         if in_quotes:
             raise QueryError("CSVParsingError", "The object ends in a field that has no closing quote.")
+
+    def _keep(self, lines: bytes, kept: list[bytes], *, in_quotes: bool) -> bool:
+        """Check the lines and add them to ``kept``. Returns whether they end inside a quoted field."""
+        ends_inside = self._quotes.ends_inside(lines, begins_inside=in_quotes)
+        kept.append(self._quotes.replace_multiline(lines, self._line_ends.in_field, begins_inside=in_quotes))
+        return ends_inside
 
     def _reader(self, lines: Iterable[str]) -> Iterator[list[str]]:
         options = self._options
@@ -131,15 +138,18 @@ class CsvTable(Table):
             message = f"The header ({', '.join(self._names)[:300]}) has no column {step.text[:40]!r}"
             raise QueryError("MissingHeaders", message, position)
         self._width = max(self._width, (index or 0) + 1)
-        return self._field(index or 0)
+        value = self._field(index or 0)
+        self._indexes[value] = index or 0
+        return value
+
+    def sample(self, value: Value) -> list[str] | None:
+        index = self._indexes.get(value)
+        return (
+            None if index is None else [row[index] for row in self._sample[:NOTE_RECORDS] if index < len(row)]
+        )
 
     def _field(self, index: int) -> Value:
-        sql = f"c{index}"
-        if self._options.record_delimiter not in LINE_ENDS:
-            sql = f"replace({sql}, chr(10), {quoted(self._options.record_delimiter)})"
-            for line_end, hidden in _HIDDEN.items():
-                sql = f"replace({sql}, '{hidden}', chr({ord(line_end)}))"
-        return Value(sql, "text", can_be_missing=True)
+        return Value(self._line_ends.restored_sql(f"c{index}"), "text", can_be_missing=True)
 
     def all_columns(self) -> list[tuple[str, Value]]:
         self._star = True
@@ -164,7 +174,7 @@ class CsvTable(Table):
             f"escape = {quoted(options.escape if options.quote else '')}, comment = '', "
             "nullstr = '\ufdd2', allow_quoted_nulls = false, null_padding = true, strict_mode = false, "
             f"compression = 'none', max_line_size = {self._limit}, "
-            f"buffer_size = {max(4 * self._limit, 4 << 20)}, parallel = {not options.quoted_delimiters})"
+            f"buffer_size = {max(4 * self._limit, 4 << 20)}, parallel = true)"
         )
 
 

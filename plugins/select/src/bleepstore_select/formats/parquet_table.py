@@ -97,8 +97,9 @@ class ParquetTable(Table):
 def _value(column: str, duckdb_type: str) -> Value:
     if duckdb_type in _TYPES:
         # Arithmetic must not overflow at the width in which the file stores a number.
-        narrow = _TYPES[duckdb_type] == "int" and not duckdb_type.endswith(("bigint", "hugeint"))
-        return Value(f"CAST({column} AS BIGINT)" if narrow else column, _TYPES[duckdb_type])
+        if _TYPES[duckdb_type] == "int" and duckdb_type not in ("bigint", "hugeint"):
+            column = f"CAST({column} AS {'HUGEINT' if duckdb_type == 'ubigint' else 'BIGINT'})"
+        return Value(column, _TYPES[duckdb_type])
     if duckdb_type.startswith("timestamp"):
         return Value(f"CAST({column} AS TIMESTAMP)", "timestamp")
     if duckdb_type in ("struct", "list", "map", "array", "variant"):

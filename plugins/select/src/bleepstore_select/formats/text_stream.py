@@ -6,6 +6,7 @@ import bz2
 import codecs
 import fcntl
 import os
+import re
 import threading
 import zlib
 from collections.abc import Iterable, Iterator
@@ -17,6 +18,7 @@ from bleepstore_select.query_error import QueryError, record_too_large
 from bleepstore_select.server_channel import PIECE, ServerChannel
 
 PIPE_BYTES = 1024 * 1024
+_LINE_END = re.compile(rb"\r\n?|\n")
 _SIGNATURES = {
     b"\x1f\x8b": "is compressed with gzip: set CompressionType to GZIP",
     b"PAR1\x15": "is a Parquet file: set InputSerialization to Parquet",
@@ -63,16 +65,45 @@ class Pipe:
         os.close(self._writing)
 
 
-def whole_text(channel: ServerChannel, compression: str) -> Iterator[bytes]:
-    """The text of the object without a byte order mark, in pieces of any size."""
+def whole_text(channel: ServerChannel, compression: str, encoding: str = "utf-8") -> Iterator[bytes]:
+    """The text of the object in UTF-8 without a byte order mark, in pieces of any size."""
     pieces = channel.pieces(0)
     if compression != "NONE":
         pieces = _decompressed(pieces, compression, channel)
+    if encoding != "utf-8":
+        pieces = _in_utf8(pieces, encoding)
     first = next(pieces, b"")
     check_start(first)
     checked = valid_utf8(chain([first], pieces), 0)
     yield next(checked, b"").removeprefix(codecs.BOM_UTF8)
     yield from checked
+
+
+def _in_utf8(pieces: Iterable[bytes], encoding: str) -> Iterator[bytes]:
+    decoder, offset = codecs.getincrementaldecoder(encoding)(), 0
+    try:
+        for piece in pieces:
+            if text := decoder.decode(piece):
+                yield text.encode()
+            offset += len(piece)
+        yield decoder.decode(b"", final=True).encode()
+    except UnicodeError as error:
+        message = f"The object is not valid {encoding} near byte {offset + getattr(error, 'start', 0):,}."
+        raise QueryError("InvalidTextEncoding", message) from None
+
+
+def without_lines(pieces: Iterator[bytes], count: int) -> Iterator[bytes]:
+    """The text after its first ``count`` lines. Quotes in these lines have no meaning."""
+    after_return = False
+    for piece in pieces:
+        start = int(after_return and piece.startswith(b"\n"))
+        while count and (line_end := _LINE_END.search(piece, start)):
+            count, start = count - 1, line_end.end()
+        after_return = piece.endswith(b"\r")
+        if not count and start < len(piece):
+            yield piece[start:]
+            break
+    yield from pieces
 
 
 def check_start(start: bytes) -> None:

@@ -73,7 +73,10 @@ class ExpressionParser:
                     if negated:
                         raise cursor.unexpected("ParseExpectedKeyword", "BETWEEN, IN or LIKE")
                     return left
-                left = Node(token.keyword, token.position, (left, *self._operands(token.keyword)))
+                if token.keyword == "IN" and cursor.peek().kind in ("word", "name"):
+                    left = Node("IN array", token.position, (left, self._term()))
+                else:
+                    left = Node(token.keyword, token.position, (left, *self._operands(token.keyword)))
             if negated:
                 left = Node("NOT", negated.position, (left,))
 

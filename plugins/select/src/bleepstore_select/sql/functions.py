@@ -9,11 +9,11 @@ import re
 from collections.abc import Sequence
 
 from bleepstore_select.query_error import QueryError
+from bleepstore_select.sql.arithmetic import total
 from bleepstore_select.sql.syntax_tree import Node
 from bleepstore_select.sql.typed_values import (
     NUMBERS,
     Value,
-    as_number,
     as_text,
     as_timestamp,
     bound,
@@ -61,9 +61,7 @@ def not_null(value: Value) -> Value:
 def aggregate(name: str, value: Value) -> Value:
     if name == "COUNT":
         return Value(f"count({not_null(value).sql})", "int")
-    if name in ("SUM", "AVG") or value.type == "json":
-        value = as_number(value)
-    return Value(f"{name}({value.sql})", "number" if name == "AVG" else value.type)
+    return total(name, value)
 
 
 def call(node: Node, arguments: Sequence[Value]) -> Value:

@@ -27,6 +27,10 @@ class Table(ABC):
     def column(self, step: Step, position: Position) -> Value:
         """The value that the first name of a path refers to. Raises QueryError."""
 
+    def sample(self, value: Value) -> list[str] | None:
+        """The first values of a result of ``column``, if the format stores numbers as text."""
+        return None
+
     @abstractmethod
     def all_columns(self) -> list[tuple[str, Value]]:
         """Names and values for ``SELECT *``."""

@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 from bleepstore_select.query_error import QueryError
-from bleepstore_select.sql import functions
-from bleepstore_select.sql.syntax_tree import Node, Statement
+from bleepstore_select.sql import arithmetic, functions, text_order
+from bleepstore_select.sql.syntax_tree import Node, Statement, Step
 from bleepstore_select.sql.tables import Table
 from bleepstore_select.sql.typed_values import (
     MISSING,
     NUMBERS,
-    SQL_TYPES,
     Value,
-    as_number,
     as_text,
     as_timestamp,
+    bound,
     cast,
     common,
     compare,
@@ -24,6 +23,8 @@ from bleepstore_select.sql.typed_values import (
 
 MAX_SQL = 4_000_000
 MAX_DIGITS = 38
+MIN_SCALE, MAX_SCALE = 10, 18
+_WILDCARDS = ("[*]", ".*")
 _CONSTANTS = {
     "TRUE": Value("true", "bool"),
     "FALSE": Value("false", "bool"),
@@ -40,6 +41,8 @@ class Translator:
         self._table = table
         self.aggregates: list[str] = []
         """SQL of the aggregates. The items refer to them as ``a0``, ``a1`` ..."""
+        self.notes: dict[str, None] = {}
+        """Sentences about columns that are compared as text, each once."""
         self._aggregate_allowed = False
         self._plain_column: Node | None = None
 
@@ -89,6 +92,8 @@ class Translator:
                 return Value(f"(NOT {self.condition(node.arguments[0])})", "bool")
             case "CASE":
                 return self._case(node)
+            case "IN array":
+                return self._in_array(self._value(node.arguments[0]), node.arguments[1])
             case "call" if node.text in functions.AGGREGATES:
                 return self._aggregate(node)
         arguments = [self._value(argument) for argument in node.arguments]
@@ -100,18 +105,53 @@ class Translator:
             case "||":
                 return Value(f"({' || '.join(map(as_text, arguments))})", "text")
             case "sign":
-                number = as_number(arguments[0])
-                return Value(f"({node.text} {number.sql})", number.type)
+                return arithmetic.signed(node.text, arguments[0])
             case "arithmetic":
-                return _arithmetic(as_number(arguments[0]), node.text, as_number(arguments[1]))
+                return arithmetic.calculate(arguments[0], node.text, arguments[1])
+        if node.kind == "BETWEEN" or (node.kind == "compare" and node.text in ("<", "<=", ">", ">=")):
+            self._note_text_order(node, arguments)
         return Value(_predicate(node, *arguments), "bool")
+
+    def _note_text_order(self, node: Node, operands: list[Value]) -> None:
+        types = {operand.type for operand in operands}
+        if not types <= {"text", *NUMBERS}:
+            return
+        for argument, operand in zip(node.arguments, operands, strict=True):
+            for column in text_order.text_columns(argument) if operand.type == "text" else ():
+                sample = self._table.sample(self._path(column))
+                if sample is not None and (
+                    text := text_order.note(column, sample, with_number=len(types) > 1)
+                ):
+                    self.notes[text] = None
+
+    def _in_array(self, value: Value, array: Node) -> Value:
+        """``value IN s.tags``, ``IN s.tags[*]`` or ``IN s.items[*].name``; NULL without such an array."""
+        end = next((at for at, step in enumerate(array.path) if step.kind in _WILDCARDS), len(array.path))
+        start, steps = self._value(array._replace(path=array.path[:end])), array.path[end:] or (Step("[*]"),)
+        if start.type != "json":
+            message = "IN needs a list in parentheses, or an array of a JSON or Parquet object"
+            raise QueryError("InvalidDataType", message, array.position)
+        kind, wildcard = "OBJECT" if steps[0].kind == ".*" else "ARRAY", f"'${steps[0].kind}'"
+        elements = bound(
+            start.sql, lambda v: f"CASE WHEN json_type({v}) = '{kind}' THEN json_extract({v}, {wildcard}) END"
+        )
+        for step in steps[1:]:
+            if step.kind in _WILDCARDS:
+                matches = f"list_transform({elements}, lambda element: json_extract(element, '${step.kind}'))"
+                elements = f"flatten({matches})"
+            else:
+                elements = f"list_transform({elements}, lambda element: {member('element', *step)})"
+        equal = compare(value, "=", Value("element", "json"))
+        is_found = f"len(list_filter({elements}, lambda element: {equal})) > 0"
+        return Value(f"(CASE WHEN {functions.not_null(value).sql} IS NOT NULL THEN {is_found} END)", "bool")
 
     def _path(self, node: Node) -> Value:
         if self._aggregate_allowed:
             self._plain_column = self._plain_column or node
         path, record = node.path, self._table.record
-        if any(step.kind in ("[*]", ".*") for step in path):
-            raise QueryError("ParseInvalidPathComponent", "Wildcards are allowed only in FROM", node.position)
+        if any(step.kind in _WILDCARDS for step in path):
+            message = "Wildcards are allowed only in FROM and directly after IN"
+            raise QueryError("ParseInvalidPathComponent", message, node.position)
         if self._is_table(path[0].text) and record is not None:
             if not path[1:]:
                 return Value(f"json({record.sql})", "json")  # without the line breaks of the object
@@ -143,7 +183,10 @@ class Translator:
             message = "An aggregate is not allowed in WHERE or inside another aggregate"
             raise QueryError("UnsupportedSqlStructure", message, node.position)
         self._aggregate_allowed = False
-        value = functions.aggregate(node.text, self._value(node.arguments[0]))
+        operand = self._value(node.arguments[0])
+        if node.text in ("MIN", "MAX"):
+            self._note_text_order(node, [operand])
+        value = functions.aggregate(node.text, operand)
         self._aggregate_allowed = True
         self.aggregates.append(value.sql)
         return value._replace(sql=f"a{len(self.aggregates) - 1}")
@@ -158,29 +201,15 @@ def _number(text: str) -> Value:
 
 
 def _decimal(node: Node, value: Value) -> Value:
-    """``CAST(value AS DECIMAL(precision, scale))``"""
-    digits = [
-        int(n.text) if n.kind == "number" and n.text.isdecimal() and len(n.text) < 3 else -1
-        for n in node.arguments[1:]
-    ]
-    precision, scale = (*digits, 0)[:2]
-    if len(digits) > 2 or not 0 <= scale <= precision <= MAX_DIGITS or precision == 0:
-        raise QueryError(
-            "ParseInvalidTypeParam", "DECIMAL takes a precision up to 38 and a scale", node.position
-        )
-    return Value(f"CAST({as_text(value)} AS DECIMAL({precision}, {scale}))", "decimal")
-
-
-def _arithmetic(left: Value, operator: str, right: Value) -> Value:
-    result_type = max(left.type, right.type, key=NUMBERS.index)
-    if operator == "/" and result_type == "int":
-        operator = "//"
-    elif operator == "/" and result_type == "decimal":
-        result_type = "number"
-    elif operator == "*" and result_type == "decimal" and SQL_TYPES["decimal"] in left.sql + right.sql:
-        # Each factor that was cast to DECIMAL would add ten fractional digits, and three would overflow.
-        return Value(f"CAST({left.sql} * {right.sql} AS {SQL_TYPES['decimal']})", "decimal")
-    return Value(f"({left.sql} {operator} {right.sql})", result_type)
+    """``CAST(value AS DECIMAL(precision, scale))``. As on AWS, the two numbers neither round nor limit."""
+    digits = node.arguments[1:]
+    if len(digits) > 2 or not all(
+        n.kind == "number" and n.text.isdecimal() and len(n.text) < 11 for n in digits
+    ):
+        message = "DECIMAL takes a precision and a scale, as whole numbers"
+        raise QueryError("ParseInvalidTypeParam", message, node.position)
+    scale = min(max(int(digits[1].text) if digits[1:] else 0, MIN_SCALE), MAX_SCALE)
+    return Value(f"CAST({as_text(value)} AS DECIMAL({MAX_DIGITS}, {scale}))", "decimal")
 
 
 def _predicate(node: Node, value: Value, *others: Value) -> str:
@@ -189,7 +218,9 @@ def _predicate(node: Node, value: Value, *others: Value) -> str:
             return compare(value, node.text, others[0])
         case "BETWEEN":
             return f"({compare(value, '>=', others[0])} AND {compare(value, '<=', others[1])})"
-        case "IN" if value.type != "json" and all(other.type == value.type for other in others):
+        case "IN" if value.type not in ("json", "number") and all(
+            other.type == value.type for other in others
+        ):
             return f"({value.sql} IN ({', '.join(other.sql for other in others)}))"
         case "IN":
             return f"({' OR '.join(compare(value, '=', other) for other in others)})"

@@ -11,11 +11,11 @@ from typing import NamedTuple
 from bleepstore_select.query_error import QueryError
 
 NUMBERS = ("int", "decimal", "number", "float")
-"""Each includes the ones before it. ``number`` is a float that is written without ``.0``."""
+"""Each includes the ones before it. ``number`` is the text of an integer or a float."""
 SQL_TYPES = {
     "int": "BIGINT",
     "decimal": "DECIMAL(38, 10)",
-    "number": "DOUBLE",
+    "number": "VARCHAR",
     "float": "DOUBLE",
     "bool": "BOOLEAN",
     "text": "VARCHAR",
@@ -25,6 +25,8 @@ SQL_TYPES = {
 JSON_INTEGERS = "('BIGINT', 'UBIGINT')"
 JSON_NUMBERS = "('BIGINT', 'UBIGINT', 'DOUBLE')"
 _LONGEST_REPEATED = 60
+_INTEGER = r"' *[+-]?\d{1,38} *'"
+_FRACTION = r"'(\d)\.\d*\s*$'"
 _OFFSET = r"':.*([+-])(\d\d):?(\d\d)?$'"
 
 
@@ -57,6 +59,15 @@ def bound(sql: str, body: Callable[[str], str]) -> str:
     if len(sql) <= _LONGEST_REPEATED:
         return f"({body(sql)})"
     return f"list_transform([{sql}], lambda v: {body('v')})[1]"
+
+
+def bound_pair(left: Value, right: Value, body: Callable[[Value, Value], str]) -> str:
+    """:func:`bound` for two values."""
+    left, right = (Value(as_text(v), "text") if v.type in ("json", "timestamp") else v for v in (left, right))
+    if max(len(left.sql), len(right.sql)) <= _LONGEST_REPEATED:
+        return f"({body(left, right)})"
+    sql = body(Value("pair.a", left.type), Value("pair.b", right.type))
+    return f"list_transform([{{'a': {left.sql}, 'b': {right.sql}}}], lambda pair: {sql})[1]"
 
 
 def json_scalar(sql: str, types: str, target: str) -> str:
@@ -112,11 +123,19 @@ def as_json(value: Value) -> str:
     return f"CAST({sql} AS JSON)" if value.can_be_missing else f"CAST(coalesce({sql}, 'null') AS JSON)"
 
 
-def as_number(value: Value) -> Value:
-    """The operand of arithmetic. Text that is not a number fails the query."""
-    if value.type in NUMBERS:
-        return value
-    return Value(f"CAST({as_text(value)} AS DOUBLE)", "number")
+def as_float(value: Value) -> str:
+    """Text that is not a number fails the query."""
+    return f"CAST({value.sql if value.type in NUMBERS else as_text(value)} AS DOUBLE)"
+
+
+def as_integer(value: Value) -> str:
+    """The value with 128 bits; NULL if it is not written as an integer."""
+    if value.type == "int":
+        return f"CAST({value.sql} AS HUGEINT)"
+    return bound(
+        value.sql if value.type == "number" else as_text(value),
+        lambda v: f"CASE WHEN regexp_full_match({v}, {_INTEGER}) THEN CAST({v} AS HUGEINT) END",
+    )
 
 
 def as_timestamp(value: Value) -> Value:
@@ -146,14 +165,17 @@ def cast(value: Value, target: str) -> Value:
     if target in ("text", "json"):
         return Value(as_text(value) if target == "text" else as_json(value), target)
     sql = as_text(value) if value.type == "json" else value.sql
-    if target == "int" and value.type in NUMBERS:
+    if target == "bool" and value.type == "number":
+        sql = as_float(value)
+    elif target == "int" and value.type in ("decimal", "float"):
         sql = f"trunc({sql})"
-    elif target == "int" and value.type in ("text", "json"):  # DuckDB would round the fraction
+    elif target == "int" and value.type in ("text", "json", "number"):  # DuckDB would round the fraction
         sql = bound(
             sql,
             lambda v: (
-                f"CASE WHEN contains({v}, '.') THEN CAST(trunc(CAST({v} AS DOUBLE)) AS BIGINT) "
-                f"ELSE CAST({v} AS BIGINT) END"
+                f"CASE WHEN NOT contains({v}, '.') THEN CAST({v} AS BIGINT) "
+                f"WHEN regexp_matches({v}, {_FRACTION}) THEN CAST(split_part({v}, '.', 1) AS BIGINT) "
+                f"ELSE CAST(trunc(CAST({v} AS DOUBLE)) AS BIGINT) END"
             ),
         )
     return Value(f"CAST({sql} AS {SQL_TYPES[target]})", target)
@@ -165,7 +187,10 @@ def common(values: Sequence[Value]) -> tuple[list[str], str]:
     if len(types) <= 1 and "json" not in types:
         return [value.sql for value in values], next(iter(types), "null")
     if types <= set(NUMBERS):
-        return [value.sql for value in values], max(types, key=NUMBERS.index)
+        widest = max(types, key=NUMBERS.index)
+        if "number" in types:
+            return [as_float(value) if widest == "float" else as_text(value) for value in values], widest
+        return [value.sql for value in values], widest
     return [as_json(value) for value in values], "json"
 
 
@@ -178,9 +203,18 @@ def compare(left: Value, operator: str, right: Value) -> str:
         return f"({as_timestamp(left).sql} {operator} {as_timestamp(right).sql})"
     if "json" in types:
         return _compare_json(left, operator, right)
+    if "number" in types and types <= set(NUMBERS):
+        return _compare_numbers(left, operator, right)
     if len(types) == 1 or types <= set(NUMBERS):
         return f"({left.sql} {operator} {right.sql})"
     return f"({as_text(left)} {operator} {as_text(right)})"
+
+
+def _compare_numbers(left: Value, operator: str, right: Value) -> str:
+    def exact_or_float(a: Value, b: Value) -> str:
+        return f"coalesce({as_integer(a)} {operator} {as_integer(b)}, {as_float(a)} {operator} {as_float(b)})"
+
+    return bound_pair(left, right, exact_or_float)
 
 
 def _compare_json(left: Value, operator: str, right: Value) -> str:
@@ -191,6 +225,12 @@ def _compare_json(left: Value, operator: str, right: Value) -> str:
     other = right.type if left.type == "json" else left.type
     if other in ("text", "bool"):
         return as_type(f"('{SQL_TYPES[other]}')", SQL_TYPES[other])
+    if other in ("number", "decimal"):
+        left, right = (
+            Value(json_scalar(v.sql, JSON_NUMBERS, "VARCHAR"), "number") if v.type == "json" else v
+            for v in (left, right)
+        )
+        return _compare_numbers(left, operator, right)
     ways = [as_type(JSON_NUMBERS, "DOUBLE")]
     if other in ("int", "json"):  # a float cannot tell large integers apart
         ways.insert(0, as_type(JSON_INTEGERS, "HUGEINT"))
