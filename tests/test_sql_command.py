@@ -12,6 +12,8 @@ from warm_server import WarmServer
 OBJECTS = {
     "cities.csv.gz": gzip.compress("city;people\n#Köln;1000\nPorto\x1b;230\n".encode()),
     "cities.json": b'[{"city": "Porto", "tags": ["a"]}, {"city": "Faro"}]',
+    "report.csv": "Отчёт\r\n\r\nгород;люди\r\nОмск;9\r\nТула;100\r\nУфа;52\r\n".encode("cp1251"),
+    "late.csv": b"name\n" + b"Ada\n" * 20_000 + "Zoë\n".encode("cp1252"),
     "numbers": b"".join(b"%d\tx\n" % number for number in range(1500)),
 }
 
@@ -49,6 +51,20 @@ def test_first_rows_are_an_escaped_table(server):
     assert sql(server, "cities.csv.gz").stdout == "city       people\n#Köln      1000\nPorto\\x1b  230\n"
 
 
+def test_assumptions_and_text_order_are_reported_on_standard_error(server):
+    result = sql(server, "report.csv", "SELECT MAX(s.люди) FROM S3Object s", "--csv")
+    assumed, note = result.stderr.splitlines()
+    assert result.stdout == "9\n"
+    assert "windows-1251, and the first 2 lines are not part of the table (change with --encoding" in assumed
+    assert ("compared as text" in note, "CAST(s.люди AS INT)" in note) == (True, True)
+
+
+def test_chosen_encoding_and_lines_are_used_without_a_notice(server):
+    options = ("--encoding", "cp1251", "--skip-lines", "4", "--no-header", "--csv")
+    result = sql(server, "report.csv", *options)
+    assert (result.stdout, result.stderr) == ("Тула,100\nУфа,52\n", "")
+
+
 def test_items_of_json_array_are_rows(server):
     assert sql(server, "cities.json").stdout == 'city   tags\nPorto  ["a"]\nFaro\n'
 
@@ -74,6 +90,10 @@ def test_options_name_the_format_of_a_long_result(server):
     ("arguments", "words"),
     [
         (("cities.json", "SELECT * FROM S3Object WHERE )"), ("Parse", "line 1, column 30")),
+        (("late.csv", "SELECT COUNT(*) FROM S3Object"), ("near byte 80,007", "--encoding")),
+        (("report.csv", "--encoding", "zlib"), ("zlib is unknown",)),
+        (("report.csv", "--delimiter", "ab"), ("--delimiter",)),
+        (("cities.json", "--skip-lines", "1"), ("are for CSV",)),
         (("missing.csv",), ("NoSuchKey",)),
         (("numbers",), ("--format",)),
         (("",), ("s3://BUCKET/KEY",)),

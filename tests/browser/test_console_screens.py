@@ -92,6 +92,9 @@ SCREENS = {
         "$('#sql').value = 'SELECT s.city FROM S3Object s';"
         "$('#sql').dispatchEvent(new KeyboardEvent('keydown', {key: 'Enter'}))",
     ),
+    "assumed format and a note": Screen(
+        f"{PHOTOS}?object=report.csv&sql=SELECT+MAX(_2)+FROM+S3Object", ".query [role=status]"
+    ),
     "wrong query": Screen(f"{PHOTOS}?object=cities.csv&sql=SELECT+FROM", "#sql-error"),
     "link": Screen(f"{PHOTOS}?object={LONG}", ".share .link", "$('.share button').click()"),
     "page of a link": Screen(f"{PHOTOS}?object={LONG}", "main .link", "$('.share').submit()"),
@@ -147,6 +150,7 @@ def fill(s3, target):
     )
     s3.put_object(**photos, Key="hills.png", Body=landscape(1, 120, 80), ContentType="image/png")
     s3.put_object(**photos, Key="cities.csv", Body=b"city,people\n" + b"Lisbon,545000\n" * 30)
+    s3.put_object(**photos, Key="report.csv", Body="Raport\n\ncity;people\nŁódź;9\n".encode("cp1250"))
     for key in ("notes.txt", "draft.txt", LONG, "2026/list.txt", "old/1.txt", "old/2.txt"):
         s3.put_object(**photos, Key=key, Body=b"some notes\n" * 50, Metadata={"author": "kim"}, Tagging="a=1")
     s3.create_multipart_upload(**photos, Key="film.mp4", Metadata={"mtime": "1.000", "file-size": "90000000"})

@@ -6,10 +6,12 @@ import re
 
 import boto3
 import duckdb
+import pytest
 from server_process import FIRST
 from warm_server import WarmServer
 
 CITIES = b"city,people\n<b>Porto</b>,230\nFaro,60\n"
+REPORT = "Raport;\r\n\r\nMiasto, kraj;Ludność\r\nŁódź, PL;9\r\nPłock, PL;100\r\n".encode("cp1250")
 
 
 def panel(console, bucket, key, **query):
@@ -57,6 +59,30 @@ def test_error_is_next_to_the_field_and_the_preview_stays(console, s3, bucket):
     assert rows(page)[0] == ["city", "people"]
 
 
+@pytest.mark.parametrize("sql", ["", "SELECT * FROM S3Object"], ids=["preview", "query"])
+def test_csv_shows_assumptions_and_follows_choices(console, s3, bucket, sql):
+    s3.put_object(Bucket=bucket, Key="a.csv", Body=REPORT)
+    page = panel(console, bucket, "a.csv", sql=sql)
+    assert rows(page)[:2] == [["Miasto, kraj", "Ludność"], ["Łódź, PL", "9"]]
+    assert re.search("Assumed that the encoding is windows-1250.* the first 2 lines are not", page)
+    page = panel(console, bucket, "a.csv", sql=sql, encoding="windows-1252", delimiter=",", skip="3")
+    assert rows(page) == [["£ódŸ", " PL;9"], ["P³ock", " PL;100"]]
+    assert ("Assumed" in page, "skip=" in page) == (False, False)
+
+
+def test_invalid_choices_are_ignored(console, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="a.csv", Body=CITIES)
+    page = panel(console, bucket, "a.csv", encoding="zlib", delimiter='"', skip="-1")
+    assert (rows(page)[0], "Comma (automatic)" in page) == (["city", "people"], True)
+
+
+def test_numbers_in_text_order_get_a_note_with_the_cast(console, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="a.csv", Body=CITIES)
+    page = panel(console, bucket, "a.csv", sql="SELECT MAX(s.people) FROM S3Object s")
+    assert rows(page)[1] == ["60"]
+    assert re.search(r"compared as text.*CAST\(s.people AS INT\)", page)
+
+
 def test_single_json_record_is_text_and_other_text_has_no_field(console, s3, bucket):
     for key in ("a.json", "a.txt"):
         s3.put_object(Bucket=bucket, Key=key, Body=b'{"a": 1}')
@@ -75,3 +101,4 @@ def test_preview_stays_without_select(sign_in, tmp_path):
     finally:
         server.kill()
     assert (rows(page)[0], 'id="sql"' in page) == (["city", "people"], False)
+    assert 'name="encoding"' in page

@@ -81,6 +81,7 @@ def test_cut_character_at_the_end_does_not_make_text_binary():
         ("\ufeffgrün".encode(), "", "grün", "utf-8"),
         ("grün".encode("latin-1"), "text/plain", "grün", "windows-1252"),
         ("зелёный".encode("koi8-r"), "text/plain; charset=KOI8-R", "зелёный", "koi8-r"),
+        ("зелёный".encode("cp1251"), "text/plain", "зелёный", "windows-1251"),
         (b"words", "text/plain; charset=unknown", "words", "windows-1252"),
     ],
 )
@@ -118,11 +119,11 @@ def test_deep_json_has_a_bounded_size():
 def test_csv_is_a_table():
     shown = preview(b'name,size\n"a, b",1\n\nc,2\n', "list.csv")
     assert (shown.kind, shown.rows) == ("table", [["name", "size"], ["a, b", "1"], ["c", "2"]])
-    assert table("a;b\n1;2", is_cut=False) == [["a", "b"], ["1", "2"]]
+    assert table("a;b\n1;2", ";", is_cut=False) == [["a", "b"], ["1", "2"]]
 
 
 def test_last_row_of_a_cut_csv_is_left_out():
-    assert table("a,b\n1,2\n3", is_cut=True) == [["a", "b"], ["1", "2"]]
+    assert table("a,b\n1,2\n3", ",", is_cut=True) == [["a", "b"], ["1", "2"]]
 
 
 def test_csv_without_columns_is_text():

@@ -51,6 +51,7 @@ def test_csv_dialects_give_the_same_records(data, source):
         (b'a;x\ny;"p;q"', csv(RecordDelimiter=";", AllowQuotedRecordDelimiter="true"), ["x\ny", "p;q"]),
         (b'a\n5",x\n"\r\n""\r"\n', csv(AllowQuotedRecordDelimiter="true"), ['5"', '\r\n"\r']),
         (f'a\n"{MARKS}\n"\n'.encode(), csv(AllowQuotedRecordDelimiter="true"), [f"{MARKS}\n"]),
+        (b'a\n5","x\ny",6"\n7\n', csv(AllowQuotedRecordDelimiter="true"), ['5"', "7"]),
         (b"a\n#1\n", csv(Comments=""), ["#1"]),
         (b"a\n1\n\n2\n", csv(FileHeaderInfo="IGNORE"), ["1", "2"]),
         (b"a\n", HEADER, []),

@@ -58,6 +58,10 @@ def test_integers_and_fractions_are_mixed():
     assert results(b'{"t": 10}\n{"t": -0.5}\n{"t": 2.5}', LINES, expected) == expected
 
 
+def test_json_integers_beyond_64_bits_are_compared_exactly():
+    assert run(b'{"t": %d}' % (T * T), f"SELECT t > {T * T - 1} FROM S3Object", LINES) == "true\n"
+
+
 def test_sum_may_exceed_64_bits():
     assert run(b'{"t": %d}\n' % T * 100, "SELECT SUM(t) FROM S3Object", LINES) == f"{100 * T}\n"
 

@@ -8,16 +8,26 @@ import sys
 from argparse import ArgumentParser, Namespace
 from collections.abc import AsyncIterable
 from contextlib import aclosing
-from dataclasses import replace
 from http import HTTPStatus
+from typing import Literal
 
 from bleepstore.cli.options import add_server_options, s3_client
-from bleepstore.client import Client, ClientError, ObjectFormat, as_table, detect_format, result_rows
+from bleepstore.client import (
+    Client,
+    ClientError,
+    ObjectFormat,
+    as_table,
+    detect_format,
+    is_text_encoding,
+    result_rows,
+)
 from bleepstore.terminal import DONE, CommandFailed, print_error, print_result, table
 
 FIRST_ROWS = 20
 START = 64 * 1024
 """Bytes that are read to detect the format."""
+BZIP2_START = 1024 * 1024
+"""bzip2 returns no text before the end of its first block."""
 TABLE_ROWS = 1000
 """A longer result is printed as several tables, so that it is never held in memory."""
 MAX_COLUMNS, MAX_CELL = 1000, 200
@@ -34,8 +44,12 @@ def configure(parser: ArgumentParser) -> None:
     parser.add_argument("--compression", choices=("none", "gzip", "bzip2"), help=text)
     text = "the first line of CSV is a row, and the columns are _1, _2 ..."
     parser.add_argument("--no-header", action="store_true", help=text)
-    text = "character between the values of CSV, or 'tab' (default: by the first line)"
+    text = "character between the values of CSV, or 'tab' (default: by the first rows)"
     parser.add_argument("--delimiter", metavar="CHARACTER", help=text)
+    text = "character set of CSV, such as windows-1250 (default: by the first bytes)"
+    parser.add_argument("--encoding", metavar="NAME", help=text)
+    text = "number of lines above the header of CSV (default: a title and a line sep=; are skipped)"
+    parser.add_argument("--skip-lines", type=int, metavar="NUMBER", help=text)
     output = parser.add_mutually_exclusive_group()
     output.add_argument("--csv", action="store_true", help="print CSV, without a header line")
     output.add_argument("--json", action="store_true", help="print a JSON object in each line")
@@ -46,6 +60,14 @@ def run(options: Namespace) -> int:
     bucket, _, key = options.object.removeprefix("s3://").partition("/")
     if not bucket or not key or ":" in bucket:
         raise CommandFailed(f"expected an object as s3://BUCKET/KEY, found {options.object}")
+    if options.delimiter in ("tab", r"\t"):
+        options.delimiter = "\t"
+    if options.delimiter is not None and (len(options.delimiter) != 1 or options.delimiter in '"\r\n'):
+        raise CommandFailed("--delimiter must be 'tab', or one character other than a quote or line end")
+    if options.encoding is not None and not is_text_encoding(options.encoding):
+        raise CommandFailed(f"the encoding {options.encoding} is unknown: use a name such as windows-1250")
+    if (options.skip_lines or 0) < 0:
+        raise CommandFailed("--skip-lines must not be negative")
     try:
         asyncio.run(_query(options, bucket, key))
     except ClientError as error:
@@ -57,26 +79,52 @@ def run(options: Namespace) -> int:
 async def _query(options: Namespace, bucket: str, key: str) -> None:
     async with aclosing(s3_client(options)) as client:
         source = await _format(client, options, bucket, key)
+        if source.assumed:
+            flags = ", ".join(f"--{name.replace('_', '-')}" for name in source.assumed)
+            print_error(f"assumed that {source.assumptions()} (change with {flags})")
         query = options.query or source.first_rows(FIRST_ROWS)
-        result = client.select_object_content(bucket, key, query, source, "csv" if options.csv else "json")
-        async with aclosing(result):
-            await (_print_records if options.csv or options.json else _print_tables)(result)
+        output: Literal["csv", "json"] = "csv" if options.csv else "json"
+        result = client.select_object_content(bucket, key, query, source, output, on_note=print_error)
+        try:
+            async with aclosing(result):
+                await (_print_records if options.csv or options.json else _print_tables)(result)
+        except ClientError as error:
+            if error.code == "InvalidTextEncoding" and source.type == "csv":
+                raise CommandFailed(f"{error} If it is text, name its encoding with --encoding.") from None
+            raise
 
 
 async def _format(client: Client, options: Namespace, bucket: str, key: str) -> ObjectFormat:
-    start, content_type = b"", ""
-    try:
-        reply = await client.get_object(bucket, key, headers={"range": f"bytes=0-{START - 1}"})
-        start, content_type = await reply.read(START), reply.headers.get("content-type", "")
-    except ClientError as error:
-        if error.code != "InvalidRange":  # the object is empty
-            raise
-    source = detect_format(key, content_type, start, type=options.format)
+    start, content_type = await _start(client, bucket, key, START)
+    if start.startswith(b"BZh") and len(start) == START:
+        start, content_type = await _start(client, bucket, key, BZIP2_START)
+    source = detect_format(
+        key,
+        content_type,
+        start,
+        type=options.format,
+        compression=options.compression,
+        has_header=not options.no_header,
+        encoding=options.encoding,
+        delimiter=options.delimiter,
+        skip_lines=options.skip_lines,
+    )
     if source is None:
         raise CommandFailed(f"the format of {key} is unknown: name it with --format")
-    delimiter = "\t" if options.delimiter in ("tab", r"\t") else options.delimiter or source.delimiter
-    compression = options.compression or source.compression
-    return replace(source, compression=compression, has_header=not options.no_header, delimiter=delimiter)
+    if source.type != "csv" and (options.encoding or options.skip_lines):
+        raise CommandFailed(f"--encoding and --skip-lines are for CSV, but {key} is read as {source.type}")
+    return source
+
+
+async def _start(client: Client, bucket: str, key: str, length: int) -> tuple[bytes, str]:
+    """The first bytes of the object, and its content type."""
+    try:
+        reply = await client.get_object(bucket, key, headers={"range": f"bytes=0-{length - 1}"})
+    except ClientError as error:
+        if error.code == "InvalidRange":  # the object is empty
+            return b"", ""
+        raise
+    return await reply.read(length), reply.headers.get("content-type", "")
 
 
 async def _print_records(result: AsyncIterable[bytes]) -> None:

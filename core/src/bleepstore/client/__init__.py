@@ -9,6 +9,7 @@ from bleepstore.client.http_transport import HttpTransport
 from bleepstore.client.queries import ObjectFormat, as_table, detect_format, result_rows
 from bleepstore.client.s3 import Bucket, FailedDeletion, Object, Page, Part, Upload
 from bleepstore.client.signed_client import Client
+from bleepstore.client.text_encodings import guess_encoding, is_text_encoding
 from bleepstore.client.transport import ClientError, Reply, Request, Transport
 
 __all__ = [
@@ -28,5 +29,7 @@ __all__ = [
     "Upload",
     "as_table",
     "detect_format",
+    "guess_encoding",
+    "is_text_encoding",
     "result_rows",
 ]

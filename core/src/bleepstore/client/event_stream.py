@@ -8,7 +8,7 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/RESTSelectObjectAppen
 from __future__ import annotations
 
 import struct
-from collections.abc import AsyncIterable, AsyncIterator
+from collections.abc import AsyncIterable, AsyncIterator, Callable
 from zlib import crc32
 
 from bleepstore.client.transport import REPLY_ABORTED, ClientError
@@ -21,7 +21,9 @@ _VALUE_BYTES = {0: 0, 1: 0, 2: 1, 3: 2, 4: 4, 5: 8, 8: 8, 9: 16}
 """Sizes of header values by type. The others, 6 and 7, begin with their length."""
 
 
-async def records(pieces: AsyncIterable[bytes]) -> AsyncIterator[bytes]:
+async def records(
+    pieces: AsyncIterable[bytes], on_note: Callable[[str], None] | None = None
+) -> AsyncIterator[bytes]:
     """The payloads of the ``Records`` events. Raises ClientError for an error, damage, or a missing End."""
     buffer, ended = bytearray(), False
     async for piece in pieces:
@@ -35,6 +37,8 @@ async def records(pieces: AsyncIterable[bytes]) -> AsyncIterator[bytes]:
             ended = headers.get(":event-type") == "End"
             if headers.get(":event-type") == "Records":
                 yield payload
+            elif headers.get(":event-type") == "BleepStoreNote" and on_note is not None:
+                on_note(payload.decode(errors="replace"))
     if buffer or not ended:
         raise ClientError(502, REPLY_ABORTED, "The reply ended before the query was complete.")
 

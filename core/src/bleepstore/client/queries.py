@@ -6,6 +6,7 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_SelectObjectConte
 from __future__ import annotations
 
 import bz2
+import codecs
 import json
 import re
 import zlib
@@ -14,6 +15,8 @@ from decimal import Decimal
 from typing import Any, Literal
 from xml.etree.ElementTree import Element, SubElement, tostring
 
+from bleepstore.client.csv_layout import find_layout
+from bleepstore.client.text_encodings import certain_encoding, guess_encoding
 from bleepstore.client.transport import ClientError
 from bleepstore.values import dataclass
 
@@ -31,6 +34,8 @@ _TYPES = {
 }
 """Formats by the extension of a key, or the last word of a content type."""
 _COMPRESSIONS = {"gz": "gzip", "gzip": "gzip", "bz2": "bzip2"}
+_SAMPLE = 64 * 1024
+_CHARSET = re.compile(r"""charset\s*=\s*["']?([-\w]+)""", re.IGNORECASE | re.ASCII)
 _NEXT_RECORD = re.compile(rb"\{.*\}[ \t\r]*\n\s*\{")
 
 
@@ -47,6 +52,22 @@ class ObjectFormat:
     delimiter: str = ","
     is_array: bool = False
     """Whether a JSON document is an array. A query finds its items in ``S3Object[*][*]``."""
+    encoding: str = "utf-8"
+    """The character set of CSV. Only BleepStore reads others than UTF-8."""
+    skip_lines: int = 0
+    """The number of lines above the header or first row of CSV. Only BleepStore skips lines."""
+    assumed: tuple[str, ...] = ()
+    """Those of ``encoding``, ``delimiter`` and ``skip_lines`` that were guessed."""
+
+    def assumptions(self) -> str:
+        """The guesses for people, such as ``the encoding is windows-1250``; empty if there are none."""
+        lines = "the first line is" if self.skip_lines == 1 else f"the first {self.skip_lines} lines are"
+        texts = {
+            "encoding": f"the encoding is {self.encoding}",
+            "delimiter": "the delimiter is " + ("a tab" if self.delimiter == "\t" else f"'{self.delimiter}'"),
+            "skip_lines": f"{lines} not part of the table",
+        }
+        return ", and ".join(texts[name] for name in self.assumed)
 
     def first_rows(self, limit: int) -> str:
         """A query for the first ``limit`` rows."""
@@ -55,16 +76,26 @@ class ObjectFormat:
 
 
 def detect_format(
-    key: str, content_type: str = "", start: bytes = b"", *, type: str | None = None
+    key: str,
+    content_type: str = "",
+    start: bytes = b"",
+    *,
+    type: str | None = None,
+    compression: str | None = None,
+    has_header: bool = True,
+    encoding: str | None = None,
+    delimiter: str | None = None,
+    skip_lines: int | None = None,
 ) -> ObjectFormat | None:
     """The format by the extension of the key, or else by the content type; ``None`` if neither names one.
 
-    ``start``: the first bytes of the object. They show the compression, the delimiter of CSV and the layout
-    of JSON. ``type``: the :attr:`ObjectFormat.type`, if it is known.
+    ``start``: the first 64 KiB of the object. They show the compression and the layout of CSV and JSON. The
+    other arguments are the fields of :class:`ObjectFormat` that are known. :func:`is_text_encoding` must
+    accept ``encoding``.
     """
     stem, _, extension = key.lower().rpartition(".")
-    compression = _COMPRESSIONS.get(extension, "none")
-    if compression != "none":
+    packing = _COMPRESSIONS.get(extension, "none")
+    if packing != "none":
         extension = stem.rpartition(".")[2]
     subtype = re.split(r"/x-|[/+.]", content_type.partition(";")[0].strip().lower())[-1]
     kind = type or _TYPES.get(extension if stem else "") or _TYPES.get(subtype)
@@ -74,15 +105,32 @@ def detect_format(
         return None
     if start:
         is_bzip2 = re.match(rb"BZh[1-9](1AY&SY|\x17rE8P)", start)
-        compression = "gzip" if start.startswith(b"\x1f\x8b") else "bzip2" if is_bzip2 else "none"
-    text = _unpacked(start, compression).removeprefix(b"\xef\xbb\xbf").lstrip(b" \r\n")
-    if kind == "json" and type is None and _NEXT_RECORD.match(text):
-        kind = "jsonl"
-    first_line = re.sub(rb'"[^"]*"', b"", text.partition(b"\n")[0]).decode("latin-1")
-    is_tsv = extension == "tsv" or subtype == "tab-separated-values"
-    delimiter = "\t" if is_tsv else max(",;\t|", key=first_line.count) if kind == "csv" else ","
-    is_array = kind == "json" and text.startswith(b"[")
-    return ObjectFormat(type=kind, compression=compression, delimiter=delimiter, is_array=is_array)
+        packing = "gzip" if start.startswith(b"\x1f\x8b") else "bzip2" if is_bzip2 else "none"
+    compression = compression or packing
+    content = _unpacked(start, compression)
+    if kind != "csv":
+        content = content.removeprefix(codecs.BOM_UTF8).lstrip(b" \r\n")
+        if kind == "json" and type is None and _NEXT_RECORD.match(content):
+            kind = "jsonl"
+        return ObjectFormat(
+            type=kind, compression=compression, is_array=kind == "json" and content[:1] == b"["
+        )
+    charset, is_cut = _CHARSET.search(content_type), max(len(start), len(content)) >= _SAMPLE
+    certain = encoding or certain_encoding(content, charset[1].lower() if charset else "", is_cut=is_cut)
+    encoding = certain or guess_encoding(content)
+    text = content.decode(encoding, "replace").removeprefix("\ufeff")
+    if extension == "tsv" or subtype == "tab-separated-values":
+        delimiter = delimiter or "\t"
+    layout = find_layout(text, delimiter, skip_lines, has_header=has_header)
+    return ObjectFormat(
+        type=kind,
+        compression=compression,
+        has_header=has_header,
+        encoding=encoding,
+        delimiter=layout.delimiter,
+        skip_lines=layout.skip_lines,
+        assumed=layout.assumed if certain else ("encoding", *layout.assumed),
+    )
 
 
 def _unpacked(start: bytes, compression: str) -> bytes:
@@ -91,13 +139,15 @@ def _unpacked(start: bytes, compression: str) -> bytes:
         return start
     decompressor = zlib.decompressobj(wbits=31) if compression == "gzip" else bz2.BZ2Decompressor()
     try:
-        return decompressor.decompress(start, 64 * 1024)
+        return decompressor.decompress(start, _SAMPLE)
     except (zlib.error, OSError):
         return b""
 
 
-def request_document(query: str, source: ObjectFormat, output: Literal["csv", "json"]) -> bytes:
-    """The body of a SelectObjectContent."""
+def request_document(
+    query: str, source: ObjectFormat, output: Literal["csv", "json"], *, notes: bool = False
+) -> bytes:
+    """The body of a SelectObjectContent. It has BleepStore's own options only if they are needed."""
     root = Element("SelectObjectContentRequest", xmlns="http://s3.amazonaws.com/doc/2006-03-01/")
     _add(root, Expression=query, ExpressionType="SQL")
     reading = SubElement(root, "InputSerialization")
@@ -110,6 +160,11 @@ def request_document(query: str, source: ObjectFormat, output: Literal["csv", "j
             AllowQuotedRecordDelimiter="true",
             Comments="",  # by default, rows that begin with # would be left out
         )
+        options = {"Notes": "true"} if notes else {}
+        if source.encoding != "utf-8" or source.skip_lines:
+            options |= {"Encoding": source.encoding, "SkipLines": str(source.skip_lines)}
+        if options:
+            _add(SubElement(root, "BleepStoreOptions"), **options)
     elif source.type == "parquet":
         SubElement(reading, "Parquet")
     else:

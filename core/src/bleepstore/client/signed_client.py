@@ -7,7 +7,7 @@ import base64
 import hashlib
 import json
 import re
-from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Mapping
+from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Callable, Mapping
 from http import HTTPStatus
 from typing import Any, Literal
 from urllib.parse import quote, urlencode
@@ -146,16 +146,25 @@ class Client(S3Calls):
         return root, reply.headers
 
     async def select_object_content(
-        self, bucket: str, key: str, query: str, source: ObjectFormat, output: Literal["csv", "json"] = "json"
+        self,
+        bucket: str,
+        key: str,
+        query: str,
+        source: ObjectFormat,
+        output: Literal["csv", "json"] = "json",
+        *,
+        on_note: Callable[[str], None] | None = None,
     ) -> AsyncGenerator[bytes, None]:
         """The result of an SQL query on an object, in pieces that can end within a row.
 
         Each row is a line of CSV or JSON. Close the generator to end the query early. Raises ClientError,
-        also after the first rows if the query fails or the reply is damaged or incomplete.
+        also after the first rows if the query fails or the reply is damaged or incomplete. ``on_note``
+        gets the server's notes for people, such as that a column of CSV is compared as text.
         """
-        parameters, body = {"select": "", "select-type": "2"}, request_document(query, source, output)
+        parameters = {"select": "", "select-type": "2"}
+        body = request_document(query, source, output, notes=on_note is not None)
         async with await self.request("POST", f"/{bucket}/{key}", parameters, body=body) as reply:
-            async for piece in records(reply):
+            async for piece in records(reply, on_note):
                 yield piece
 
     def presign(

@@ -6,7 +6,6 @@ Authority for them: https://mimesniff.spec.whatwg.org/#matching-a-mime-type-patt
 
 from __future__ import annotations
 
-import codecs
 import re
 
 PDF = "application/pdf"
@@ -44,12 +43,6 @@ _RIFF = {b"WEBP": "image/webp", b"WAVE": "audio/wav"}
 _BRANDS = {b"avif": "image/avif", b"avis": "image/avif", b"M4A ": "audio/mp4", b"qt  ": "video/quicktime"}
 _NOT_SHOWN = frozenset({b"heic", b"heix", b"mif1", b"msf1"})
 """Brands of HEIF, which most browsers cannot show."""
-_OTHER_CODECS = frozenset(
-    {
-        *("base64", "bz2", "hex", "quopri", "rot-13", "uu", "zlib"),
-        *("idna", "punycode", "raw-unicode-escape", "undefined", "unicode-escape"),
-    }
-)
 """https://docs.python.org/3/library/codecs.html#python-specific-encodings"""
 _CHARSET = re.compile(r"charset=\"?([\w.:-]{1,40})", re.ASCII | re.IGNORECASE)
 
@@ -63,14 +56,6 @@ def charset(content_type: str) -> str:
     """The encoding that a type names, or UTF-8."""
     found = _CHARSET.search(content_type)
     return found[1].lower() if found else "utf-8"
-
-
-def is_text_encoding(name: str) -> bool:
-    """Whether Python has this character set. Its other codecs return bytes, or take minutes."""
-    try:
-        return codecs.lookup(name).name not in _OTHER_CODECS
-    except LookupError:
-        return False
 
 
 def kind_of(content_type: str) -> str | None:

@@ -10,8 +10,9 @@ from urllib.parse import quote, urlencode
 from bleepstore.client import ClientError
 
 from bleepstore_console.allowance import gather
+from bleepstore_console.csv_choices import DELIMITERS, ENCODINGS, FIELDS, CsvChoices
 from bleepstore_console.object_properties import SYSTEM_METADATA, Properties, read_tags
-from bleepstore_console.object_query import object_query
+from bleepstore_console.object_query import object_format, object_query
 from bleepstore_console.previews import preview
 from bleepstore_console.share import PERIODS
 from bleepstore_console.visitor import Visitor
@@ -30,7 +31,7 @@ class FailedChange:
 
 def panel_address(visitor: Visitor, bucket: str, below: str = "", **changes: str | None) -> str:
     """The URL of this page with another object in the panel, or with ``object=None`` without panel."""
-    query = {**visitor.query, "version": None, "sql": None, **changes}
+    query = {**visitor.query, **dict.fromkeys(("version", "sql", *FIELDS)), **changes}
     given = {name: text for name, text in query.items() if text}
     path = f"/buckets/{quote(bucket, safe='')}{below}"
     return f"{path}?{urlencode(given, quote_via=quote, safe='/')}" if given else path
@@ -51,17 +52,24 @@ async def object_panel(visitor: Visitor, bucket: str, key: str | None) -> dict[s
         if error.status in (404, 405):  # 405 is the answer for a delete marker
             return {"object": None, "notice": f"{key} is not there any more."}
         raise
+    choices = CsvChoices.of(visitor.query)
     shown, tags, readers = await gather(
-        preview(client, bucket, found, version),
+        preview(client, bucket, found, version, choices),
         read_tags(client, bucket, key, version),
         who_can_read(client, bucket, key, version),
     )
+    source = await object_format(found, shown, choices)
+    # SelectObjectContent reads only the latest version.
+    sql = None if version else await object_query(visitor, bucket, found, shown, source)
     return {
         "object": found,
         "properties": Properties(found),
         "preview": shown,
-        # SelectObjectContent reads only the latest version.
-        "sql": None if version else await object_query(visitor, bucket, found, shown),
+        "sql": sql,
+        "csv": source if sql and source and source.type == "csv" else shown.csv,
+        "csv_choices": choices,
+        "encodings": ENCODINGS,
+        "delimiters": DELIMITERS,
         "tags": tags,
         "readers": readers,
         "old_version": version,

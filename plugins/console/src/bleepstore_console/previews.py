@@ -7,7 +7,7 @@ import zlib
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from bleepstore.client import Client, ClientError, Object
+from bleepstore.client import Client, ClientError, Object, ObjectFormat, guess_encoding, is_text_encoding
 
 from bleepstore_console.content_types import (
     GZIP,
@@ -16,9 +16,9 @@ from bleepstore_console.content_types import (
     charset,
     detect,
     essence,
-    is_text_encoding,
     kind_of,
 )
+from bleepstore_console.csv_choices import DETECTED, CsvChoices
 from bleepstore_console.text_formats import indented, table
 
 START = 64 * 1024
@@ -46,12 +46,16 @@ class Preview:
     is_large: bool = False
     """Whether the browser should load it only when asked."""
     note: str = ""
-    """A sentence about a content type that is wrong."""
+    """A sentence about a content type that is wrong, or an encoding that was guessed."""
+    csv: ObjectFormat | None = None
+    """How the text was read, if it is CSV."""
     start: bytes = b""
     """The first bytes of the object, as they are stored."""
 
 
-async def preview(client: Client, bucket: str, found: Object, version: str | None = None) -> Preview:
+async def preview(
+    client: Client, bucket: str, found: Object, version: str | None = None, choices: CsvChoices = DETECTED
+) -> Preview:
     """The preview of an object. Reads only its beginning."""
     if found.size == 0:
         return Preview("empty")
@@ -64,20 +68,29 @@ async def preview(client: Client, bucket: str, found: Object, version: str | Non
     stored, is_cut = start, found.size > len(start)
     if found.headers.get("content-encoding", "").lower() == "gzip" and start.startswith(GZIP):
         start, is_cut = _unpacked(start, is_cut=is_cut)
-    return replace(await shown(start, found.key, found.content_type, found.size, is_cut=is_cut), start=stored)
+    result = await shown(start, found.key, found.content_type, found.size, is_cut=is_cut, choices=choices)
+    return replace(result, start=stored)
 
 
-async def shown(start: bytes, key: str, declared: str, size: int, *, is_cut: bool = False) -> Preview:
+async def shown(
+    start: bytes, key: str, declared: str, size: int, *, is_cut: bool = False, choices: CsvChoices = DETECTED
+) -> Preview:
     """The preview of content that begins with ``start``."""
     name = essence(declared)
     found = detect(start, declared)
+    note = _note(declared, "text") if kind_of(name) else ""
+    is_csv = not found and (name in TABLES or key.lower().endswith((".csv", ".tsv")))
+    source = await choices.format_of(key, declared, start, "csv") if is_csv else None
+    if source and (result := _csv_preview(start, source, note, is_cut=is_cut)):
+        return result
     decoded = None if found else _text(start, declared, is_cut=is_cut)
     if decoded is not None:
         text, encoding = decoded
-        note = _note(declared, "text") if kind_of(name) else ""
-        return await _text_preview(
-            text, f"{TEXT}; charset={encoding}", key.lower(), name, note, is_cut=is_cut
-        )
+        if encoding not in (charset(declared), "utf-16"):
+            note = f"Assumed that the encoding is {encoding}."
+        if name.endswith("json") or key.lower().endswith(("json", ".ipynb")):
+            text = await indented(text, is_cut=is_cut) or text
+        return Preview("text", f"{TEXT}; charset={encoding}", text, is_cut=is_cut, note=note)
     content_type = found or name
     kind = kind_of(content_type)
     if kind is None:
@@ -99,14 +112,15 @@ def _note(declared: str, content: str) -> str:
     return f"The content type is {declared}, but the content is {content}."
 
 
-async def _text_preview(text: str, sent: str, key: str, name: str, note: str, *, is_cut: bool) -> Preview:
-    if name in TABLES or key.endswith((".csv", ".tsv")):
-        rows = table(text, is_cut=is_cut)
-        if rows:
-            return Preview("table", sent, rows=rows, is_cut=is_cut, note=note)
-    if name.endswith("json") or key.endswith(("json", ".ipynb")):
-        text = await indented(text, is_cut=is_cut) or text
-    return Preview("text", sent, text, is_cut=is_cut, note=note)
+def _csv_preview(start: bytes, source: ObjectFormat, note: str, *, is_cut: bool) -> Preview | None:
+    """``None`` if the content is not text."""
+    text = start.decode(source.encoding, "replace").removeprefix("\ufeff")
+    if source.compression != "none" or not _BINARY.isdisjoint(text.rstrip("\x1a").encode(errors="replace")):
+        return None
+    sent = f"{TEXT}; charset={source.encoding}"
+    if rows := table(text, source.delimiter, source.skip_lines, is_cut=is_cut):
+        return Preview("table", sent, rows=rows, is_cut=is_cut, note=note, csv=source)
+    return Preview("text", sent, text, is_cut=is_cut, note=note, csv=source)
 
 
 def _text(content: bytes, declared: str, *, is_cut: bool) -> tuple[str, str] | None:
@@ -114,7 +128,7 @@ def _text(content: bytes, declared: str, *, is_cut: bool) -> tuple[str, str] | N
     encoding = next((name for mark, name in _MARKS if content.startswith(mark)), charset(declared))
     if not encoding.startswith("utf-16") and not _BINARY.isdisjoint(content):
         return None
-    names = (encoding, "windows-1252") if declared.startswith("text/") else (encoding,)
+    names = (encoding, guess_encoding(content)) if declared.startswith("text/") else (encoding,)
     for name in filter(is_text_encoding, names):
         try:
             text = codecs.getincrementaldecoder(name)().decode(content, final=not is_cut)

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import csv
+import io
 import json
 import re
 from collections.abc import Iterator
+from itertools import islice
 
 from bleepstore.client.pages import in_turns
 
@@ -62,15 +64,11 @@ def _line(depth: int) -> str:
     return "\n" + "  " * min(depth, MAX_DEPTH)
 
 
-def table(text: str, *, is_cut: bool) -> list[list[str]] | None:
-    """The rows of a text with one of ``, ; |`` or tabs between values; ``None`` if it has no columns."""
-    first = text.partition("\n")[0]
-    separator = max(",;\t|", key=first.count)
-    if separator not in first:
-        return None
+def table(text: str, delimiter: str, skip_lines: int = 0, *, is_cut: bool) -> list[list[str]] | None:
+    """The rows of CSV; ``None`` if it has no columns."""
     rows: list[list[str]] = []
     try:
-        for row in csv.reader(text.splitlines(keepends=True), delimiter=separator):
+        for row in csv.reader(islice(io.StringIO(text, newline=""), skip_lines, None), delimiter=delimiter):
             if len(rows) > MAX_ROWS:
                 break
             if row:
@@ -80,4 +78,4 @@ def table(text: str, *, is_cut: bool) -> list[list[str]] | None:
                 rows.pop()
     except csv.Error:
         return None
-    return rows
+    return rows if any(row[1:] for row in rows) else None

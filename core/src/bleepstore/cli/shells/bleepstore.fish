@@ -51,7 +51,7 @@ function _shtab_bleepstore_using
 end
 
 set -g _shtab_bleepstore_commands serve health user 'user add' 'user list' 'user remove' 'user key' lifecycle find sql mv batch 'batch tag' 'batch untag' 'batch copy' 'batch acl' 'batch retention' 'batch legal-hold' 'batch encrypt' 'batch delete' 'batch list' 'batch show' 'batch wait' 'batch cancel' undo presign plugins config 'config check' 'config show' 'config schema' 'config init' completion conformance plugin 'plugin new' 'plugin new backend' events 'events status' 'events test' replication 'replication status' 'replication check' 'replication add' admin 'admin server' 'admin usage' 'admin quota' 'admin keep-deleted' 'admin uploads' 'admin inventory' 'admin inventory list' 'admin inventory run' 'admin analytics' 'admin analytics run' 'admin tasks' 'admin requests' 'admin log-level' 'admin configuration' 'admin explain' cluster 'cluster dev' 'cluster status' 'cluster join' 'cluster remove' 'cluster export' 'cluster leave' backup restore console scrub import export rescan compact key 'key create' 'key add' 'key rotate' rekey
-set -g _shtab_bleepstore_opts_with_value --abort --access-key --account --alt-access-key --alt-secret-key --bucket --ca-bundle --compression --config --console-address --days --delimiter --disable --enable --endpoint --expires --format --host --into --json --key --keys --larger-than --last --limit --manifest --mode --new-storage-class --newer-than --nodes --objects --older-than --port --prefix --priority --profile --region --remove --replace --report --rights --secret-key --set --size --smaller-than --source-ip --storage-class --suffix --tag --target --timeout --to --until --user --workers -k -n
+set -g _shtab_bleepstore_opts_with_value --abort --access-key --account --alt-access-key --alt-secret-key --bucket --ca-bundle --compression --config --console-address --days --delimiter --disable --enable --encoding --endpoint --expires --format --host --into --json --key --keys --larger-than --last --limit --manifest --mode --new-storage-class --newer-than --nodes --objects --older-than --port --prefix --priority --profile --region --remove --replace --report --rights --secret-key --set --size --skip-lines --smaller-than --source-ip --storage-class --suffix --tag --target --timeout --to --until --user --workers -k -n
 
 complete -c bleepstore -e
 complete -c bleepstore -f
@@ -117,7 +117,9 @@ complete -c bleepstore -n '_shtab_bleepstore_using sql' -s h -l help -d 'show th
 complete -c bleepstore -n '_shtab_bleepstore_using sql' -l format -xka "csv json jsonl parquet" -d 'json is one document, jsonl a value in each line (default: by extension or content type)'
 complete -c bleepstore -n '_shtab_bleepstore_using sql' -l compression -xka "none gzip bzip2" -d 'compression of CSV and JSON (default: by the first bytes)'
 complete -c bleepstore -n '_shtab_bleepstore_using sql' -l no-header -d 'the first line of CSV is a row, and the columns are _1, _2 ...'
-complete -c bleepstore -n '_shtab_bleepstore_using sql' -l delimiter -x -d 'character between the values of CSV, or '"'"'tab'"'"' (default: by the first line)'
+complete -c bleepstore -n '_shtab_bleepstore_using sql' -l delimiter -x -d 'character between the values of CSV, or '"'"'tab'"'"' (default: by the first rows)'
+complete -c bleepstore -n '_shtab_bleepstore_using sql' -l encoding -x -d 'character set of CSV, such as windows-1250 (default: by the first bytes)'
+complete -c bleepstore -n '_shtab_bleepstore_using sql' -l skip-lines -x -d 'number of lines above the header of CSV (default: a title and a line sep=; are skipped)'
 complete -c bleepstore -n '_shtab_bleepstore_using sql' -l csv -d 'print CSV, without a header line'
 complete -c bleepstore -n '_shtab_bleepstore_using sql' -l json -d 'print a JSON object in each line'
 complete -c bleepstore -n '_shtab_bleepstore_using sql' -l endpoint -x -d 'URL of the server, as its clients use it (default: $AWS_ENDPOINT_URL, else from the configuration)'

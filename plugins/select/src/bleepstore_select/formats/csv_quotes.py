@@ -30,8 +30,20 @@ class QuoteCheck:
         one_line = f"{quote}{in_line}(?:{escaped_in_line}{in_line})*+{quote}"
         without_line_ends = f"[^{quote}]*+(?:(?:{in_unquoted_field}|{one_line})[^{quote}]*+)*+"
         self._next_multiline = re.compile(f"({without_line_ends})({field}|.*)".encode(), re.DOTALL)
+        self._regular = re.compile(rf"[^{quote}]*+(?:(?:{fields})[^{quote}]*+)*+".encode(), re.DOTALL)
+        self._is_doubled = escape == quote
+        self._other_bytes = bytes(range(256)).translate(None, self._quote + b"\r\n")
         self._field = re.compile(field.encode(), re.DOTALL)
         self._valid = re.compile(valid.encode(), re.DOTALL)
+
+    def is_simple(self, text: bytes) -> bool:
+        """A fast test for valid lines that each hold one record. Such lines can also fail it."""
+        if not self._quote or self._quote not in text:
+            return True
+        if not self._is_doubled or not self._quoted_delimiters:
+            return False
+        unpaired = text.translate(None, self._other_bytes).replace(self._quote * 2, b"")
+        return self._quote not in unpaired and self._regular.fullmatch(text) is not None
 
     def ends_inside(self, text: bytes, *, begins_inside: bool) -> bool:
         """Whether these whole lines end inside a quoted field. Raises QueryError."""

@@ -102,6 +102,9 @@ class CsvTable(Table):
 
     def _keep(self, lines: bytes, kept: list[bytes], *, in_quotes: bool) -> bool:
         """Check the lines and add them to ``kept``. Returns whether they end inside a quoted field."""
+        if not in_quotes and self._quotes.is_simple(lines):
+            kept.append(lines)
+            return False
         ends_inside = self._quotes.ends_inside(lines, begins_inside=in_quotes)
         kept.append(self._quotes.replace_multiline(lines, self._line_ends.in_field, begins_inside=in_quotes))
         return ends_inside

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from bleepstore_select.sql.syntax_tree import Node
 
 _INTEGER = re.compile(r"[+-]?[0-9]{1,18}")
-_DECIMAL = re.compile(r"[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+)?")
+_DECIMAL = re.compile(r"[+-]?([0-9]++\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+)?")
 _FORMATTED = re.compile(r"[-+$€£\s]*[0-9][0-9.,'\s]*[$€£%]?")
 
 

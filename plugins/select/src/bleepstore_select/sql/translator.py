@@ -23,7 +23,7 @@ from bleepstore_select.sql.typed_values import (
 
 MAX_SQL = 4_000_000
 MAX_DIGITS = 38
-MIN_SCALE, MAX_SCALE = 10, 18
+MIN_SCALE, MAX_SCALE = 10, 28
 _WILDCARDS = ("[*]", ".*")
 _CONSTANTS = {
     "TRUE": Value("true", "bool"),
@@ -43,6 +43,7 @@ class Translator:
         """SQL of the aggregates. The items refer to them as ``a0``, ``a1`` ..."""
         self.notes: dict[str, None] = {}
         """Sentences about columns that are compared as text, each once."""
+        self._noted: set[tuple[tuple[Step, ...], bool]] = set()
         self._aggregate_allowed = False
         self._plain_column: Node | None = None
 
@@ -118,10 +119,12 @@ class Translator:
             return
         for argument, operand in zip(node.arguments, operands, strict=True):
             for column in text_order.text_columns(argument) if operand.type == "text" else ():
+                with_number = len(types) > 1
+                if (column.path, with_number) in self._noted:
+                    continue
+                self._noted.add((column.path, with_number))
                 sample = self._table.sample(self._path(column))
-                if sample is not None and (
-                    text := text_order.note(column, sample, with_number=len(types) > 1)
-                ):
+                if sample is not None and (text := text_order.note(column, sample, with_number=with_number)):
                     self.notes[text] = None
 
     def _in_array(self, value: Value, array: Node) -> Value:

@@ -225,7 +225,8 @@ def _compare_json(left: Value, operator: str, right: Value) -> str:
     other = right.type if left.type == "json" else left.type
     if other in ("text", "bool"):
         return as_type(f"('{SQL_TYPES[other]}')", SQL_TYPES[other])
-    if other in ("number", "decimal"):
+    exceeds_64_bits = other == "int" and "HUGEINT" in left.sql + right.sql
+    if other in ("number", "decimal") or exceeds_64_bits:
         left, right = (
             Value(json_scalar(v.sql, JSON_NUMBERS, "VARCHAR"), "number") if v.type == "json" else v
             for v in (left, right)
