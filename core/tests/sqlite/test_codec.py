@@ -22,6 +22,7 @@ from bleepstore.metadata import (
     object_annotations,
     rename_commands,
     replication_commands,
+    write_times,
 )
 from bleepstore.metadata.codec import _RECORDS, Undecodable, decode, decode_command, encode
 from bleepstore.metadata.commands import (
@@ -52,6 +53,7 @@ COMMANDS = [
         object_annotations,
         rename_commands,
         replication_commands,
+        write_times,
     )
     for kind in vars(module).values()
     if isinstance(kind, type) and issubclass(kind, Command) and kind is not Command
