@@ -29,6 +29,9 @@ Application = Callable[
     Awaitable[None],
 ]
 
+CANCEL_TIMEOUT = 2.0
+"""Seconds for which a cancelled caller waits until the application has ended its request."""
+
 log = logging.getLogger("bleepstore.client")
 
 
@@ -73,10 +76,15 @@ class AsgiTransport(Transport):
             "server": None,
         }
         call = _Call()
-        call.start(self._application, scope)
+        task = call.start(self._application, scope)
         try:
             await call.feed(request.body)
             await call.until(lambda: call.status or call.ended)
+        except asyncio.CancelledError:
+            await call.aclose()
+            # If the server stops, it closes its engines next. The request must not find them closed.
+            await asyncio.wait((task,), timeout=CANCEL_TIMEOUT)
+            raise
         except BaseException:
             await call.aclose()
             raise
@@ -106,10 +114,11 @@ class _Call:
         """Whether the reply began before the whole body was sent."""
         self._gone = False
 
-    def start(self, application: Application, scope: Message) -> None:
+    def start(self, application: Application, scope: Message) -> asyncio.Task[None]:
         task = asyncio.create_task(self._run(application, scope), name="client request")
         self._running.add(task)
         task.add_done_callback(self._running.discard)
+        return task
 
     async def _run(self, application: Application, scope: Message) -> None:
         try:
