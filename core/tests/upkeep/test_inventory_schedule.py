@@ -76,6 +76,18 @@ async def test_daily_report_is_written_once_after_each_midnight(services, store,
     assert await manifests() == ["daily/2026-01-03T00-00Z", "daily/2026-01-06T00-00Z"]
 
 
+async def test_late_report_is_named_by_a_whole_hour(services, store, reports, configure, manifests):
+    await configure(configuration())
+    await InventorySchedule().round(services)
+    store.now = MIDNIGHT + (3 * 60 + 41) * 60_000
+    await InventorySchedule().round(services)
+    assert await manifests() == ["daily/2026-01-03T03-00Z"]
+    _, symlink = await services.metadata.object(
+        reports.name, "bucket/daily/hive/dt=2026-01-03-03-00/symlink.txt"
+    )
+    assert symlink is not None
+
+
 async def test_weekly_report_is_written_on_sundays(services, store, configure, manifests):
     await configure(configuration("weekly", "Weekly"))
     schedule = InventorySchedule()

@@ -24,6 +24,7 @@ from bleepstore.upkeep.reports.report_writes import FAULTS, authorize_report, pu
 PIECE = 1024 * 1024
 """Bytes of a data file that are read at once."""
 MINUTE = 60_000
+HOUR = 60 * MINUTE
 """Milliseconds."""
 
 
@@ -65,8 +66,9 @@ class ReportObjects:
         columns: Sequence[str],
         data: Sequence[tuple[str, DataFile]],
         started: int,
+        step: int,
     ) -> str:
-        """Put the other objects. Returns the key of the manifest."""
+        """Put the other objects. Returns the key of the manifest. ``step``: see :meth:`_free_time`."""
         manifest = {
             "sourceBucket": source,
             "destinationBucket": f"{ARN}{self._destination.name}",
@@ -79,7 +81,7 @@ class ReportObjects:
         content = json.dumps(manifest, indent=2).encode()
         checksum = hashlib.md5(content, usedforsecurity=False).hexdigest()
         names = "\n".join(f"s3://{self._destination.name}/{key}" for key, _ in data)
-        at = await self._free_minute(started)
+        at = await self._free_time(started, step)
         await self._put(
             f"{self._folder}hive/dt={at:%Y-%m-%d-%H-%M}/symlink.txt", names.encode(), "text/plain"
         )
@@ -90,14 +92,15 @@ class ReportObjects:
     def _dated(self, at: datetime, name: str) -> str:
         return f"{self._folder}{at:%Y-%m-%dT%H-%MZ}/{name}"
 
-    async def _free_minute(self, started: int) -> datetime:
-        """The minute that names the report, or the next one without a report."""
+    async def _free_time(self, started: int, step: int) -> datetime:
+        """The whole MINUTE or HOUR that names the report, or the next one without a report."""
+        started -= started % step
         while True:
             at = datetime.fromtimestamp(started // 1000, UTC)
             manifest = self._dated(at, "manifest.json")
             if (await self._services.metadata.object(self._destination.name, manifest))[1] is None:
                 return at
-            started += MINUTE
+            started += step
 
     async def _put(self, key: str, content: bytes | AsyncIterator[bytes], content_type: str) -> None:
         stored = await put_report(

@@ -34,7 +34,7 @@ from bleepstore.metadata import BucketRecord
 from bleepstore.upkeep.lifecycle import LIFECYCLE
 from bleepstore.upkeep.reports.inventory_configuration import NEEDS_PYARROW, Inventory, can_write
 from bleepstore.upkeep.reports.inventory_files import DataFile, Job, columns_of
-from bleepstore.upkeep.reports.inventory_objects import ReportObjects
+from bleepstore.upkeep.reports.inventory_objects import HOUR, MINUTE, ReportObjects
 from bleepstore.upkeep.reports.inventory_rows import copy_versions
 from bleepstore.upkeep.reports.report_writes import FAULTS, problem_of
 from bleepstore.values import dataclass
@@ -66,8 +66,14 @@ class Report:
     seconds: float
 
 
-async def write_report(services: Services, bucket: BucketRecord, inventory: Inventory) -> Report:
-    """Write a report of the current state of ``bucket``. Raises ReportFailed, and leaves no data then."""
+async def write_report(
+    services: Services, bucket: BucketRecord, inventory: Inventory, *, is_scheduled: bool = False
+) -> Report:
+    """Write a report of the current state of ``bucket``. Raises ReportFailed, and leaves no data then.
+
+    A scheduled report is named by a whole hour: AWS's tables for Athena look only for such partitions.
+    """
+    step = HOUR if is_scheduled else MINUTE
     begun, started = monotonic(), services.clock()
     if not can_write(inventory.format):
         raise ReportFailed(NEEDS_PYARROW)
@@ -83,7 +89,7 @@ async def write_report(services: Services, bucket: BucketRecord, inventory: Inve
             await copy_versions(services, bucket, folder / VERSIONS, inventory.prefix, older=inventory.older)
             files = await _format(services, bucket, inventory, folder, columns)
             data = await objects.put_data([(folder / file.name, file) for file in files])
-            manifest = await objects.put_manifest(bucket.name, inventory.format, columns, data, started)
+            manifest = await objects.put_manifest(bucket.name, inventory.format, columns, data, started, step)
     except FAULTS as fault:
         await objects.remove()
         raise ReportFailed(problem_of(fault)) from fault

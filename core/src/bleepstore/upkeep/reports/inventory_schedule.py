@@ -105,7 +105,7 @@ class InventorySchedule:
         try:
             async with self._turn:
                 services.report("inventory", f"writing report {name}")
-                report = await write_report(services, bucket, inventory)
+                report = await write_report(services, bucket, inventory, is_scheduled=True)
         except (ReportFailed, MetadataBusy, MetadataFull, MetadataUnavailable) as error:
             reason = str(error)
             if self._failed.get(place, (0, ""))[1] != reason:
