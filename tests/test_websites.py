@@ -17,6 +17,7 @@ from warm_server import WarmServer
 HOST = "www.site.example"
 INDEX = {"IndexDocument": {"Suffix": "index.html"}}
 PAGES = ("index.html", "404.html", "docs/index.html", "/other.example/index.html", "_bleepstore/health")
+ODD = tuple(f"{folder}/index.html" for folder in ("a b", "c+d", "é", "100%", "q?#", "\\x"))
 PRIVATE = ("private/index.html", "private/404.html")
 
 
@@ -43,7 +44,7 @@ def s3(server):
         "s3", endpoint_url=server.url, config=Config(parameter_validation=False, signature_version="s3v4")
     )
     s3.create_bucket(Bucket="site")
-    for key in (*PAGES, *PRIVATE):
+    for key in (*PAGES, *ODD, *PRIVATE):
         s3.put_object(Bucket="site", Key=key, Body=key.encode(), ContentType="text/html")
     for key in ("moved", "private/moved"):
         s3.put_object(Bucket="site", Key=key, Body=b"x", WebsiteRedirectLocation="/docs/")
@@ -101,6 +102,19 @@ def visit(server, configure):
 def test_path_gets_page_redirect_or_error_document(visit, path, status, result):
     assert visit(path)[:2] == (status, result)
     assert visit(path, "HEAD")[0] == status
+
+
+@pytest.mark.parametrize("path", ["a%20b", "a+b", "c+d", "c%2Bd", "%C3%A9", "100%25", "q%3F%23", "%5Cx"])
+def test_redirect_of_odd_folder_leads_to_its_index(visit, path):
+    assert visit(f"/{path}")[:2] == (302, f"/{path}/")
+    status, page, _ = visit(f"/{path}/")
+    assert (status, page in ODD) == (200, True)
+
+
+def test_rules_keep_plus_signs_and_encode_percent_signs(visit, configure):
+    configure(**with_rule({"KeyPrefixEquals": "é x/"}, ReplaceKeyPrefixWith="100% ü%2F"))
+    for prefix in ("%C3%A9%20x", "%C3%A9+x"):
+        assert visit(f"/{prefix}/a+b%2B%3F")[:2] == (301, f"http://{HOST}/100%25%20%C3%BC%2Fa+b%2B%3F")
 
 
 def test_host_matches_with_any_port_and_case(visit):
@@ -192,6 +206,8 @@ def test_logs_of_server_and_bucket_have_requested_path(visit, server, s3):
     s3.create_bucket(Bucket="logs")
     target = {"TargetBucket": "logs", "TargetPrefix": ""}
     s3.put_bucket_logging(Bucket="site", BucketLoggingStatus={"LoggingEnabled": target})
+    visit("/a+b/", "HEAD")
+    visit("/put", "PUT")
     visit("/logged")
 
     def logs():
@@ -203,6 +219,11 @@ def test_logs_of_server_and_bucket_have_requested_path(visit, server, s3):
     while not all(re.search("logged.*NoSuchKey", log) for log in logs()):
         assert time.monotonic() < deadline
         time.sleep(0.1)
+    assert re.findall(r"WEBSITE\S+ \S+ \S+ \S+", next(logs())) == [
+        'WEBSITE.HEAD.OBJECT a%20b/index.html "HEAD /a+b/',
+        'WEBSITE.PUT.OBJECT put "PUT /put',
+        'WEBSITE.GET.OBJECT logged "GET /logged',
+    ]
 
 
 def with_rule(condition=None, **redirect):

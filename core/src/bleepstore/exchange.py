@@ -294,6 +294,7 @@ class Exchange:
         "headers",
         "host",
         "host_id",
+        "is_website",
         "key",
         "method",
         "now",
@@ -362,6 +363,8 @@ class Exchange:
     deletions: Sequence[tuple[str, str | None, str]]
     """Key, version id and error code (or ``""``) of each deletion of a DeleteObjects. Set only if the bucket
     has an access log."""
+    is_website: bool
+    """Set only for a request to a host of ``server.websites``."""
 
     @property
     def identity(self) -> Identity:

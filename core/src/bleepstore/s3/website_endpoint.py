@@ -9,6 +9,7 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/WebsiteHosting.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache
 from html import escape
@@ -79,6 +80,9 @@ class WebsiteEndpoint:
             return await self._pipeline(x)
         x.services, x.bucket_name, x.query, x.authentication = self._services, site.bucket, {}, _ANONYMOUS
         x.headers = _without(x.headers, ("authorization", "x-amz-"))
+        x.is_website = True
+        with suppress(S3Error):  # for logs. A request that needs the key gets the error later
+            x.key = _key(x.raw_path)
         if x.method in _READS:
             x.operation = _READS[x.method]
         try:

@@ -158,6 +158,8 @@ def _requester(identity: Identity) -> str:
 def _operation(x: Exchange, reply: EndedReply) -> str:
     if x.method == "OPTIONS":
         return "REST.OPTIONS.PREFLIGHT"
+    if getattr(x, "is_website", False):
+        return f"WEBSITE.{_word(x.method)}.OBJECT"
     if not reply.operation:
         return f"REST.{_word(x.method)}.{'BUCKET' if x.key is None else 'OBJECT'}"
     row = x.operation
