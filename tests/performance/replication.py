@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures bucket replication. All servers run on this machine and share its processors.
 
-    python tests/performance/replication.py [--only catch_up backlog put] [--baseline COMMIT]
+    python tests/performance/replication.py [--only catch_up backlog put rules] [--baseline COMMIT]
 
 It prints JSON. An outage is a target that is stopped with SIGSTOP. Needs wrk.
 
@@ -12,6 +12,9 @@ It prints JSON. An outage is a target that is stopped with SIGSTOP. Needs wrk.
 - ``put``: PUTs of 1 KB per second in a versioned bucket without a rule, with a rule in an outage, and with
   a rule whose target works. With ``--baseline``, also in a bucket of the code of that commit. ``cpu_us`` is
   the processor time of the source per PUT, which depends less on other programs.
+- ``rules``: 1,000 buckets with a rule for one target. The source's processor time and open files while it is
+  idle, the cost of the status, and the requests that a target gets while it answers all of them with 503.
+  With ``--baseline``, the source runs the code of that commit.
 """
 
 from __future__ import annotations
@@ -39,6 +42,7 @@ sys.path += [str(TESTS / name) for name in ROOMS]
 
 import wrk  # noqa: E402
 from aws import EMULATORS, Endpoint, minio  # noqa: E402
+from faulty_http import faulty, refused  # noqa: E402
 from fill_store import fill  # noqa: E402
 from keyspace import FLAT  # noqa: E402
 from presigned import Presigner  # noqa: E402
@@ -239,7 +243,46 @@ def put_rates(folder: Path, options: argparse.Namespace) -> dict[str, Any]:
     }
 
 
-PARTS = {"catch_up": catch_up, "backlog": backlog, "put": put_rates}
+def many_rules(folder: Path, options: argparse.Namespace) -> dict[str, Any]:
+    code = environment_of(options.baseline, folder / "baseline") if options.baseline else {}
+    relaxed = {"metadata": {"durability": "relaxed"}}
+    with bleepstore(folder, settings=relaxed) as copy, faulty(copy.url) as proxy:
+        targets = {"far": target(proxy.endpoint, versioned_bucket(endpoint(copy).client()))}
+        with bleepstore(
+            folder, settings={**relaxed, "replication": {"targets": targets}}, code=code
+        ) as source:
+            s3, pid = endpoint(source).client(), endpoint(source).pid
+            buckets = [versioned_bucket(s3) for _ in range(options.rules)]
+            for bucket in buckets:
+                put_rules(s3, bucket, rule("far"))
+
+            def cost(work: Callable[[], object]) -> float:
+                before = cpu_seconds([pid])
+                work()
+                return round(cpu_seconds([pid]) - before, 2)
+
+            def write_to_all() -> None:
+                with S3Client(source.port) as client:
+                    for bucket in buckets:
+                        client.ask("PUT", f"/{bucket}/{bucket}", b"1")
+
+            def status() -> None:
+                with S3Client(source.port) as client:
+                    assert client.ask("GET", "/_bleepstore/v1/replication").status == 200
+
+            write_to_all()
+            seconds_until_empty(source)
+            results = {"open_files": len([*Path(f"/proc/{pid}/fd").iterdir()]), "status_cpu_s": cost(status)}
+            results["idle_percent"] = round(10 * cost(lambda: time.sleep(10)), 1)
+            proxy.arm(refused(503, "ServiceUnavailable"), times=10**9)
+            write_to_all()
+            time.sleep(20)
+            before = len(proxy.seen)
+            results["outage_percent"] = round(100 / 15 * cost(lambda: time.sleep(15)), 1)
+            return {**results, "outage_requests_in_15_s": len(proxy.seen) - before}
+
+
+PARTS = {"catch_up": catch_up, "backlog": backlog, "put": put_rates, "rules": many_rules}
 
 
 def main() -> None:
@@ -248,6 +291,7 @@ def main() -> None:
     parser.add_argument("--small", type=int, default=5000, help="objects of 1 KB to catch up with")
     parser.add_argument("--large", type=int, default=16, help="objects of 32 MiB to catch up with")
     parser.add_argument("--keys", type=int, default=200_000, help="keys of the backlog")
+    parser.add_argument("--rules", type=int, default=1000, help="buckets with a rule")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=2)
     parser.add_argument("--baseline", metavar="COMMIT", help="a commit to compare PUTs without a rule with")

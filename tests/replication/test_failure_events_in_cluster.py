@@ -16,12 +16,10 @@ DENY = {"Effect": "Deny", "Principal": {"Service": "s3.amazonaws.com"}, "Action"
 def test_reason_appears_when_the_last_node_is_upgraded(tmp_path):
     with listening(Faults(lambda request: error_of(200))) as hook:
         settings = {"notifications": {"targets": {"hook": {"type": "webhook", "url": hook.endpoint}}}}
-        with running(
-            tmp_path, None, codes=[environment_of("d012972", tmp_path / "code")], **settings
-        ) as nodes:
+        # The first node by name runs the senders, and that must be a new one.
+        code = {**environment_of("d012972", tmp_path / "code"), "BLEEPSTORE_CLUSTER_NODE_ID": "zzz"}
+        with running(tmp_path, None, codes=[code], **settings) as nodes:
             old, s3 = nodes[0], client(nodes[1])
-            old.stop()  # so that a new node runs the senders
-            old.start()
 
             def failure(bucket):
                 copy = versioned_bucket(s3, f"{bucket}-copy")

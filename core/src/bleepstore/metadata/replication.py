@@ -177,6 +177,15 @@ class ReplicationReads(ABC):
     async def targets(self, bucket: int | None = None) -> Sequence[TargetState]:
         """The targets of one bucket, or of all buckets."""
 
+    async def active_targets(self) -> tuple[int, Sequence[TargetState]]:
+        """The number of all targets, and those that have work, have a walk, or do not work.
+
+        It is called several times a second. The default reads all :meth:`targets`.
+        """
+        targets = await self.targets()
+        active = [t for t in targets if t.has_work or t.walked is not None or t.state != WORKING]
+        return len(targets), active
+
     @abstractmethod
     async def queued_keys(self, bucket: int, target: str, state: str, *, after: str, limit: int) -> list[str]:
         """The keys that have queued versions with this state, in their order."""

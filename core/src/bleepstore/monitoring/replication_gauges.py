@@ -16,6 +16,7 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataBusy, MetadataUnavailable
 from bleepstore.metadata.replication import WORKING
 from bleepstore.monitoring.replication_status import DISABLED, RuleStatus, rule_statuses
+from bleepstore.turns import in_turns
 
 if TYPE_CHECKING:
     from prometheus_client.core import Metric
@@ -68,7 +69,7 @@ class ReplicationCounts:
         begun, metadata = self._clock(), self._services.metadata
         targets = () if metadata.replication is None else await metadata.replication.targets()
         statuses: list[RuleStatus] = []
-        for bucket, name in {target.bucket: target.bucket_name for target in targets}.items():
+        async for bucket, name in in_turns({target.bucket: target.bucket_name for target in targets}.items()):
             of_bucket = await rule_statuses(metadata, bucket, name, self._services.clock())
             statuses += (status for status in of_bucket if status.state != DISABLED)
             if len(statuses) >= MAX_RULES:

@@ -6,25 +6,22 @@ Both are written by S3 requests. Those to this server use no socket, and their c
 
 from __future__ import annotations
 
-import ssl
 from collections.abc import AsyncIterable, Mapping, MutableMapping
 from functools import partial
 from typing import Any
 from xml.etree.ElementTree import Element
 
-from bleepstore import __version__
 from bleepstore.access import ServiceCaller
 from bleepstore.auth.named_buckets import is_named
 from bleepstore.auth.regions import default_region
 from bleepstore.auth.service_writes import as_service, may_accept_replicas
-from bleepstore.client import AsgiTransport, Client, ClientError, HttpTransport
+from bleepstore.client import AsgiTransport, Client, ClientError
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
 from bleepstore.replication.failure_reasons import unusable
+from bleepstore.replication.remote_target import USER_AGENT, remote_target
 from bleepstore.replication.replica_protocol import IDENTITY, SCOPE_SERVICES, identity
 from bleepstore.replication.target_settings import ReplicationTarget, replication_settings
-
-USER_AGENT = f"BleepStore-replication/{__version__}"
 
 
 class Destination:
@@ -50,13 +47,11 @@ class Destination:
 
     async def probe(self) -> None:
         """Check that the bucket exists and has versioning, and find out which server has it. Only reads."""
-        headers = {**self._headers, IDENTITY: "?"}
-        root, reply = await self.client.document_and_headers(
-            "GET", f"/{self.bucket}", {"versioning": ""}, headers=headers
-        )
-        if root.findtext("{*}Status") != "Enabled":
-            raise unusable("Destination bucket must have versioning enabled.", "DstBucketUnversioned")
-        self.identity = reply.get(IDENTITY, "")[:64]
+        self.identify(await probe_bucket(self.client, self.bucket, self._headers))
+
+    def identify(self, identity: str) -> None:
+        """Take the result of :func:`probe_bucket`."""
+        self.identity = identity
         if self.identity == self._source:
             raise unusable("Destination bucket cannot be the same as the source bucket.")
 
@@ -105,13 +100,23 @@ class Destination:
         await self.client.aclose()
 
 
+async def probe_bucket(client: Client, bucket: str, headers: Mapping[str, str]) -> str:
+    """The identity of a bucket, or ``""`` if its server is not a BleepStore. Raises ClientError."""
+    root, reply = await client.document_and_headers(
+        "GET", f"/{bucket}", {"versioning": ""}, headers={**headers, IDENTITY: "?"}
+    )
+    if root.findtext("{*}Status") != "Enabled":
+        raise unusable("Destination bucket must have versioning enabled.", "DstBucketUnversioned")
+    return reply.get(IDENTITY, "")[:64]
+
+
 async def open_destination(services: Services, source: BucketRecord, name: str) -> Destination:
     """The destination with this name, if ``source`` may use it. It sends no request. Raises ClientError."""
     own = identity(services.metadata.store_id, source.id)
-    target = replication_settings(services.settings).targets.get(name)
-    if target is not None:
+    if (remote := remote_target(services, name)) is not None:
+        target = replication_settings(services.settings).targets[name]
         _check_source(services, source, name, target)
-        client = _remote_client(services, name, target)
+        client = remote.client()
         return Destination(client, target.bucket or name, source=own, keep_encryption=target.keep_encryption)
     bucket, caller = await services.metadata.bucket(name), ServiceCaller(source.name, source.owner)
     if bucket is None or not await may_accept_replicas(services, caller, bucket):
@@ -141,14 +146,3 @@ def _check_source(services: Services, source: BucketRecord, name: str, target: R
     if not is_source:
         message = f"The bucket is not one of the sources of the replication target {name}."
         raise unusable(message, "DstPutObjectNotPermitted")
-
-
-def _remote_client(services: Services, name: str, target: ReplicationTarget) -> Client:
-    try:
-        tls = None if target.ca_file is None else ssl.create_default_context(cafile=target.ca_file)
-    except OSError as error:
-        raise unusable(f"replication.targets.{name}.ca_file cannot be read: {error.strerror}.") from error
-    parallel = replication_settings(services.settings).parallel
-    # A PUT or DELETE that is sent twice makes two versions.
-    transport = HttpTransport(target.url, tls, max_idle=parallel, repeats_writes=False)
-    return Client(transport, target.access_key, target.secret_key, target.region, user_agent=USER_AGENT)

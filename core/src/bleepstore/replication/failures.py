@@ -8,15 +8,15 @@ from __future__ import annotations
 from bleepstore.client import ClientError
 from bleepstore.client.transport import REPLY_ABORTED, UNREACHABLE
 from bleepstore.errors import S3Error
-from bleepstore.replication.failure_reasons import UNUSABLE
+from bleepstore.replication.failure_reasons import KEY_ERRORS, NO_CREDENTIALS, UNUSABLE
 from bleepstore.storage import StorageFault, Unavailable
 
 MAX_MESSAGE = 500
 """Characters of a target's message that are kept."""
 _TEMPORARY = frozenset({"RequestTimeout", "OperationAborted", "ConditionalRequestConflict", "NoSuchUpload"})
-_OF_TARGET = frozenset(
-    {"InvalidAccessKeyId", "RequestTimeTooSkewed", "AuthorizationHeaderMalformed", "NoSuchBucket", UNUSABLE}
-)
+_BUSY = frozenset({"InternalError", "SlowDown", "ServiceUnavailable"})
+"""They can have the status 200, because CompleteMultipartUpload begins its reply before it has a result."""
+_OF_TARGET = KEY_ERRORS | {"RequestTimeTooSkewed", "AuthorizationHeaderMalformed", "NoSuchBucket", UNUSABLE}
 
 
 def is_temporary(error: Exception) -> bool:
@@ -25,14 +25,14 @@ def is_temporary(error: Exception) -> bool:
         return isinstance(error, Unavailable)
     if error.status in (501, 507):  # not implemented, and a full disk
         return False
-    return error.status >= 500 or error.status in (408, 429) or error.code in _TEMPORARY
+    return error.status >= 500 or error.status in (408, 429) or error.code in _TEMPORARY | _BUSY
 
 
 def concerns_target(error: Exception) -> bool:
     """Whether requests for other versions would get the same error."""
     if not isinstance(error, ClientError):
         return False
-    return error.code in (*_OF_TARGET, UNREACHABLE, REPLY_ABORTED)
+    return error.code in (*_OF_TARGET, UNREACHABLE, REPLY_ABORTED, NO_CREDENTIALS)
 
 
 def is_denial(error: Exception) -> bool:

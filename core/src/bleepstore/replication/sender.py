@@ -11,11 +11,11 @@ import asyncio
 import contextlib
 import logging
 import random
+from collections import defaultdict
 from collections.abc import Iterator
 from time import monotonic
 
 from bleepstore.client import ClientError
-from bleepstore.client.http_transport import MAX_IDLE_TIME
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable, Refused
 from bleepstore.metadata.replication import (
@@ -31,6 +31,7 @@ from bleepstore.metadata.replication import (
 from bleepstore.metadata.replication_commands import WalkExisting
 from bleepstore.replication import failures
 from bleepstore.replication.destination import Destination
+from bleepstore.replication.remote_target import BUSY_BUCKETS
 from bleepstore.replication.sender_link import TargetLink
 from bleepstore.replication.sender_pacing import Pacing
 from bleepstore.replication.target_settings import replication_settings
@@ -52,8 +53,13 @@ class Share:
     """What all senders of one account share, so that more rules do not give it more of the server."""
 
     def __init__(self, services: Services) -> None:
-        self.local_slots = asyncio.Semaphore(replication_settings(services.settings).parallel)
+        parallel = replication_settings(services.settings).parallel
+        self.local_slots = asyncio.Semaphore(parallel)
         """For the keys that are being sent to buckets of this server."""
+        self.remote_slots = defaultdict[str, asyncio.Semaphore](
+            lambda: asyncio.Semaphore(BUSY_BUCKETS * parallel)
+        )
+        """The same for each target on another server."""
         self.walk = asyncio.Lock()
 
 
@@ -69,8 +75,9 @@ class Sender:
         self._link = TargetLink(services, target)
         self._pacing = Pacing(settings.retry_interval / 1000)
         self._tasks = asyncio.TaskGroup()
-        is_remote = target.target in settings.targets
-        self._slots = asyncio.Semaphore(settings.parallel) if is_remote else share.local_slots
+        self._slots = asyncio.Semaphore(settings.parallel)
+        self.remote = self._link.remote
+        self._shared_slots = share.local_slots if self.remote is None else share.remote_slots[target.target]
         self._walk_turn = share.walk
         self._has_work, self._has_walk, self._reconfigured = asyncio.Event(), asyncio.Event(), asyncio.Event()
         self._has_walked = target.walked != ""
@@ -80,6 +87,11 @@ class Sender:
         self._after = {PENDING: "", FAILED: ""}
         """The last key that was begun, for each state."""
         self._retrying: asyncio.Task[None] | None = None
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether it sends a key, or waits for its target."""
+        return bool(self._active) or self._pacing.halt is not None
 
     def wake(self, target: TargetState) -> None:
         """Pass the latest stored state of the target."""
@@ -94,20 +106,17 @@ class Sender:
 
     async def run(self) -> None:
         """Send until cancelled."""
-        try:
-            async with self._tasks:
-                self._tasks.create_task(self._walk())
-                while True:
-                    if not await _is_set_within(self._has_work, MAX_IDLE_TIME):
-                        await self._link.close_idle()
-                        continue
-                    self._has_work.clear()
-                    with self._halting():
-                        await self._send_queue()
-                    if self._pacing.halt is not None:
-                        await self._wait_for_target(self._pacing.halt)
-        finally:
-            await self._link.disconnect()
+        if self._target.walked == "":  # a new configuration
+            self._link.retry_now()
+        async with self._tasks:
+            self._tasks.create_task(self._walk())
+            while True:
+                await self._has_work.wait()
+                self._has_work.clear()
+                with self._halting():
+                    await self._send_queue()
+                if self._pacing.halt is not None:
+                    await self._wait_for_target(self._pacing.halt)
 
     @contextlib.contextmanager
     def _halting(self) -> Iterator[None]:
@@ -123,12 +132,13 @@ class Sender:
         """Record the error, and pause. A new configuration ends the pause."""
         state = DOWN if failures.is_temporary(error) else REFUSING
         if not failures.is_denial(error):
-            await self._link.disconnect()
+            self._link.disconnect()
         with contextlib.suppress(*BUSY):
-            await self._link.record(state, failures.message(error))
+            await self._link.record(state, error)
             if state == REFUSING and not self._link.is_connected:
                 await self._fail_one(error)
-        await _is_set_within(self._reconfigured, self._pacing.next_pause(state))
+        pause, shared = self._pacing.next_pause(state), self._link.shared_pause(error)
+        await _is_set_within(self._reconfigured, pause if shared is None else shared)
         self._pacing.halt = None
         if state == REFUSING:
             self._pacing.retry_now()
@@ -175,6 +185,7 @@ class Sender:
             return
         if self._reconfigured.is_set():
             self._reconfigured.clear()
+            self._link.retry_now()
             self._pacing.retry_now()
         if self._link.state != WORKING and not self._target.has_work:  # no write can show that it works
             await self._link.connect()
@@ -235,19 +246,20 @@ class Sender:
         """Start a task for a key as soon as a slot is free, unless the key may not be sent then."""
         if not self._is_free(key):
             return None
-        await self._slots.acquire()
-        task = None
-        try:
+        with contextlib.ExitStack() as slots:
+            for limit in (self._slots, self._shared_slots):
+                await limit.acquire()
+                slots.callback(limit.release)
             if self._may_begin(state):
                 destination = await self._link.connect(is_retry=is_retry)
                 if self._is_free(key):
                     self._active.add(key)
                     self._after[state] = key
                     task = self._tasks.create_task(self._send_in_slot(destination, key))
-        finally:
-            if task is None:
-                self._slots.release()
-        return task
+                    held = slots.pop_all()
+                    task.add_done_callback(lambda _: held.close())  # also if it is cancelled before it begins
+                    return task
+        return None
 
     async def _send_in_slot(self, destination: Destination, key: str) -> None:
         try:
@@ -256,7 +268,6 @@ class Sender:
             self._pacing.pause_key(key)
         finally:
             self._active.discard(key)
-            self._slots.release()
             await self._link.release(destination)
 
     # --- the versions of a key ----------------------------------------------------------------------

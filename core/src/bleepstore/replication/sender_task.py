@@ -1,10 +1,11 @@
-"""The background task that runs a sender for each target of each bucket."""
+"""The background task that runs a sender for each target of each bucket, while it has something to do."""
 
 from __future__ import annotations
 
 import asyncio
 import logging
-from typing import TYPE_CHECKING
+from time import monotonic
+from typing import TYPE_CHECKING, TypeAlias
 
 from bleepstore.exchange import Services
 from bleepstore.metadata.replication import WORKING, ReplicationReads, TargetState
@@ -12,6 +13,7 @@ from bleepstore.shares import ACCOUNT
 from bleepstore.turns import in_turns
 
 if TYPE_CHECKING:
+    from bleepstore.replication.remote_target import RemoteTarget
     from bleepstore.replication.sender import Sender, Share
 
 POLL_INTERVAL = 0.2
@@ -20,6 +22,11 @@ IDLE_INTERVAL = 1.0
 """The same while no bucket has a rule."""
 RESTART_PAUSE = 15.0
 """Seconds after which a sender that has raised an error is started again."""
+LINGER = 60.0
+"""Seconds after which a sender without work ends."""
+
+Place: TypeAlias = tuple[int, str]
+"""The id of a bucket, and the name of a target."""
 
 log = logging.getLogger("bleepstore.replication")
 
@@ -27,25 +34,37 @@ log = logging.getLogger("bleepstore.replication")
 async def run_senders(services: Services) -> None:
     """Start, wake and stop senders until cancelled. Raises the errors of the engine."""
     reads = services.metadata.replication
-    running: dict[tuple[int, str], tuple[Sender, asyncio.Task[None]]] = {}
+    running: dict[Place, tuple[Sender, asyncio.Task[None]]] = {}
+    woken_at: dict[Place, float] = {}
     shares: dict[str, Share] = {}
+    remotes: set[RemoteTarget] = set()
     try:
         while reads is not None:
-            targets = {(state.bucket, state.target): state for state in await reads.targets()}
-            for place, (_, task) in list(running.items()):
-                if task.done() or place not in targets:
-                    await _stop([running.pop(place)[1]])
+            total, states = await reads.active_targets()
+            targets, now = {(state.bucket, state.target): state for state in states}, monotonic()
+            async for place, (sender, task) in in_turns(list(running.items())):
+                if place not in targets and sender.is_busy:  # it finishes its work, or its rule was removed
+                    of_bucket = await reads.targets(place[0])
+                    targets.update((place, state) for state in of_bucket if state.target == place[1])
+                is_over = place not in targets and (sender.is_busy or now - woken_at[place] > LINGER)
+                if task.done() or is_over:
+                    del running[place], woken_at[place]
+                    await _stop([task])
             async for place, state in in_turns(targets.items()):
                 if place not in running:
                     running[place] = await _start(services, reads, state, shares)
+                    remotes.update(filter(None, [running[place][0].remote]))
                 running[place][0].wake(state)
-            working = sum(state.state == WORKING for state in targets.values())
-            services.report(
-                "replication", f"{working} of {len(targets)} targets work" if targets else "no rules"
-            )
-            await asyncio.sleep(POLL_INTERVAL if targets else IDLE_INTERVAL)
+                woken_at[place] = now
+            for remote in remotes:
+                await remote.close_unused()
+            working = total - sum(state.state != WORKING for state in states)
+            services.report("replication", f"{working} of {total} targets work" if total else "no rules")
+            await asyncio.sleep(POLL_INTERVAL if total else IDLE_INTERVAL)
     finally:
         await _stop([task for _, task in running.values()])
+        for remote in remotes:
+            await remote.aclose()
 
 
 async def _start(

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from importlib.util import find_spec
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from bleepstore.secret import Secret
-from bleepstore.settings import REQUIRED, Duration, Settings, setting
+from bleepstore.http.outgoing_proxy import PROXY_HELP, proxy_for
+from bleepstore.secret import Secret, SecretUrl
+from bleepstore.settings import Duration, Settings, setting
 from bleepstore.values import dataclass
 
 SECTION = "replication"
@@ -20,8 +22,15 @@ class ReplicationTarget:
     endpoint: str = setting("", "URL of the server. The default is AWS S3 in the region.")
     region: str = setting("us-east-1", "Region of the bucket.")
     bucket: str = setting("", "Name of the bucket. The default is the name of the target.")
-    access_key: str = setting(REQUIRED, "Access key id.")
-    secret_key: Secret = setting(REQUIRED, "Secret access key.")
+    access_key: str = setting("", "Access key id.")
+    secret_key: Secret | None = setting(None, "Secret access key.")
+    session_token: Secret | None = setting(None, "Session token, if the keys are temporary.")
+    credential_chain: bool = setting(
+        False,
+        "Instead of keys, use AWS's credential chain: variables, profile, web identity, or the role of the "
+        "container or instance. Needs botocore.",
+    )
+    proxy: SecretUrl | None = setting(None, PROXY_HELP)
     ca_file: Path | None = setting(None, "PEM file with the authorities that sign the server's certificate.")
     keep_encryption: bool = setting(
         True, "Ask the server to encrypt the copies of encrypted objects. false: its own defaults apply."
@@ -45,6 +54,21 @@ class ReplicationTarget:
             raise ValueError(f"endpoint: {self.url!r} is not a URL, such as https://s3.example.com")
         if "/" in self.bucket:
             raise ValueError(f"bucket: {self.bucket!r} is not the name of a bucket")
+        proxy_for(self.proxy, self.url)
+        self._check_keys()
+
+    def _check_keys(self) -> None:
+        if self.credential_chain:
+            if self.access_key or self.secret_key or self.session_token:
+                raise ValueError("credential_chain: remove access_key, secret_key and session_token")
+            if find_spec("botocore") is None:
+                raise ValueError("credential_chain: botocore is not installed: pip install botocore")
+        elif not (self.access_key and self.secret_key):
+            name = "secret_key" if self.access_key else "access_key"
+            raise ValueError(f"{name}: must be set, unless credential_chain is true")
+        token = self.session_token.reveal() if self.session_token else ""
+        if not (token.isascii() and token.isprintable()):
+            raise ValueError("session_token: must be one line of ASCII characters")
 
     @property
     def url(self) -> str:

@@ -1,10 +1,13 @@
 """Sends the bytes of a version to a target: with one request, or with the parts that it was uploaded in.
 
-Each request has a digest, which the target verifies. Only small objects are in memory as a whole.
+Each request has a digest, which the target verifies. Only small objects are in memory as a whole. If neither
+an MD5 nor a checksum is stored, as with SSE-KMS, the bytes are read twice: AWS refuses a write without a
+digest in a bucket with object lock.
 """
 
 from __future__ import annotations
 
+import asyncio
 import base64
 import contextlib
 import hashlib
@@ -14,6 +17,7 @@ from typing import Any
 
 from bleepstore import xml
 from bleepstore.client import ClientError
+from bleepstore.client.transport import REPLY_ABORTED
 from bleepstore.metadata import Checksum, MetadataEngine, ObjectRecord, PartRecord
 from bleepstore.objects.checksums import ALGORITHMS, FULL_OBJECT
 from bleepstore.objects.server_body import MD5
@@ -93,6 +97,8 @@ class VersionUpload:
         md5 = (
             bytes.fromhex(etag) if MD5.fullmatch(etag) and not (encryption and encryption.hides_md5) else None
         )
+        if md5 is None and checksum is None and length > IN_MEMORY:
+            md5 = await self._md5(start, length)
         async with contextlib.aclosing(self._objects.read(record, start, length)) as pieces:
             body = b"".join([piece async for piece in pieces]) if length <= IN_MEMORY else pieces
             if isinstance(body, bytes):
@@ -103,6 +109,13 @@ class VersionUpload:
             return await self._destination.send(
                 "PUT", record.key, query, {**headers, **digests}, body, length
             )
+
+    async def _md5(self, start: int, length: int) -> bytes:
+        digest = hashlib.md5(usedforsecurity=False)
+        async with contextlib.aclosing(self._objects.read(self._record, start, length)) as pieces:
+            async for piece in pieces:
+                await asyncio.to_thread(digest.update, piece)
+        return digest.digest()
 
     async def _send_parts(
         self, parts: Sequence[PartRecord], headers: Mapping[str, str], progress: Progress
@@ -132,6 +145,8 @@ class VersionUpload:
         result, reply = await destination.document(
             "POST", key, {"uploadId": progress.upload}, completing, body
         )
+        if len(result) == 0:  # only the spaces that keep the connection open
+            raise ClientError(502, REPLY_ABORTED, "The reply to CompleteMultipartUpload has no result.")
         return reply.get("x-amz-version-id", ""), (result.findtext("{*}ETag") or "").strip('"')
 
     def _kept_checksum(self, parts: Sequence[PartRecord]) -> Checksum | None:

@@ -7,6 +7,7 @@ older store lacks them.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from typing import Any
 
 from bleepstore.metadata import BucketRecord, ObjectRecord
 from bleepstore.metadata.commands import REPLICATION_LEVEL
@@ -20,6 +21,7 @@ from bleepstore.metadata.replication import (
     REPLICATION,
     TRACKED,
     UNSUPPORTED,
+    WORKING,
     Backlog,
     Copy,
     KeyHistory,
@@ -35,19 +37,25 @@ from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.rows import DELETED_VERSION
 from bleepstore.sqlite.scan import Scan
 
+SHORT_QUEUE = 50
+"""A queue with at most this many versions is counted without a connection of its own."""
 _OF_VERSION = "{0}.bucket_id = ?1 AND {0}.key = ?2 AND {0}.seq = ?3 AND {0}.target = t.target"
 _PROGRESS = f"""
     SELECT t.target, t.state, t.walked < ?2, t.again, q.state, l.seq IS NOT NULL FROM replication_targets t
     LEFT JOIN replication_queue q ON {_OF_VERSION.format("q")}
     LEFT JOIN replication_ledger l ON {_OF_VERSION.format("l")}
     WHERE t.bucket_id = ?1 AND t.enabled"""
-_TARGETS = f"""
+_HAS_WORK = f"""
+    EXISTS (SELECT 1 FROM replication_queue q INDEXED BY replication_queue_by_state
+            WHERE q.bucket_id = t.bucket_id AND q.target = t.target
+            AND q.state IN ('{PENDING}', '{FAILED}'))"""
+_ENABLED = f"""
     SELECT t.bucket_id, b.name, t.target, CAST(t.walked AS TEXT), t.identity, t.state, t.error, t.error_at,
-        EXISTS (SELECT 1 FROM replication_queue q INDEXED BY replication_queue_by_state
-                WHERE q.bucket_id = t.bucket_id AND q.target = t.target
-                AND q.state IN ('{PENDING}', '{FAILED}'))
-    FROM replication_targets t JOIN buckets b ON b.id = t.bucket_id
-    WHERE t.enabled AND t.bucket_id BETWEEN ? AND ? ORDER BY b.name, t.target"""
+        {_HAS_WORK}
+    FROM replication_targets t CROSS JOIN buckets b ON b.id = t.bucket_id WHERE t.enabled"""
+_TARGETS = f"{_ENABLED} AND t.bucket_id BETWEEN ? AND ? ORDER BY b.name, t.target"
+_ACTIVE = f"{_ENABLED} AND (t.walked IS NOT NULL OR t.state != '{WORKING}' OR {_HAS_WORK})"
+_COUNT = "SELECT count(*) FROM replication_targets WHERE enabled"
 _KEYS = """
     SELECT DISTINCT key FROM replication_queue INDEXED BY replication_queue_by_state
     WHERE bucket_id = ? AND target = ? AND state = ? AND key > ? ORDER BY key LIMIT ?"""
@@ -87,6 +95,8 @@ class SqliteReplicationReads(ReplicationReads):
     def __init__(self, reader: Reader, scan: Scan) -> None:
         self._reader = reader
         self._scan = scan
+        self._active: tuple[int, tuple[int, Sequence[TargetState]]] | None = None
+        """The last result of :meth:`active_targets`, after the seq of the store before it."""
 
     async def status(self, bucket: BucketRecord, version: ObjectRecord) -> str | None:
         if TRACKED not in bucket.documents:
@@ -122,8 +132,20 @@ class SqliteReplicationReads(ReplicationReads):
     async def targets(self, bucket: int | None = None) -> Sequence[TargetState]:
         if self._reader.feature_level() < REPLICATION_LEVEL:
             return ()
-        rows = await self._reader.rows(_TARGETS, (bucket or 0, bucket or (1 << 63) - 1))
-        return [TargetState._make((*row[:-1], row[-1] == 1)) for row in rows]
+        if bucket:  # a few rows, and the status of all rules reads them for each bucket
+            return [*map(_target_state, self._reader.few_rows(_TARGETS, (bucket, bucket)))]
+        return [*map(_target_state, await self._reader.rows(_TARGETS, (0, (1 << 63) - 1)))]
+
+    async def active_targets(self) -> tuple[int, Sequence[TargetState]]:
+        ((seq, level),) = self._reader.few_rows("SELECT seq, feature_level FROM state", ())
+        if level < REPLICATION_LEVEL:
+            return 0, ()
+        if self._active is None or self._active[0] != seq:
+            (total,), rows = await self._reader.long(
+                lambda db: (db.execute(_COUNT).fetchone(), db.execute(_ACTIVE).fetchall())
+            )
+            self._active = seq, (total, [*map(_target_state, rows)])
+        return self._active[1]
 
     async def queued_keys(self, bucket: int, target: str, state: str, *, after: str, limit: int) -> list[str]:
         rows = await self._reader.rows(_KEYS, (bucket, target, state, after.encode(), limit))
@@ -174,5 +196,13 @@ class SqliteReplicationReads(ReplicationReads):
         return await self._reader.long(lambda db: replication_lookups.originals(db, bucket, target, copies))
 
     async def backlogs(self, bucket: int) -> Sequence[Backlog]:
-        rows = await self._scan.rows_in_turn(_BACKLOGS, (bucket,))
+        beyond = "SELECT 1 FROM replication_queue WHERE bucket_id = ? LIMIT 1 OFFSET ?"
+        if self._reader.few_rows(beyond, (bucket, SHORT_QUEUE)):
+            rows = await self._scan.rows_in_turn(_BACKLOGS, (bucket,))
+        else:
+            rows = self._reader.few_rows(_BACKLOGS, (bucket,))
         return [Backlog._make((*row[:-1], row[-1].decode())) for row in rows]
+
+
+def _target_state(row: Sequence[Any]) -> TargetState:
+    return TargetState._make((*row[:-1], row[-1] == 1))

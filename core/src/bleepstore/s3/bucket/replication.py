@@ -12,6 +12,7 @@ from collections.abc import Collection, Sequence
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
+from bleepstore.http.object_headers import ARCHIVE_CLASSES, COLD_CLASSES
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.metadata.replication import REPLICATION
@@ -55,12 +56,23 @@ async def _check(x: Exchange, requested: ReplicationConfiguration) -> Replicatio
     for element in requested.rules:
         element.id = element.id or x.services.new_id()
     rules = [rule_of(rule) for rule in requested.rules if rule.status == ENABLED]
+    _check_storage_classes(x, rules)
     await _authorize(x, rules)
     await _check_targets(x, dict.fromkeys(rule.target for rule in rules))
     if may_have_changed(x):  # a target can take seconds to answer
         await authorize_again(x)
         await _authorize(x, rules)
     return requested
+
+
+def _check_storage_classes(x: Exchange, rules: Sequence[Rule]) -> None:
+    """Raises S3Error NotImplemented if this server would refuse each copy, as it refuses such a PUT."""
+    settings = x.services.settings
+    targets = replication_settings(settings).targets
+    for rule in rules:
+        is_refused = rule.storage_class in ARCHIVE_CLASSES and settings.storage.cold_classes == "refuse"
+        if is_refused and rule.target not in targets:
+            raise S3Error("NotImplemented", f"Replication to {rule.storage_class}: {COLD_CLASSES}.")
 
 
 async def _authorize(x: Exchange, rules: Sequence[Rule]) -> None:
