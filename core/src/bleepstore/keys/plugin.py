@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Iterable
+from functools import partial
 
 from bleepstore.exchange import Services
 from bleepstore.keys.transit_settings import TransitSettings
@@ -23,8 +24,14 @@ class KeysPlugin:
     requires_api = API_VERSION
 
     @hookimpl
-    def bleepstore_background_tasks(self) -> Iterable[BackgroundTask]:
-        return (BackgroundTask(name="keys", run=protect_keys, per="node"),)
+    def bleepstore_background_tasks(self, context: Context) -> Iterable[BackgroundTask]:
+        tasks = [BackgroundTask(name="keys", run=protect_keys, per="node")]
+        transit = context.settings.sections.get("encryption.transit")
+        if isinstance(transit, TransitSettings):
+            from bleepstore.keys.transit_token import TASK, keep_token
+
+            tasks.append(BackgroundTask(name=TASK, run=partial(keep_token, transit), per="node"))
+        return tasks
 
     @hookimpl
     def bleepstore_key_providers(self) -> Iterable[KeyProviderSpec]:

@@ -44,6 +44,15 @@ class _Answer(NamedTuple):
     """The errors in the document as one line without secrets."""
 
 
+class TokenState(NamedTuple):
+    seconds: int | None
+    """Until the token expires; ``None``: never."""
+    is_periodic: bool
+    """Whether it can be renewed without end."""
+    is_orphan: bool
+    """Whether it outlives the token that created it."""
+
+
 class TransitProvider(KeyProvider):
     """Each call has its own connection, because calls are minutes apart."""
 
@@ -58,7 +67,7 @@ class TransitProvider(KeyProvider):
             except OSError as error:
                 reason = "contains no certificate" if isinstance(error, ssl.SSLError) else error.strerror
                 raise KeyUnavailable(f"encryption.transit.ca_file: {settings.ca_file}: {reason}") from None
-        self._transport = HttpTransport(settings.url, tls)
+        self._transport = HttpTransport(settings.url, tls, proxy=settings.proxy)
 
     async def describe(self, key: str) -> str:
         """A key has one ARN, whatever region and account the client names."""
@@ -83,6 +92,34 @@ class TransitProvider(KeyProvider):
             return base64.b64decode(result["plaintext"], validate=True)
         except (KeyError, TypeError, ValueError):
             raise self._not_transit() from None
+
+    async def renew_token(self) -> TokenState:
+        """Renew the token, if it is renewable. Raises KeyUnavailable.
+
+        https://openbao.org/api-docs/auth/token/ ("Lookup a token (Self)", "Renew a token (Self)")
+        """
+        token = await self._token_call("lookup-self", "data")
+        seconds = token.get("ttl")
+        if seconds and token.get("renewable"):
+            seconds = (await self._token_call("renew-self", "auth", {})).get("lease_duration")
+        if not isinstance(seconds, int):
+            raise self._not_transit()
+        is_periodic = token.get("renewable") and token.get("period") and not token.get("explicit_max_ttl")
+        return TokenState(
+            seconds=seconds if token.get("expire_time") else None,
+            is_periodic=bool(is_periodic),
+            is_orphan=bool(token.get("orphan")),
+        )
+
+    async def _token_call(
+        self, call: str, part: str, parameters: Mapping[str, str] | None = None
+    ) -> Mapping[str, Any]:
+        status, document, errors = await self._send(f"auth/token/{call}", parameters)
+        if status == 403:
+            raise self._fault("refuses the token: it is wrong or has expired, or lacks the policy default")
+        if status != 200 or document is None or not isinstance(result := document.get(part), dict):
+            raise self._fault(f"answers {status} for auth/token/{call}: {errors}".removesuffix(": "))
+        return result
 
     async def close(self) -> None:
         await self._transport.aclose()

@@ -6,7 +6,8 @@ import re
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from bleepstore.secret import Secret
+from bleepstore.http.outgoing_proxy import PROXY_HELP, proxy_for
+from bleepstore.secret import Secret, SecretUrl
 from bleepstore.settings import REQUIRED, Duration, setting
 from bleepstore.values import dataclass
 
@@ -20,7 +21,7 @@ class TransitSettings:
     """Section ``encryption.transit``: the transit engine of Vault or OpenBao."""
 
     url: str = setting(REQUIRED, "Address of Vault or OpenBao, such as https://vault.example.com:8200.")
-    token: Secret | None = setting(None, "The token. The server does not renew it.")
+    token: Secret | None = setting(None, "The token. The server renews it, if it is renewable.")
     token_file: Path | None = setting(
         None, "File with the token, instead of token. It is read at each use, so an agent can replace it."
     )
@@ -29,6 +30,7 @@ class TransitSettings:
     ca_file: Path | None = setting(
         None, "PEM file with the authorities that may sign the certificate. By default those of the system."
     )
+    proxy: SecretUrl | None = setting(None, PROXY_HELP)
     timeout: Duration = setting(Duration(5_000), "How long the service may take to answer.")
 
     def __post_init__(self) -> None:
@@ -40,6 +42,7 @@ class TransitSettings:
             valid = False
         if not valid or not re.fullmatch(r"[!-~]+", self.url) or re.search(r"[@?#]", self.url):
             raise ValueError("url: expected an address such as https://vault.example.com:8200")
+        proxy_for(self.proxy, self.url)
         if bool(self.token) == bool(self.token_file):
             raise ValueError("set either token or token_file")
         if self.token and not re.fullmatch(TOKEN, self.token.reveal().strip()):
