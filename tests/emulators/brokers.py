@@ -91,12 +91,18 @@ class BrokerProcess:
 
 @contextmanager
 def nats(folder: Path) -> Iterator[BrokerProcess]:
-    """A server with JetStream and the user ``kit``, who may not publish on the subject ``forbidden``."""
+    """A server with JetStream and the user ``kit``, who may not publish on the subject ``forbidden``.
+
+    The users ``publisher`` and ``deaf`` may publish only on ``kit.*``, and ``deaf`` may not subscribe.
+    """
     folder.mkdir(parents=True, exist_ok=True)
     port, configuration = free_port(), folder / "nats.conf"
     user = {"user": "kit", "password": PASSWORD, "permissions": {"publish": {"deny": "forbidden"}}}
+    publisher = {"user": "publisher", "password": PASSWORD, "permissions": {"publish": "kit.*"}}
+    deaf = {**publisher, "user": "deaf", "permissions": {"publish": "kit.*", "subscribe": {"deny": ">"}}}
+    users = [user, publisher, deaf]
     streams = {"store_dir": str(folder / "streams")}
-    options = {"listen": f"127.0.0.1:{port}", "jetstream": streams, "authorization": {"users": [user]}}
+    options = {"listen": f"127.0.0.1:{port}", "jetstream": streams, "authorization": {"users": users}}
     configuration.write_text(json.dumps(options))
     server = BrokerProcess(
         folder, [str(Path(sys.executable).with_name("nats-server")), "-c", str(configuration)], port

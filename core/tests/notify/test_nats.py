@@ -8,6 +8,7 @@ from urllib.parse import quote
 from uuid import uuid4
 
 import pytest
+from bleepstore.notify import nats as nats_module
 from bleepstore.notify.nats import NATS, NatsSettings
 from bleepstore.secret import SecretUrl
 from bleepstore.settings import Duration
@@ -193,3 +194,56 @@ async def test_wrong_password_is_reported_without_it(stream):
     with pytest.raises(ConnectionError, match=r"(?i)authorization") as caught:
         await deliver(NatsSettings(url=url, subject="events"))
     assert "wrong-one" not in str(caught.value)
+
+
+def settings_of(user: str, consumer: Consumer, **more: object) -> NatsSettings:
+    url = SecretUrl(consumer.url.replace("//kit:", f"//{user}:"))
+    return NatsSettings(**{"url": url, "subject": consumer.subject, **more})
+
+
+@pytest.fixture
+def short_look(monkeypatch):
+    monkeypatch.setattr(nats_module, "LOOK_TIMEOUT", 1.0)
+
+
+@pytest.mark.anyio
+async def test_full_stream_fails_for_a_user_who_may_only_publish(stream, short_look):
+    name = stream.subject.replace(".", "-")
+    await stream.client.jetstream().update_stream(name=name, subjects=["kit.*"], max_msgs=5, discard="new")
+    target = NATS.build(settings_of("publisher", stream))
+    for _ in range(5):
+        await target.deliver(new_notification())
+    for _ in range(15):
+        with pytest.raises(ConnectionError, match="JetStream: maximum messages exceeded"):
+            await target.deliver(new_notification())
+    await target.close()
+    assert len(await stream.receive()) == 5
+
+
+@pytest.mark.anyio
+async def test_user_without_inbox_fails_with_the_remedy(stream, short_look):
+    with pytest.raises(ConnectionError, match=r"may not subscribe to _INBOX\.>.*jetstream: false"):
+        await deliver(settings_of("deaf", stream))
+    assert await stream.receive() == []
+
+
+@pytest.mark.anyio
+async def test_subscribers_get_messages_of_users_who_may_only_publish(server, short_look):
+    subscriber = Subscriber(server)
+    await subscriber.start()
+    for settings in (settings_of("publisher", subscriber), settings_of("deaf", subscriber, jetstream=False)):
+        target = NATS.build(settings)
+        for _ in range(2):
+            await target.deliver(new_notification())
+        await target.close()
+    async with asyncio.timeout(60):
+        while len(subscriber.messages) < 4:
+            await asyncio.sleep(0.01)
+    await subscriber.client.close()
+    assert len({message.id for message in subscriber.messages}) == 4
+
+
+@pytest.mark.anyio
+async def test_forbidden_subject_fails_for_a_user_who_may_only_publish(stream, short_look):
+    with pytest.raises(ConnectionError, match='permissions violation for publish to "other"'):
+        await deliver(settings_of("publisher", stream, subject="other"))

@@ -13,6 +13,7 @@ from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
+from bleepstore.http.strict_certificates import certificate_fault
 from bleepstore.notifications import MessageRefused, Notification, NotificationTarget, TargetSpec
 from bleepstore.notify.client_library import answer_within, require_library
 from bleepstore.secret import SecretUrl
@@ -151,7 +152,9 @@ class AmqpTarget(NotificationTarget):
                 await self._disconnect()
             raise
         except (AMQPError, OSError, RuntimeError) as error:
-            raise ConnectionError(str(error) or type(error).__name__) from None
+            reasons = (error, error.__cause__, *error.args)  # the library wraps errors of TLS
+            faults = (certificate_fault(one) for one in reasons if isinstance(one, BaseException))
+            raise ConnectionError(next(filter(None, faults), str(error) or type(error).__name__)) from None
 
     async def _disconnect(self) -> None:
         connection, self._connection, self._exchange = self._connection, None, None

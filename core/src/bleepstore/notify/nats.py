@@ -3,17 +3,21 @@
 A stream of JetStream stores the messages on its subject and acknowledges each of them:
 https://docs.nats.io/nats-concepts/jetstream. Without a stream, the server passes messages to the present
 subscribers only.
+
+If the user may not ask which stream has the subject, the acknowledgement of a message answers that question.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+import json
 import time
 from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING, Any
 from urllib.parse import unquote, urlsplit
 
+from bleepstore.http.strict_certificates import certificate_fault
 from bleepstore.notifications import MessageRefused, Notification, NotificationTarget, TargetSpec
 from bleepstore.notify.client_library import answer_within, require_library
 from bleepstore.secret import SecretUrl
@@ -35,6 +39,10 @@ PATIENCE = 3600
 """Seconds, for calls of the library that need a timeout. The timeout of the settings ends them."""
 LOOK_TIMEOUT = 2.0
 """Seconds in which JetStream must answer whether a stream has the subject."""
+NO_INBOX = (
+    "the user may not subscribe to _INBOX.>, so a stream cannot acknowledge messages: allow that, or set "
+    "jetstream: false if no stream has the subject"
+)
 CLOSE_TIMEOUT = Duration(2_000)
 
 
@@ -51,6 +59,9 @@ class NatsSettings:
         "Stream that must store each message. By default any stream with the subject. If there is none, only "
         "the present subscribers get the messages.",
     )
+    jetstream: bool = setting(
+        True, "Whether a stream may have the subject. If false, the server waits for no acknowledgement."
+    )
     timeout: Duration = setting(Duration(10_000), "How long the server may take to acknowledge a message.")
 
     def __post_init__(self) -> None:
@@ -66,6 +77,8 @@ class NatsSettings:
         words = self.subject.split(".")
         if not all(words) or set("*> \t\r\n") & set(self.subject):
             raise ValueError("subject: expected words with dots between them, such as bleepstore.events")
+        if self.stream and not self.jetstream:
+            raise ValueError("stream: needs jetstream: true")
         if self.timeout <= 0:
             raise ValueError("timeout: must be longer than 0s")
 
@@ -77,8 +90,10 @@ class _Connection:
     client: Client
     errors: list[Exception]
     """What the server has reported without naming a message, such as a missing permission."""
-    stream: bool = False
-    """Whether a stream has the subject."""
+    stream: bool | None = False
+    """Whether a stream has the subject. ``None``: the next message must show it."""
+    may_ask: bool = True
+    """Whether the user may look up streams."""
     looked: float = -STREAM_INTERVAL
     """Time at which the stream was looked up."""
 
@@ -90,6 +105,8 @@ class NatsTarget(NotificationTarget):
         self._settings = settings
         self._connecting = asyncio.Lock()
         self._connection: _Connection | None = None
+        self._acknowledged = False
+        """Whether a stream has ever answered a message."""
 
     async def deliver(self, notification: Notification) -> None:
         """Publish the message, and wait until a stream has stored it.
@@ -106,7 +123,7 @@ class NatsTarget(NotificationTarget):
         # A stream drops messages with the id of an earlier one, even if their subjects differ.
         headers = {"Nats-Msg-Id": f"{subject}/{notification.id}"}
         async with self._answer(connection):
-            if not connection.stream:
+            if connection.stream is False:
                 await client.publish(subject, body, headers=headers)
                 # The library can send the ping of the first flush before the message.
                 await client.flush(PATIENCE)
@@ -117,9 +134,12 @@ class NatsTarget(NotificationTarget):
                     raise ConnectionError("the server has closed the connection")
                 return
             try:
-                await client.jetstream().publish(
-                    subject, body, timeout=PATIENCE, stream=self._settings.stream or None, headers=headers
-                )
+                if connection.stream is None:
+                    await self._publish_to_unknown(connection, body, headers)
+                else:
+                    await client.jetstream().publish(
+                        subject, body, timeout=PATIENCE, stream=self._settings.stream or None, headers=headers
+                    )
             except NoStreamResponseError:
                 connection.looked = -STREAM_INTERVAL
                 raise ConnectionError(f"no stream stores the subject {subject}") from None
@@ -127,6 +147,41 @@ class NatsTarget(NotificationTarget):
                 if error.err_code == TOO_LARGE:
                     raise MessageRefused(error.description) from None
                 raise ConnectionError(f"JetStream: {error.description}") from None
+
+    async def _publish_to_unknown(
+        self, connection: _Connection, body: bytes, headers: dict[str, str]
+    ) -> None:
+        """Publish, and conclude from the answer whether a stream has the subject. Raises APIError.
+
+        Subscribers do not answer. But after a stream has answered once, silence is a failure.
+        """
+        from nats.errors import NoRespondersError
+        from nats.errors import TimeoutError as NoAnswer
+        from nats.js.errors import APIError
+
+        client, subject = connection.client, self._settings.subject
+        patience = PATIENCE if self._acknowledged else min(LOOK_TIMEOUT, self._settings.timeout / 2000)
+        try:
+            answer = _acknowledgement((await client.request(subject, body, patience, headers=headers)).data)
+        except NoRespondersError:
+            if not self._acknowledged:
+                return  # as for a message without subscribers
+            answer = None
+        except NoAnswer:
+            await client.flush(PATIENCE)
+            answer = None
+        if answer is not None:
+            self._acknowledged = True
+            if "error" in answer:
+                raise APIError.from_error(answer["error"])
+        elif connection.errors:
+            raise connection.errors[-1]
+        elif self._acknowledged:
+            raise ConnectionError(f"no stream stores the subject {subject}")
+        elif not client.is_connected:
+            raise ConnectionError("the server has closed the connection")
+        else:
+            connection.stream = False
 
     async def check(self) -> None:
         """Connect, and wait for an answer."""
@@ -147,7 +202,7 @@ class NatsTarget(NotificationTarget):
                 connection = await self._connect()
             if self._settings.stream:
                 connection.stream = True
-            elif time.monotonic() > connection.looked + STREAM_INTERVAL:
+            elif self._settings.jetstream and time.monotonic() > connection.looked + STREAM_INTERVAL:
                 async with self._answer(connection):
                     connection.stream = await self._has_stream(connection)
                 connection.looked = time.monotonic()
@@ -179,11 +234,13 @@ class NatsTarget(NotificationTarget):
                 raise ConnectionError("the server has closed the connection")
         return connection
 
-    async def _has_stream(self, connection: _Connection) -> bool:
-        """Whether a stream has the subject. Without permission for this question, the answer is no."""
+    async def _has_stream(self, connection: _Connection) -> bool | None:
+        """Whether a stream has the subject. ``None``: the user has no permission for this question."""
         from nats.errors import TimeoutError as NoAnswer
         from nats.js.errors import APIError, NotFoundError
 
+        if not connection.may_ask:
+            return None
         try:
             await connection.client.jetstream(timeout=LOOK_TIMEOUT).find_stream_name_by_subject(
                 self._settings.subject
@@ -197,8 +254,15 @@ class NatsTarget(NotificationTarget):
         except NoAnswer:
             if not connection.errors:
                 raise
+            if _lacks_inbox(connection):
+                # The library has no public name for the greeting of the server.
+                if connection.client._server_info.get("jetstream"):
+                    raise
+                connection.errors.clear()
+                return False
             connection.errors.clear()
-            return False
+            connection.may_ask = False
+            return None
         return True
 
     @contextlib.asynccontextmanager
@@ -215,9 +279,12 @@ class NatsTarget(NotificationTarget):
         except (Error, OSError, AssertionError) as error:
             if (isinstance(error, TimeoutError) or connection.errors) and connection is self._connection:
                 await self._disconnect()
+            if _lacks_inbox(connection):
+                raise ConnectionError(NO_INBOX) from None
             if isinstance(error, TimeoutError):
                 raise
-            raise ConnectionError(str(error).removeprefix("nats: ") or type(error).__name__) from None
+            text = certificate_fault(error) or str(error).removeprefix("nats: ")
+            raise ConnectionError(text or type(error).__name__) from None
 
     async def _disconnect(self) -> None:
         connection, self._connection = self._connection, None
@@ -225,6 +292,20 @@ class NatsTarget(NotificationTarget):
             with contextlib.suppress(Exception):
                 async with answer_within(CLOSE_TIMEOUT):
                     await connection.client.close()
+
+
+def _lacks_inbox(connection: _Connection) -> bool:
+    """Whether the user may not receive answers."""
+    return any("permissions violation for subscription" in str(error).lower() for error in connection.errors)
+
+
+def _acknowledgement(data: bytes) -> dict[str, Any] | None:
+    """The answer of a stream; ``None`` for that of another subscriber."""
+    try:
+        answer = json.loads(data)
+    except ValueError:
+        return None
+    return answer if isinstance(answer, dict) and {"stream", "seq"} <= answer.keys() else None
 
 
 def _address(url: SecretUrl) -> dict[str, Any]:

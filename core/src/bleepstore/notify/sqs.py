@@ -120,10 +120,7 @@ class SqsTarget(NotificationTarget):
         from botocore.exceptions import BotoCoreError, ClientError
 
         try:
-            with self._connecting:
-                if self._client is None:
-                    self._client = _client(self._settings)
-            getattr(self._client, operation)(QueueUrl=self._settings.queue_url, **options)
+            self._request(operation, options)
         except ClientError as error:
             code, text = error.response["Error"]["Code"], error.response["Error"].get("Message", "")
             if operation == "send_message" and code in REFUSED:
@@ -131,6 +128,40 @@ class SqsTarget(NotificationTarget):
             raise ConnectionError(f"{code}: {text}") from None
         except BotoCoreError as error:
             raise ConnectionError(str(error)) from None
+
+    def _request(self, operation: str, options: dict[str, Any]) -> None:
+        """A client keeps its first credentials. If they may be the cause of an error, replace the client.
+
+        So files and programs with new keys take effect at once, as they do for a test with a new client.
+        """
+        from botocore import exceptions
+
+        with self._connecting:
+            is_new = self._client is None
+            client = self._client = self._client or _client(self._settings)
+        try:
+            getattr(client, operation)(QueueUrl=self._settings.queue_url, **options)
+        except (exceptions.ConnectionError, exceptions.HTTPClientError):
+            raise
+        except Exception as error:
+            if self._settings.access_key or (
+                isinstance(error, exceptions.ClientError) and not _may_be_about_keys(error.response)
+            ):
+                raise
+            with self._connecting:
+                if self._client is client:
+                    self._client = None
+            client.close()
+            if is_new:
+                raise
+            with self._connecting:
+                client = self._client = self._client or _client(self._settings)
+            getattr(client, operation)(QueueUrl=self._settings.queue_url, **options)
+
+
+def _may_be_about_keys(response: Any) -> bool:
+    status = response.get("ResponseMetadata", {}).get("HTTPStatusCode", 400)
+    return bool(status < 500 and response["Error"].get("Code") not in (*REFUSED, "RequestThrottled"))
 
 
 def _client(settings: SqsSettings) -> Any:
