@@ -10,13 +10,16 @@ from functools import partial
 from typing import Any
 
 import pytest
-from bleepstore.metadata import MetadataBusy, MetadataEngine
-from bleepstore.metadata.commands import DeleteBucket, PutBucketDocument
+from bleepstore.events import EventSink
+from bleepstore.metadata import MetadataBusy, MetadataEngine, MetadataFull
+from bleepstore.metadata.commands import DeleteBucket, FollowEvents, PutBucketDocument
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.monitoring.target_counts import TargetCounts
 from bleepstore.notifications import MessageRefused
 from bleepstore.notify import account_progress, delivery
 from bleepstore.notify.delivery import TargetSink
+from bleepstore.notify.webhook import WEBHOOK, WebhookSettings
+from bleepstore.secret import SecretUrl
 from bleepstore.settings import EventSettings, Settings
 from bleepstore.upkeep.cleanup import DAY
 from bleepstore.upkeep.event_delivery import delivery as event_delivery
@@ -117,12 +120,15 @@ async def test_messages_about_one_key_are_in_order_and_other_keys_do_not_wait(
 
 async def test_number_of_messages_at_the_same_time_is_limited(services, store, target, recorder, make_bucket):
     bucket = await make_bucket()
-    running, most = 0, 0
+    running, most, full = 0, 0, asyncio.Event()
 
     async def answer() -> None:
         nonlocal running, most
         running += 1
         most = max(most, running)
+        if running == delivery.MESSAGES:
+            full.set()
+        await full.wait()  # on a busy machine, messages start in several turns
         await asyncio.sleep(0)
         running -= 1
 
@@ -424,3 +430,74 @@ async def test_account_within_its_share_keeps_its_old_events(
         await until_none_wait(services)
     assert sorted(recorder.keys) == sorted(kept)
     assert counts.states()["jobs"].dropped == 12 - len(kept)
+
+
+@pytest.mark.parametrize("status", [401, 403, 404, 503])
+async def test_long_outage_of_a_webhook_loses_no_event(
+    services, store, target, consumer, make_bucket, status
+):
+    """Each message fails more often than a skipped one. With the real pauses, that takes hours."""
+    options = WebhookSettings(url=SecretUrl(f"http://{consumer.address}/"))
+    bucket, keys = await make_bucket(), ["a", "b", "c"]
+    failures = 2 * len(keys) * delivery.SUSPECT_FAILURES
+    async with delivering(services, replace(target, spec=WEBHOOK, options=options)):
+        await store.put(bucket, "before")
+        await until_none_wait(services)
+        consumer.answers = [(status, b"")] * failures
+        for key in keys:
+            await store.put(bucket, key)
+        await until_none_wait(services)
+    state = TargetCounts.of(services).states()["jobs"]
+    assert (consumer.answers, state.delivered, state.refused) == ([], 1 + len(keys), 0)
+
+
+async def test_stop_with_waiting_messages_about_one_key_raises_nothing(
+    services, store, target, recorder, make_bucket
+):
+    """A node that loses its role cancels them in any order."""
+    errors: list[Any] = []
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: errors.append(context))
+    bucket = await make_bucket()
+    recorder.answer = lambda _: asyncio.Event().wait()
+    for key in ["same"] * 30 + ["last"]:
+        await store.put(bucket, key)
+    async with delivering(services, target), asyncio.timeout(60):
+        while "last" not in recorder.tried:
+            await asyncio.sleep(0.001)
+    assert errors == []
+    assert await waiting(services) == 31
+
+
+async def test_full_disk_neither_stops_nor_repeats_deliveries(
+    services, store, target, recorder, make_bucket, monkeypatch, caplog
+):
+    bucket, batches, refused = await make_bucket(), [], []
+
+    class Sink(EventSink):
+        name = "plugin"
+
+        async def deliver(self, events: Any) -> None:
+            batches.append([event.key for event in events])
+
+    async def apply(command: Any) -> None:
+        refused.append(command)
+        raise MetadataFull("the disk is full")
+
+    await store.apply(FollowEvents, sinks=("notifications.jobs", "plugin"))
+    for key in ("a", "b"):
+        await store.put(bucket, key)
+    monkeypatch.setattr(services.metadata, "apply", apply)
+    task = asyncio.create_task(event_delivery([TargetSink(target), Sink()], interval=0.01).run(services))
+    try:
+        async with asyncio.timeout(60):
+            while not task.done() and not (len(refused) > 30 and batches and len(recorder.keys) >= 2):
+                await asyncio.sleep(0.001)
+            assert not task.done()
+            monkeypatch.delattr(services.metadata, "apply")
+            while await waiting(services) or await waiting(services, "plugin"):
+                await asyncio.sleep(0.001)
+    finally:
+        task.cancel()
+        await asyncio.wait((task,))
+    assert (recorder.keys, batches) == (["a", "b"], [["a", "b"]])
+    assert len([record for record in caplog.records if "the disk is full" in record.getMessage()]) == 2

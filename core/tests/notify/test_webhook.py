@@ -2,14 +2,18 @@
 
 import base64
 import socket
+import ssl
 from typing import Any
 
 import pytest
 from bleepstore.notifications import MessageRefused, Notification
+from bleepstore.notify import webhook as webhook_module
 from bleepstore.notify.targets import TargetFailed, deliver_once
 from bleepstore.notify.webhook import WEBHOOK, Webhook, WebhookSettings
 from bleepstore.secret import Secret, SecretUrl
 from bleepstore.settings import Duration, TargetSettings
+from certificates import Authority
+from forward_proxy import PASSWORD, forward_proxy
 
 pytestmark = pytest.mark.anyio
 MESSAGE = Notification(id="1", event="s3:ObjectCreated:Put", bucket="b", key="k", body=b'{"Records": []}')
@@ -40,8 +44,8 @@ async def test_whole_authorization_header_or_a_user_in_the_url_is_sent(consumer)
     assert [headers["authorization"] for _, headers, _ in consumer.requests] == [f"Basic {pair}"] * 2
 
 
-@pytest.mark.parametrize("status", [400, 403, 404, 410, 422])
-async def test_client_error_refuses_the_message(consumer, status):
+@pytest.mark.parametrize("status", [400, 413, 415, 422])
+async def test_status_about_the_message_refuses_it(consumer, status):
     consumer.answers = [(status, b"no such field")]
     webhook = Webhook(settings(consumer))
     with pytest.raises(MessageRefused, match=f"HTTP {status} .*no such field"):
@@ -49,7 +53,7 @@ async def test_client_error_refuses_the_message(consumer, status):
     await webhook.close()
 
 
-@pytest.mark.parametrize("status", [302, 408, 429, 500, 503])
+@pytest.mark.parametrize("status", [103, 302, 401, 403, 404, 405, 408, 409, 410, 429, 500, 503])
 async def test_other_error_means_that_the_target_does_not_work(consumer, status):
     consumer.answers = [(status, b"")]
     webhook = Webhook(settings(consumer))
@@ -87,3 +91,76 @@ async def test_reason_of_a_failure_contains_no_secret(consumer):
     with pytest.raises(TargetFailed) as caught:
         await deliver_once(target, MESSAGE)
     assert str(caught.value) == "HTTP 500 Internal Server Error: wrong: Bearer ***, /***, ***"
+
+
+async def failure_of(options: WebhookSettings) -> str:
+    with pytest.raises(TargetFailed) as caught:
+        await deliver_once(
+            TargetSettings(name="jobs", type="webhook", options=options, spec=WEBHOOK), MESSAGE
+        )
+    return str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("given", "shown"),
+    [
+        ({"path": "/e"}, "no route /*** for e, v or a/events"),
+        ({"path": "/route"}, "no route /e for e, v or a/events"),
+        ({"path": "/?v"}, "no route /e for e, *** or a/events"),
+        ({"path": "/", "user": "v:e@"}, "no route /*** for ***, *** or a/events"),
+        ({"path": "/", "token": Secret("v")}, "no route /e for e, *** or a/events"),
+    ],
+)
+async def test_short_secret_is_hidden_only_as_a_whole_word(consumer, given, shown):
+    consumer.answers = [(503, b"no route /e for e, v or a/events")]
+    assert await failure_of(settings(consumer, **given)) == f"HTTP 503 Service Unavailable: {shown}"
+
+
+def use_tls(consumer: Any, authority: Authority) -> SecretUrl:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(authority.certificate, authority.key)
+    consumer.server.socket = context.wrap_socket(consumer.server.socket, server_side=True)
+    return SecretUrl(f"https://{consumer.address}/events")
+
+
+@pytest.mark.parametrize("scheme", ["http", "https"])
+async def test_proxy_is_used_only_if_it_is_set(consumer, tmp_path, monkeypatch, scheme):
+    options: dict[str, Any] = {"url": SecretUrl(f"http://{consumer.address}/events")}
+    if scheme == "https":
+        authority = Authority.issue(tmp_path)
+        options = {"url": use_tls(consumer, authority), "ca_file": authority.ca}
+    with forward_proxy() as proxy:
+        monkeypatch.setenv(f"{scheme}_proxy", proxy.url)
+        monkeypatch.setenv("no_proxy", "")
+        for proxied, setting in enumerate((None, SecretUrl(proxy.url), SecretUrl("environment"))):
+            webhook = Webhook(WebhookSettings(**options, proxy=setting))
+            await webhook.deliver(MESSAGE)
+            await webhook.close()
+            assert (len(consumer.requests), len(proxy.requests)) == (proxied + 1, proxied)
+        wrong = SecretUrl(proxy.url.replace("@", "wrong@"))
+        failure = await failure_of(WebhookSettings(**options, proxy=wrong))
+    assert failure == f"the proxy http://{proxy.address} refuses the user name or password (HTTP 407)"
+    assert PASSWORD not in failure
+
+
+async def test_replaced_ca_file_is_read_after_a_failure(consumer, tmp_path):
+    for name in ("old", "new"):
+        (tmp_path / name).mkdir()
+    old, new = Authority.issue(tmp_path / "old"), Authority.issue(tmp_path / "new")
+    webhook = Webhook(WebhookSettings(url=use_tls(consumer, new), ca_file=old.ca))
+    with pytest.raises(ssl.SSLError):
+        await webhook.deliver(MESSAGE)
+    old.ca.write_bytes(new.ca.read_bytes())
+    await webhook.deliver(MESSAGE)
+    await webhook.close()
+    assert len(consumer.requests) == 1
+
+
+async def test_authority_without_key_usage_is_explained(consumer, tmp_path, monkeypatch):
+    authority = Authority.issue(tmp_path, key_usage=False)
+    strict = ssl.create_default_context(cafile=authority.ca)
+    strict.verify_flags |= ssl.VERIFY_X509_STRICT  # the default of Python 3.13
+    monkeypatch.setattr(webhook_module, "_tls", lambda _: strict)
+    failure = await failure_of(WebhookSettings(url=use_tls(consumer, authority)))
+    assert "-addext keyUsage=critical,keyCertSign,cRLSign" in failure
+    assert failure.endswith("use this file as ca_file")

@@ -123,6 +123,15 @@ def test_test_command_delivers_one_event_or_says_why_not(server, consumer):
     assert "No notification target has this name" in done.stderr
 
 
+def test_test_command_uses_the_connection_of_the_events(server, consumer):
+    client = client_of(server)
+    follow(client, "photos")
+    client.put_object(Bucket="photos", Key="jobs")
+    until(lambda: json.loads(events(server, "status", "--json").stdout)["targets"][0]["delivered"])
+    assert events(server, "test", "jobs").returncode == 0
+    assert (len(consumer.requests), consumer.connections) == (2, 1)
+
+
 def test_changes_of_annotations_are_delivered(server, consumer):
     client, note = client_of(server), {"Bucket": "photos", "Key": "cat", "AnnotationName": "label"}
     client.create_bucket(Bucket="photos")

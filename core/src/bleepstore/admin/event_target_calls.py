@@ -7,7 +7,7 @@ import asyncio
 from bleepstore.admin.calls import AdminError, Call, Json, Row, iso
 from bleepstore.http.identifiers import host_id
 from bleepstore.monitoring.target_counts import target_statuses
-from bleepstore.notify.targets import TargetFailed, deliver_test
+from bleepstore.notify.targets import TargetFailed, Targets, deliver_test
 
 TEST_TIMEOUT = 20.0
 """Seconds."""
@@ -39,15 +39,16 @@ async def list_targets(call: Call) -> Json:
 
 
 async def test_target(call: Call) -> Json:
-    """TestEventTarget: deliver an ``s3:TestEvent``, over a new connection and at once."""
+    """TestEventTarget: deliver an ``s3:TestEvent`` at once, like the events if this process delivers them."""
     name, services = call.path["target"], call.services
     target = services.settings.notifications.targets.get(name)
     if target is None:
         raise AdminError("NoSuchTarget")
+    running = Targets.of(services).running.get(name)
     begun = asyncio.get_running_loop().time()
     try:
         async with asyncio.timeout(TEST_TIMEOUT):
-            await deliver_test(target, TEST_BUCKET, services.new_id(), host_id(), services.clock())
+            await deliver_test(target, TEST_BUCKET, services.new_id(), host_id(), services.clock(), running)
         answer = None
     except TargetFailed as error:
         answer = str(error)

@@ -17,13 +17,14 @@ from itertools import count
 
 from bleepstore.events import Event
 from bleepstore.exchange import Services
+from bleepstore.metadata import MetadataFull
 from bleepstore.metadata.commands import MoveCursor
 from bleepstore.monitoring.target_counts import SINK_PREFIX, TargetCounts, TargetState
 from bleepstore.notifications import MessageRefused, Notification, NotificationTarget
 from bleepstore.notify.account_progress import Progress, StoredProgress
 from bleepstore.notify.account_queue import AccountQueue
 from bleepstore.notify.bucket_rules import TargetRules
-from bleepstore.notify.targets import build_target, reason
+from bleepstore.notify.targets import Targets, build_target, reason
 from bleepstore.settings import TargetSettings
 from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.upkeep.event_delivery import FollowingSink
@@ -130,7 +131,8 @@ class Delivery:
 
     async def run(self) -> None:
         """Deliver events until cancelled. Raises the errors of the metadata engine."""
-        self._target = await self._build()
+        running = Targets.of(self._services).running
+        self._target = running[self._settings.name] = await self._build()
         try:
             self._read, behind = await self._progress.load()
             async with asyncio.TaskGroup() as group:
@@ -139,6 +141,7 @@ class Delivery:
                 while True:
                     await self._round(group)
         finally:
+            running.pop(self._settings.name, None)
             self._show()
             await self._target.close()
 
@@ -168,7 +171,8 @@ class Delivery:
             self._queue(group, account).add(own)
         if events:
             self._read = events[-1].seq
-        await self._store_progress()
+        with suppress(MetadataFull):  # the delivery continues, and a later round stores the progress
+            await self._store_progress()
         self._show()
         if len(events) < WINDOW:
             with suppress(TimeoutError):

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from urllib.parse import urlsplit
 
 from bleepstore.auth.named_buckets import is_named
 from bleepstore.exchange import Services
+from bleepstore.http.outgoing_proxy import ENVIRONMENT
+from bleepstore.http.strict_certificates import certificate_fault
 from bleepstore.metadata import BucketRecord
 from bleepstore.notifications import Notification, NotificationTarget
 from bleepstore.notify.messages import TEST_EVENT, test_body
@@ -17,8 +20,10 @@ from bleepstore.shares import Slots
 _ARN = re.compile(r"arn:(?:bleepstore|minio):sqs:[^:]*:([^:]+):([^:]+)")
 TESTS = 4
 """Requests that test targets at the same time. As many further accounts can run one each."""
-MAX_REASON = 300
+MAX_REASON = 500
 """Characters of a failure that are kept."""
+SHORT_SECRET = 8
+"""A secret with fewer characters can be a part of other words by chance."""
 
 
 class TargetFailed(Exception):
@@ -32,6 +37,8 @@ class Targets:
         """``clock``: returns milliseconds since 1970."""
         self.tests = Slots(TESTS, spare=TESTS)
         """For requests that test targets. Each test opens new connections."""
+        self.running: dict[str, NotificationTarget] = {}
+        """By name: the objects that deliver events, if this process does so."""
         self._clock = clock
         self._types: dict[str, str] = {}
         self._arns: dict[str, str] = {}
@@ -86,11 +93,27 @@ def is_source(services: Services, name: str, bucket: BucketRecord) -> bool:
     return is_named(services, f"notifications.targets.{name}.sources", target.sources, bucket)
 
 
-async def deliver_test(target: TargetSettings, bucket: str, request_id: str, host_id: str, at: int) -> None:
-    """Deliver an ``s3:TestEvent``. ``at``: milliseconds since 1970. Raises TargetFailed."""
+async def deliver_test(
+    target: TargetSettings,
+    bucket: str,
+    request_id: str,
+    host_id: str,
+    at: int,
+    running: NotificationTarget | None = None,
+) -> None:
+    """Deliver an ``s3:TestEvent``, by ``running`` or else over a new connection. Raises TargetFailed.
+
+    ``at``: milliseconds since 1970.
+    """
     body = test_body(bucket, at, request_id, host_id, target.format)
     message = Notification(id=request_id, event=TEST_EVENT, bucket=bucket, key="", body=body)
-    await deliver_once(target, message)
+    if running is None:
+        await deliver_once(target, message)
+        return
+    try:
+        await running.deliver(message)
+    except Exception as error:
+        raise TargetFailed(reason(error, target)) from None
 
 
 async def deliver_once(target: TargetSettings, notification: Notification | None) -> None:
@@ -112,11 +135,28 @@ def build_target(target: TargetSettings) -> NotificationTarget:
 
 def reason(error: BaseException, target: TargetSettings) -> str:
     """An exception in one line. Secrets in the settings of the target are replaced by their placeholders."""
-    text = " ".join(str(getattr(error, "strerror", None) or error).split()) or type(error).__name__
+    text = certificate_fault(error) or str(getattr(error, "strerror", None) or error)
+    text = " ".join(text.split()) or type(error).__name__
     for item in settable(type(target.options)):
         value = getattr(target.options, item.name)
-        if isinstance(value, Secret) and value:
-            text = text.replace(value.reveal(), repr(value))
-            for part in value.credentials if isinstance(value, SecretUrl) else ():
-                text = text.replace(part, "***")
+        if (
+            not isinstance(value, Secret)
+            or not value
+            or (item.name, value.reveal()) == ("proxy", ENVIRONMENT)
+        ):
+            continue
+        text = _replace(text, value.reveal(), repr(value))
+        if isinstance(value, SecretUrl):
+            url = urlsplit(value.reveal())
+            for part in value.credentials:
+                is_path = part == url.path.strip("/") and part not in (url.username, url.password)
+                text = _replace(text, part, "***", before="/" if is_path else "")
     return text[:MAX_REASON]
+
+
+def _replace(text: str, secret: str, placeholder: str, before: str = "") -> str:
+    """A short secret is replaced only as a whole word, and only after the character ``before``."""
+    if len(secret) >= SHORT_SECRET:
+        return text.replace(secret, placeholder)
+    start = f"(?<={before})" if before else "(?<![A-Za-z0-9])"
+    return re.sub(f"{start}{re.escape(secret)}(?![A-Za-z0-9])", lambda _: placeholder, text)

@@ -17,6 +17,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from bleepstore import __version__
+from bleepstore.http.outgoing_proxy import PROXY_HELP, proxy_for
 from bleepstore.notifications import MessageRefused, Notification, NotificationTarget, TargetSpec
 from bleepstore.secret import Secret, SecretUrl
 from bleepstore.settings import REQUIRED, Duration, setting
@@ -24,8 +25,10 @@ from bleepstore.values import dataclass
 
 THREADS = 24
 """Maximum number of requests at the same time: as many as ``delivery`` sends."""
-RETRIED = (408, 429)
-"""Statuses from 400 to 499 that do not mean that the message is wrong."""
+REFUSING = (400, 413, 415, 422)
+"""Statuses that refuse the message itself. Others, such as 401 and 404, are about the target."""
+CERTIFICATE_REFUSED = (400, 401, 403, 495, 496)
+"""Statuses with which web servers refuse a client certificate after the handshake."""
 SHOWN_BYTES = 200
 """How much of the body of an error is quoted."""
 
@@ -48,6 +51,7 @@ class WebhookSettings:
         None, "PEM file with the certificate that the server shows to the target."
     )
     client_key: Path | None = setting(None, "PEM file with the private key of client_certificate.")
+    proxy: SecretUrl | None = setting(None, PROXY_HELP)
 
     def __post_init__(self) -> None:
         """Raises ValueError. The messages do not contain the URL, which can have a password."""
@@ -60,6 +64,7 @@ class WebhookSettings:
             raise ValueError("url: expected an address such as https://example.com/events")
         if " " in self.url.reveal():
             raise ValueError("url: must not contain spaces: write %20")
+        proxy_for(self.proxy, self.url.reveal())
         if self.token is not None and not (
             self.token.reveal().isascii() and self.token.reveal().isprintable()
         ):
@@ -82,7 +87,11 @@ class Webhook(NotificationTarget):
         self._host, self._port = parts.hostname or "", parts.port
         self._path = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
         self._timeout = settings.timeout / 1000
+        self._settings = settings
+        self._proxy = proxy_for(settings.proxy, settings.url.reveal())
         self._tls = _tls(settings) if parts.scheme == "https" else None
+        self._has_failed = False
+        """Whether a request has failed since the files of certificates were read."""
         self._headers = {
             "content-type": "application/json",
             "user-agent": f"BleepStore/{__version__}",
@@ -125,9 +134,12 @@ class Webhook(NotificationTarget):
                 self._idle.pop().close()
 
     def _connection(self) -> http.client.HTTPConnection:
-        if self._tls is None:
-            return http.client.HTTPConnection(self._host, self._port, timeout=self._timeout)
-        return http.client.HTTPSConnection(self._host, self._port, timeout=self._timeout, context=self._tls)
+        """After a failure it reads the certificates again, as a test does: they may have been replaced."""
+        from bleepstore.http.proxied_connection import http_connection
+
+        if self._has_failed and self._tls is not None:
+            self._tls, self._has_failed = _tls(self._settings), False
+        return http_connection(self._host, self._port, self._tls, self._proxy, timeout=self._timeout)
 
     def _post(self, notification: Notification) -> None:
         """Runs in a thread. Raises MessageRefused, OSError and HTTPException."""
@@ -139,10 +151,14 @@ class Webhook(NotificationTarget):
         try:
             response, text = self._exchange(connection, notification)
         except BaseException:
+            self._has_failed = True
             connection.close()
             raise
         finally:
             self._busy.discard(connection)
+        if self._settings.client_certificate is not None and response.status in CERTIFICATE_REFUSED:
+            self._has_failed = True
+            connection.close()
         if connection.sock is not None:
             self._idle.append(connection)
             if self._closed:
@@ -150,7 +166,7 @@ class Webhook(NotificationTarget):
         if 200 <= response.status < 300:
             return
         answer = f"HTTP {response.status} {response.reason}: {text.decode(errors='replace')}".rstrip(": ")
-        if 400 <= response.status < 500 and response.status not in RETRIED:
+        if response.status in REFUSING:
             raise MessageRefused(answer)
         raise ConnectionError(answer)
 
@@ -172,9 +188,10 @@ class Webhook(NotificationTarget):
             connection.request("POST", self._path, body, headers)
             response = connection.getresponse()
         text = response.read(SHOWN_BYTES)
-        if not response.isclosed():
+        # The rest of a long body is not needed. The answer after a 1xx would be taken for the next message's.
+        if not response.isclosed() or response.status < 200:
             response.close()
-            connection.close()  # the rest of a long body is not needed
+            connection.close()
         return response, text
 
 

@@ -11,11 +11,13 @@ import logging
 from abc import abstractmethod
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
 
 from bleepstore.events import Event, EventSink
 from bleepstore.exchange import Services
-from bleepstore.metadata import MetadataBusy, MetadataOutage
-from bleepstore.metadata.commands import FollowEvents, MoveCursor
+from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataOutage
+from bleepstore.metadata.commands import Command, FollowEvents, MoveCursor
 from bleepstore.monitoring.target_counts import SINK_PREFIX
 from bleepstore.plugin import BackgroundTask
 from bleepstore.upkeep.cleanup import BATCH, DAY
@@ -62,22 +64,21 @@ def delivery(sinks: Sequence[EventSink], *, interval: float = INTERVAL) -> Backg
 
     async def bound(services: Services, removed: Collection[str]) -> None:
         while sinks or removed:
-            following = {sink.name: sink for sink in sinks if isinstance(sink, FollowingSink)}
-            names = [*(sink.name for sink in sinks), *removed]
-            most = not await _drop_by_shares(services, names, following)
-            for name in names:
-                days = name not in removed
-                await drop_surplus_events(services, name, days=days, most=most, following=following.get(name))
+            with suppress(MetadataFull):  # the next round drops them
+                await _drop_events(services, sinks, removed)
             await asyncio.sleep(services.settings.upkeep.interval)
             if removed and (kept := await _removed_sinks(services, sinks)) != removed:
-                await _follow_events(services, sinks, removed := kept)
+                await _apply_with_room(services, _follow_events(services, sinks, removed := kept), interval)
 
     async def run(services: Services) -> None:
         removed = await _removed_sinks(services, sinks)
-        await _follow_events(services, sinks, removed)
+        command = _follow_events(services, sinks, removed)
+        is_stored = await _apply_if_room(services, command)
         services.report("events", f"delivers to {', '.join(sink.name for sink in sinks) or 'nothing'}")
         try:
             async with asyncio.TaskGroup() as group:
+                if not is_stored:  # until then the known sinks get their events
+                    group.create_task(_apply_with_room(services, command, interval), name="list of sinks")
                 group.create_task(bound(services, removed), name="bound of events")
                 for sink in sinks:
                     group.create_task(follow(services, sink), name=f"events for {sink.name}")
@@ -94,14 +95,31 @@ def delivery(sinks: Sequence[EventSink], *, interval: float = INTERVAL) -> Backg
     return BackgroundTask(name="events", run=run)
 
 
-async def _follow_events(services: Services, sinks: Sequence[EventSink], removed: Collection[str]) -> None:
-    """Store events from now on for these sinks, and for no others."""
+def _follow_events(services: Services, sinks: Sequence[EventSink], removed: Collection[str]) -> FollowEvents:
+    """The command that stores events from now on for these sinks, and for no others."""
     names = sorted({*removed, *(sink.name for sink in sinks)})
     followers = sorted({*removed, *(sink.name for sink in sinks if not sink.all_buckets)})
-    command = FollowEvents(
+    return FollowEvents(
         id=services.new_id(), at=services.clock(), sinks=tuple(names), followers=tuple(followers)
     )
-    await services.metadata.apply(command)
+
+
+async def _apply_if_room(services: Services, command: Command) -> bool:
+    """Returns ``False`` if the disk is full."""
+    try:
+        await services.metadata.apply(replace(command, id=services.new_id(), at=services.clock()))
+    except MetadataFull:
+        return False
+    return True
+
+
+async def _apply_with_room(services: Services, command: Command, interval: float = INTERVAL) -> None:
+    """Apply a command. If the disk is full, log that once and wait for room."""
+    if await _apply_if_room(services, command):
+        return
+    log.warning("the disk is full: the positions of event sinks are stored when it has room again")
+    while not await _apply_if_room(services, command):  # noqa: ASYNC110
+        await asyncio.sleep(interval)
 
 
 async def _removed_sinks(services: Services, sinks: Sequence[EventSink]) -> Collection[str]:
@@ -128,8 +146,18 @@ async def deliver_events(services: Services, sink: EventSink) -> int:
         log.exception("event sink %s failed, will deliver the events again", sink.name)
         return 0
     command = MoveCursor(id=services.new_id(), at=services.clock(), sink=sink.name, seq=events[-1].seq)
-    await services.metadata.apply(command)
+    await _apply_with_room(services, command)
     return len(events)
+
+
+async def _drop_events(services: Services, sinks: Sequence[EventSink], removed: Collection[str]) -> None:
+    """Apply ``events.most`` and ``events.keep_days``."""
+    following = {sink.name: sink for sink in sinks if isinstance(sink, FollowingSink)}
+    names = [*(sink.name for sink in sinks), *removed]
+    most = not await _drop_by_shares(services, names, following)
+    for name in names:
+        days = name not in removed
+        await drop_surplus_events(services, name, days=days, most=most, following=following.get(name))
 
 
 async def _drop_by_shares(
