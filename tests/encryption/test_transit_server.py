@@ -150,8 +150,8 @@ def check_outage(server, reason, *secrets):
             put(server, name, b"other", **arguments)
         replies = f"{reading.value.response} {writing.value.response}"
         assert not [text for text in (*secrets, "encryption.transit") if text in replies]
-    (line,) = server.log_lines("encryption.transit")
-    assert FAULT in line
+    (line,) = server.log_lines(FAULT)
+    assert "encryption.transit" in line
     assert reason in line
     assert not [text for text in (*secrets, "Traceback") if server.log_lines(text)]
 

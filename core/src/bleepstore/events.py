@@ -17,6 +17,10 @@ NOTIFICATION = "notification"
 """Name of the bucket document with the notification configuration. Buckets that have it are followed."""
 SERVER = "s3.amazonaws.com"
 """Requester and address of the server itself, as on AWS."""
+CLIENT_SEPARATOR = "\n"
+"""In :meth:`Origin.dump`, before access key and user agent. Older releases must not get this part."""
+CLIENT_LEVEL = 11
+"""The feature level from which the nodes of a cluster know this part."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -30,16 +34,32 @@ class Origin:
     """The IP address of the client."""
     request_id: str
     """``x-amz-request-id`` of the reply."""
+    access_key: str | None = None
+    """The access key that signed the request; empty without a signature. Recorded only for servers with a
+    target in the format ``minio``, and in a cluster from feature level 11 on."""
+    user_agent: str = ""
+    """Recorded together with ``access_key``."""
 
     def dump(self) -> str:
         """The form in which commands and the database contain it."""
-        return f"{self.requester} {self.address} {self.request_id}"
+        text = f"{self.requester} {self.address} {self.request_id}"
+        if self.access_key is None:
+            return text
+        return f"{text}{CLIENT_SEPARATOR}{json.dumps([self.access_key, self.user_agent])}"
 
     @classmethod
     def load(cls, text: str) -> Origin:
         """The inverse of :meth:`dump`."""
-        requester, address, request_id = text.rsplit(" ", 2)
-        return cls(requester=requester, address=address, request_id=request_id)
+        request, _, client = text.partition(CLIENT_SEPARATOR)
+        requester, address, request_id = request.rsplit(" ", 2)
+        access_key, user_agent = json.loads(client) if client else (None, "")
+        return cls(
+            requester=requester,
+            address=address,
+            request_id=request_id,
+            access_key=access_key,
+            user_agent=user_agent,
+        )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -97,6 +117,9 @@ class Event:
     replication: ReplicationFailure | None = None
     """For ``s3:Replication:OperationFailedReplication`` in a followed bucket. ``None`` while a node of the
     cluster has a release without it."""
+    headers: tuple[tuple[str, str], ...] | None = None
+    """Names in lower case and values of the object's stored headers, such as ``content-type`` and
+    ``x-amz-meta-*``. Recorded if ``origin`` has an ``access_key``, unless the object was removed."""
 
 
 class EventSink(ABC):

@@ -115,7 +115,9 @@ def test_format_minio_has_the_envelope_of_minio() -> None:
     assert (body["EventName"], body["Key"]) == ("s3:ObjectCreated:Put", "photos/in/grün 1.jpg")
     (record,) = body["Records"]
     assert (record["eventName"], record["eventSource"]) == ("s3:ObjectCreated:Put", "minio:s3")
-    assert record["s3"]["object"]["key"] == "in/gr%C3%BCn+1.jpg"
+    assert record["s3"]["object"]["key"] == "in%2Fgr%C3%BCn+1.jpg"
+    assert record["userIdentity"] == {"principalId": "AIDAEXAMPLEALICE"}  # an event of an earlier release
+    assert record["source"] == {"host": "192.0.2.10", "port": "", "userAgent": ""}
 
 
 def test_test_event_has_the_message_of_aws() -> None:
@@ -133,3 +135,13 @@ def test_test_event_has_the_message_of_aws() -> None:
 def test_test_event_in_format_minio_has_no_records() -> None:
     body = json.loads(messages.test_body("photos", AT, "1", "2", "minio"))
     assert body == {"EventName": "s3:TestEvent", "Key": "photos/", "Records": []}
+
+
+def test_headers_are_text_in_format_minio_and_missing_in_format_aws() -> None:
+    headers = (("x-amz-meta-a", "grün".encode().decode("latin-1")), ("x-amz-meta-b", "grün"))
+    assert message(headers=headers) == message()
+    assert message(format="minio", headers=headers)["Records"][0]["s3"]["object"]["userMetadata"] == {
+        "content-type": "binary/octet-stream",
+        "X-Amz-Meta-A": "grün",
+        "X-Amz-Meta-B": "grün",
+    }

@@ -182,4 +182,5 @@ async def test_configuration_beyond_a_limit_is_refused(
 
 async def test_event_names_are_those_of_the_api() -> None:
     model = ServiceModel(Loader().load_service_model("s3", "service-2"), "s3")
-    assert set(model.shape_for("Event").enum) == EVENTS
+    of_minio = {name for name in EVENTS if name.startswith("s3:ObjectAccessed:")}
+    assert set(model.shape_for("Event").enum) == EVENTS - of_minio

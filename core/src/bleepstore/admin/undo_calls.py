@@ -14,10 +14,11 @@ from bleepstore.admin.bucket_rights import authorize
 from bleepstore.admin.calls import AdminError, Call, Json, Row, iso
 from bleepstore.admin.undo_rights import UndoRights
 from bleepstore.errors import S3Error
-from bleepstore.events import NOTIFICATION, Origin
+from bleepstore.events import NOTIFICATION
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
 from bleepstore.metadata.write_times import UndatedObject
+from bleepstore.notify.request_origin import request_origin
 from bleepstore.upkeep.undo import Stopped, Undo
 
 PAGE = 1000
@@ -67,11 +68,8 @@ async def undo(call: Call) -> Json:
     await authorize(call.exchange, call.path["bucket"], prefix)
     bucket = await _versioned_bucket(call)
     time = _time(call, bucket, call.content["to"], "to")
-    x, origin = call.exchange, None
-    if NOTIFICATION in bucket.documents:
-        who = call.identity.user or call.identity.account
-        assert who is not None
-        origin = Origin(requester=who.id, address=x.client, request_id=x.request_id).dump()
+    x = call.exchange
+    origin = request_origin(x) if NOTIFICATION in bucket.documents else None
     work = Undo(call.services, bucket, time, prefix, UndoRights(x, bucket).may, origin)
     planned, stopped = await work.plan(), None
     times = {"to": _precise(time), "before": _precise(call.services.clock() - 1)}

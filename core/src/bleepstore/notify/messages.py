@@ -5,7 +5,7 @@ The format ``minio`` is for programs that were written for MinIO:
 https://min.io/docs/minio/linux/administration/monitoring/bucket-notifications.html
 
 A message contains only the fields below. Headers of the request are never copied, because they can contain
-credentials.
+credentials. The format ``minio`` has the user agent, and the headers that are stored with the object.
 """
 
 from __future__ import annotations
@@ -15,9 +15,10 @@ from functools import cache
 from typing import Any, Literal, TypeAlias
 from urllib.parse import quote_plus
 
-from bleepstore.events import SERVER, Event, ReplicationFailure
+from bleepstore.events import SERVER, Event, Origin, ReplicationFailure
 from bleepstore.http.dates import iso_time
 from bleepstore.http.identifiers import host_id
+from bleepstore.http.object_headers import DEFAULT_CONTENT_TYPE
 from bleepstore.metadata import BucketRecord
 
 Format: TypeAlias = Literal["aws", "minio"]
@@ -34,7 +35,7 @@ def body(event: Event, rule_id: str, bucket: BucketRecord, region: str, format: 
     """
     origin = event.origin
     sequencer = f"{event.seq:016X}"  # consumers compare it as text
-    item: dict[str, Any] = {"key": quote_plus(event.key, safe="/")}
+    item: dict[str, Any] = {"key": quote_plus(event.key, safe="/" if format == "aws" else "")}
     if not event.name.startswith(_WITHOUT_DATA):
         item |= {"size": event.size, "eTag": event.etag}
     if event.version is not None:
@@ -72,7 +73,13 @@ def body(event: Event, rule_id: str, bucket: BucketRecord, region: str, format: 
         record["replicationEventData"] = _replication_data(event.replication)
     if format == "aws":
         return _json({"Records": [record]})
-    record |= {"eventVersion": "2.0", "eventSource": "minio:s3", "eventName": event.name}
+    record |= _minio_fields(event, region)
+    if event.headers is not None:
+        metadata = {
+            "content-type": DEFAULT_CONTENT_TYPE,
+            **{_minio_name(name): _text(value) for name, value in event.headers},
+        }
+        item |= {"contentType": metadata["content-type"], "userMetadata": metadata}
     return _json({"EventName": event.name, "Key": f"{event.bucket}/{event.key}", "Records": [record]})
 
 
@@ -93,6 +100,33 @@ def test_body(bucket: str, at: int, request_id: str, host_id: str, format: Forma
             "HostId": host_id,
         }
     )
+
+
+def _minio_fields(event: Event, region: str) -> dict[str, Any]:
+    """The fields of a record that differ from those of AWS."""
+    origin = event.origin or Origin(requester=SERVER, address=SERVER, request_id="")
+    principal = origin.requester if origin.access_key is None else origin.access_key
+    return {
+        "eventVersion": "2.0",
+        "eventSource": "minio:s3",
+        "eventName": event.name,
+        "userIdentity": {"principalId": principal},
+        "requestParameters": {"principalId": principal, "region": region, "sourceIPAddress": origin.address},
+        "source": {"host": origin.address, "port": "", "userAgent": _text(origin.user_agent)},
+    }
+
+
+def _minio_name(header: str) -> str:
+    """MinIO writes ``X-Amz-Meta-My-Note``, but ``content-type``."""
+    return "-".join(map(str.capitalize, header.split("-"))) if header.startswith("x-amz-meta-") else header
+
+
+def _text(value: str) -> str:
+    """The value of a header has a character for each byte. Clients send UTF-8."""
+    try:
+        return value.encode("latin-1").decode()
+    except UnicodeError:
+        return value.encode(errors="replace").decode()
 
 
 def _replication_data(failure: ReplicationFailure) -> dict[str, str]:

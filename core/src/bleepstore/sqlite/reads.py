@@ -5,12 +5,13 @@ Point reads are methods of :class:`Reader`. Other queries run in its thread, and
 
 from __future__ import annotations
 
+import json
 import sqlite3
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
 
-from bleepstore.events import Event, Origin, ReplicationFailure
+from bleepstore.events import CLIENT_SEPARATOR, Event, Origin, ReplicationFailure
 from bleepstore.metadata import (
     AgedVersion,
     BucketRecord,
@@ -307,9 +308,10 @@ class SqliteReads(MetadataEngine):
 
     async def later_events(self, sink: str, after: int, limit: int) -> Sequence[Event]:
         rows = await self._reader.rows(
-            "SELECT seq, name, bucket, key, size, etag, at, version, origin, storage_class, replication "
+            "SELECT seq, name, bucket, key, size, etag, at, version, origin || coalesce(? || client, ''), "
+            "storage_class, replication, headers "
             "FROM events WHERE seq > (SELECT max(cursor, ?) FROM sinks WHERE name = ?) ORDER BY seq LIMIT ?",
-            (after, sink, limit),
+            (CLIENT_SEPARATOR, after, sink, limit),
         )
         return [
             Event(
@@ -322,10 +324,11 @@ class SqliteReads(MetadataEngine):
                 at=at,
                 version=version,
                 origin=None if origin is None else Origin.load(origin),
-                storage_class=storage_class,
+                storage_class=new_class,
                 replication=None if failure is None else ReplicationFailure.load(failure),
+                headers=None if headers is None else tuple(json.loads(headers).items()),
             )
-            for seq, name, bucket, key, size, etag, at, version, origin, storage_class, failure in rows
+            for seq, name, bucket, key, size, etag, at, version, origin, new_class, failure, headers in rows
         ]
 
     async def notified_bucket(self, name: str, seq: int) -> tuple[BucketRecord, bytes] | None:

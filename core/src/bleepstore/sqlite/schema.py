@@ -418,7 +418,9 @@ CREATE INDEX garbage_by_blob ON garbage (blob);
     version        TEXT,
     origin         TEXT,
     storage_class  TEXT,
-    replication    TEXT
+    replication    TEXT,
+    client         TEXT,
+    headers        TEXT
 );
 CREATE TABLE sinks (
     name           TEXT PRIMARY KEY,
@@ -449,6 +451,8 @@ ADDED_COLUMNS = (
     ("events", "origin", "TEXT"),
     ("events", "storage_class", "TEXT"),
     ("events", "replication", "TEXT"),
+    ("events", "client", "TEXT"),
+    ("events", "headers", "TEXT"),
 )
 """Columns that the first databases of this schema version lack. Tables and columns are added if they are
 missing, and need no new schema version: an older BleepStore ignores them and can still open the file."""

@@ -38,11 +38,18 @@ class LevelAgreement:
         self._requested, self._requested_until = 0, 0
         """The level that any node wants."""
 
+    def want(self, level: int) -> int:
+        """Ask the members for a level. Returns the time until which they can answer."""
+        now = clock()
+        self._wanted = max(level, self._wanted if now < self._wanted_until else 0)
+        self._wanted_until = now + PATIENCE
+        return self._wanted_until
+
     async def reach(self, level: int) -> None:
         """Wait until all members have agreed to a level. Raises MetadataBusy if one does not."""
-        self._wanted, self._wanted_until = level, clock() + PATIENCE
+        end = self.want(level)
         while self._replica.level < level:
-            if clock() > self._wanted_until:
+            if clock() > end:
                 raise MetadataBusy(
                     "not every node of the cluster supports this: one has an older release or does not "
                     "answer; see `bleepstore cluster status`"

@@ -27,6 +27,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Protocol
 
+from bleepstore.events import CLIENT_LEVEL
 from bleepstore.metadata import MetadataBusy, MetadataFailed, MetadataFull
 from bleepstore.metadata.commands import Barrier, Command
 from bleepstore.sqlite.command_queue import CommandQueue, Job
@@ -36,6 +37,7 @@ from bleepstore.sqlite.statement_threads import in_thread
 from bleepstore.storage import StorageFault
 
 from bleepstore_metadata_raft.clock_check import ClockCheck, clock
+from bleepstore_metadata_raft.event_clients import EventClients
 from bleepstore_metadata_raft.event_timeout import is_set_within
 from bleepstore_metadata_raft.in_service import Service, log_change
 from bleepstore_metadata_raft.level_agreement import LevelAgreement
@@ -126,6 +128,7 @@ class LogWriter(CommandQueue):
         self._connection = connection
         self._reserve = reserve
         self._levels = LevelAgreement(replica)
+        self._event_clients = EventClients(self._levels)
         self._log = replicated
         self._report = report
         self._fetch = fetch
@@ -232,12 +235,18 @@ class LogWriter(CommandQueue):
         bare = command.command if isinstance(command, StoreTaskCommand) else command
         if bare.level > self.replica.level:
             return asyncio.ensure_future(self._submit_at_level(command, bare.level))
+        if self.replica.level < CLIENT_LEVEL and self._event_clients.must_wait(bare):
+            return asyncio.ensure_future(self._submit_with_client(command))
         if not self._reserve.kept and not self._reserve.keep() and self.replica.spends(bare):
             raise MetadataFull("the disk is full")
         return super().submit(command, submitted)
 
     async def _submit_at_level(self, command: Command, level: int) -> Any:
         await self._levels.reach(level)
+        return await self.submit(command)
+
+    async def _submit_with_client(self, command: Command) -> Any:
+        await self._event_clients.wait()
         return await self.submit(command)
 
     def is_worth_it(self) -> bool:

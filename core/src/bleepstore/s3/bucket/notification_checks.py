@@ -17,6 +17,7 @@ from bleepstore.xml.shapes import FilterRule, NotificationConfiguration
 
 _NAMES = {
     "LifecycleExpiration": "* Delete DeleteMarkerCreated",
+    "ObjectAccessed": "* Attributes Get GetLegalHold GetRetention Head",  # MinIO's; `mc event add` sends it
     "ObjectAcl": "Put",
     "ObjectAnnotation": "* Put Delete",
     "ObjectCreated": "* Put Post Copy CompleteMultipartUpload",

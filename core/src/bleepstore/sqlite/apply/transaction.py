@@ -6,11 +6,12 @@ import sqlite3
 import zlib
 from typing import NamedTuple, Protocol
 
-from bleepstore.events import NOTIFICATION, ReplicationFailure
+from bleepstore.events import CLIENT_SEPARATOR, NOTIFICATION, ReplicationFailure
 from bleepstore.metadata import Reason, Refused
 from bleepstore.metadata.object_annotations import ANNOTATED
 from bleepstore.metadata.replication import REPLICATION, TRACKED
 from bleepstore.metadata.replication_rules import Rules, read_rules
+from bleepstore.sqlite.apply.event_headers import event_headers
 from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow
 from bleepstore.sqlite.apply.usage_counters import UsageCounters
 
@@ -197,9 +198,12 @@ class Transaction:
         if not (self.wants_all or bucket.followed):
             return
         self._event_seq = self.next() if self.seq == self._event_seq else self.seq
+        # The client has a column of its own, because older releases read ``origin``.
+        origin, _, client = (getattr(write, "origin", None) or "").partition(CLIENT_SEPARATOR)
+        has_headers = client and not name.startswith("s3:ObjectRemoved:")
         self.connection.execute(
             "INSERT INTO events (seq, name, bucket, key, size, etag, at, version, origin, storage_class, "
-            "replication) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+            "replication, client, headers) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
             (
                 self._event_seq,
                 name,
@@ -209,9 +213,11 @@ class Transaction:
                 etag,
                 write.at,
                 version,
-                getattr(write, "origin", None),
+                origin or None,
                 storage_class,
                 None if replication is None else replication.dump(),
+                client or None,
+                event_headers(self.connection, write.bucket, write.key, version) if has_headers else None,
             ),
         )
 
