@@ -6,6 +6,7 @@ Nothing of the source needs BleepStore, and its own SDK has written it.
 from __future__ import annotations
 
 import hashlib
+import json
 import os
 from collections.abc import Callable
 from pathlib import Path
@@ -114,7 +115,9 @@ def test_everything_moves_in_from_another_server_and_out_again(name: str, tmp_pa
             tmp_path / "server", "import", "s3://", "--bucket", "photos", "--verify", *where, source.url
         )
         assert (code, said_wrong) == (0, ""), lines
-        assert lines[-1].endswith("5 imported: clean")
+        # SeaweedFS disables ACLs in new buckets, as AWS does.
+        assert lines[-1].endswith(f"5 imported: {'1 not copied' if name == 'seaweedfs' else 'clean'}")
+        run(tmp_path / "server", "import", "s3://photos", "--settings", *where, source.url)
         code, lines, _ = run(tmp_path / "server", "import", "s3://photos", *where, source.url)
         assert (code, lines) == (0, ["5 objects, 5 here already: clean"])
         there.close()
@@ -134,3 +137,42 @@ def test_everything_moves_in_from_another_server_and_out_again(name: str, tmp_pa
         code, lines, _ = run(tmp_path / "server", "export", "s3://", *where, target.url)
         assert (code, lines) == (0, ["5 objects, 5 there already: clean"])
         there.close()
+
+
+def test_minio_is_imported_with_its_settings_but_not_from_its_directory(tmp_path: Path) -> None:
+    server = WarmServer(tmp_path / "server", settings={"plugins": {"disabled": ["aws", "gcp", "azure"]}})
+    server.configure()
+    config = ("--config", "bleepstore.yaml")
+    rule = {"ID": "old", "Status": "Enabled", "Filter": {"Prefix": "tmp/"}, "Expiration": {"Days": 7}}
+    reads = {
+        "Effect": "Allow",
+        "Principal": "*",
+        "Action": "s3:GetObject",
+        "Resource": "arn:aws:s3:::photos/*",
+    }
+    with aws.minio(tmp_path / "minio") as source:
+        there, bucket = source.client(), {"Bucket": "photos"}
+        there.create_bucket(**bucket)
+        there.put_object(**bucket, Key="cat.jpg", Body=b"cat")
+        code, _, error = run(server.directory, "import", str(tmp_path / "minio/data"), *config)
+        assert (code, "start MinIO on it" in error) == (2, True)
+        arguments = ("import", "s3://", *config, "--endpoint", source.url)
+        assert run(server.directory, *arguments)[1][-1].endswith("1 imported: clean")
+        there.put_bucket_versioning(**bucket, VersioningConfiguration={"Status": "Enabled"})
+        there.put_bucket_lifecycle_configuration(**bucket, LifecycleConfiguration={"Rules": [rule]})
+        there.put_bucket_policy(**bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [reads]}))
+        there.close()
+        assert "not copied photos: versioning, lifecycle, policy" in run(server.directory, *arguments)[1][1]
+        assert run(server.directory, *arguments, "--settings")[0] == 0
+        assert run(server.directory, *arguments)[1][-1].endswith(
+            "here already: 1 not copied"
+        )  # older versions
+    server.start()
+    try:
+        here = client_of(server)
+        assert here.get_bucket_versioning(**bucket)["Status"] == "Enabled"
+        assert here.get_bucket_lifecycle_configuration(**bucket)["Rules"] == [rule]
+        assert here.get_bucket_policy_status(**bucket)["PolicyStatus"]["IsPublic"]
+        here.close()
+    finally:
+        server.kill()

@@ -110,7 +110,7 @@ def test_locks_are_kept_only_in_a_bucket_with_object_lock(move):
         "ObjectLockLegalHoldStatus": "ON",
     }
     put(move.old, bucket, "key", b"1", **lock)
-    assert move.run(bucket) == {"bytes_read": 1, "without locks": 1, "imported": 1}
+    assert move.run(bucket) == {"bytes_read": 1, "without locks": 1, "imported": 1, "not copied": 1}
     locked = versioned_bucket(move.new, ObjectLockEnabledForBucket=True)
     assert move.run(bucket, "--into", locked) == {"bytes_read": 1, "imported": 1}
     reply = move.new.head_object(Bucket=locked, Key="key")

@@ -80,6 +80,7 @@ class Place:
         parser.set_defaults(directory=None)
         command.configure(parser)
         arguments = parser.parse_args([str(option) for option in options])
+        arguments.settings = self.settings
         arguments.open_store = partial(open_store, self.settings, self._plugins)
         out, err = io.StringIO(), io.StringIO()
         err.isatty = lambda: terminal  # type: ignore[method-assign]

@@ -22,6 +22,7 @@ from bleepstore.cli.options import (
     local_endpoint,
 )
 from bleepstore.config.bucket_references import check_buckets
+from bleepstore.config.data_directory import missing_database
 from bleepstore.config.loader import Configuration
 from bleepstore.config.setting_values import Place, bucket
 from bleepstore.server import logs
@@ -82,6 +83,7 @@ def run(options: Namespace) -> int:
     loaded, plugins = read()
     settings = settings_of(loaded)
     check_exposure(loaded)
+    missing_database(settings)  # before the lock files are created
     logs.configure(json_lines=options.json_logs)
     for warning in loaded.warnings:
         log.warning("%s", warning)

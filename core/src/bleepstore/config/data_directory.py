@@ -14,6 +14,7 @@ from dataclasses import fields, replace
 from pathlib import Path
 from typing import Any
 
+from bleepstore.config.minio_volumes import how_to_import, is_volume
 from bleepstore.settings import ConfigError, Settings
 
 log = logging.getLogger("bleepstore")
@@ -100,6 +101,8 @@ def placed(settings: Settings, at: str, shape: type | None, data: Path | str | N
             _warn_of_default(section, at)
     if at == "metadata.sqlite" and section is not None:
         _check_present(section.path)
+    if data is not None and at.startswith("metadata.") and not _exists(Path(data) / DATABASE):
+        _check_not_minio(Path(data))
     return section
 
 
@@ -123,3 +126,26 @@ def _check_present(database: Path) -> None:
             f"metadata.sqlite.path: {database.parent} has objects but no {database.name}: "
             "set it to the database of these objects"
         )
+
+
+def missing_database(settings: Settings) -> Path | None:
+    """The path of the database, if the store does not exist yet.
+
+    Raises ConfigError if the store would be created among the files of MinIO.
+    """
+    database = _value(settings, f"metadata.{settings.metadata.engine}.path")
+    if database is None or _exists(database):
+        return None
+    is_local = settings.storage.backend == "local"
+    _check_not_minio(database.parent, _value(settings, ROOT_DIR) if is_local else None)
+    return database
+
+
+def _check_not_minio(*folders: Path | None) -> None:
+    """Raise ConfigError if a new store would be created in a volume of MinIO: its buckets would seem lost."""
+    for folder in filter(None, folders):
+        if is_volume(folder):
+            raise ConfigError(
+                f"{folder} is a data directory of MinIO: use an empty directory DIR instead, and to copy the "
+                f"objects, {how_to_import(folder)}"
+            )

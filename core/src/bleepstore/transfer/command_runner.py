@@ -10,7 +10,6 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import AbstractAsyncContextManager
 from typing import TypeVar
 
-from bleepstore.exchange import Services
 from bleepstore.storage import StorageFault
 from bleepstore.terminal import CommandFailed, Line, print_error
 from bleepstore.transfer.run_report import Report
@@ -56,8 +55,8 @@ def add_options(parser: ArgumentParser, *, copies: bool = True) -> None:
 
 async def run_on_store(
     options: Namespace,
-    store: Callable[[], AbstractAsyncContextManager[Services]],
-    work: Callable[[Services, Report], Awaitable[None]],
+    store: Callable[[], AbstractAsyncContextManager[T]],
+    work: Callable[[T, Report], Awaitable[None]],
 ) -> int:
     """Open the store, run ``work``, print the summary, and return the exit code. Raises CommandFailed."""
     line = Line()

@@ -10,22 +10,25 @@ from __future__ import annotations
 import asyncio
 from argparse import ArgumentParser, Namespace
 from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, nullcontext
 from functools import partial
 from pathlib import Path
 
+from bleepstore.config import minio_volumes
+from bleepstore.config.data_directory import missing_database
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
 from bleepstore.objects.gateway.writes import Gateway
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.storage.native import UpstreamObject
-from bleepstore.terminal import CommandFailed
+from bleepstore.terminal import CommandFailed, print_error
 from bleepstore.transfer import s3_endpoint
 from bleepstore.transfer.command_runner import add_options, counting, for_each, run_on_store
 from bleepstore.transfer.import_sources import Item, Source
 from bleepstore.transfer.naming import is_data_directory
 from bleepstore.transfer.object_import import Importer
 from bleepstore.transfer.run_report import Report
-from bleepstore.transfer.tree_source import TreeSource
+from bleepstore.transfer.tree_source import TreeSource, has_only_objects
 from bleepstore.transfer.upstream import Upstream, gateway_of, is_same
 from bleepstore.upkeep.missing_buckets import find_bucket
 
@@ -37,6 +40,8 @@ def configure(parser: ArgumentParser) -> None:
     s3_endpoint.add_options(parser)
     text = "import all versions and delete markers of an S3 server, as replicas: the later write wins"
     parser.add_argument("--replica", action="store_true", help=text)
+    text = "also copy policy, versioning, lifecycle rules and the other settings of an S3 server's buckets"
+    parser.add_argument("--settings", action="store_true", dest="settings_too", help=text)
     text = "take over the objects of a gateway whose metadata.db is lost"
     parser.add_argument("--claim", action="store_true", help=text)
     add_options(parser)
@@ -54,6 +59,10 @@ def _arrange(options: Namespace) -> None:
 
 def run(options: Namespace) -> int:
     _check(options)
+    database = missing_database(options.settings)
+    if database is not None and options.dry_run and options.source is not None:
+        print_error(f"{database.parent} has no store yet: the import would create one")
+        return asyncio.run(run_on_store(options, nullcontext, partial(_preview, options)))
     claim: bool = options.claim
     store = partial(options.open_store, create=not options.dry_run, claim=claim, shared=not claim)
     return asyncio.run(run_on_store(options, store, partial(_import, options)))
@@ -67,8 +76,28 @@ def _check(options: Namespace) -> None:
         raise CommandFailed("--replica and --overwrite cannot be used together: replicas replace no versions")
     if options.directory is not None and options.source is None:
         _check_directory(options)
-    if options.replica and not (options.source or "").startswith(s3_endpoint.SCHEME):
+    if options.into is not None and not is_bucket_name(options.into):
+        raise CommandFailed(f"--into {options.into}: this is not a valid bucket name")
+    if options.replica and not _is_from_server(options):
         raise CommandFailed("--replica needs another S3 server as SOURCE: s3://[BUCKET[/PREFIX]]")
+    if options.settings_too and not (_is_from_server(options) and not _place(options).prefix):
+        raise CommandFailed("--settings needs whole buckets of another S3 server as SOURCE: s3://[BUCKET]")
+    if options.source is not None and not _is_from_server(options):
+        _check_tree(Path(options.source), options.directory or "DIR")
+
+
+def _is_from_server(options: Namespace) -> bool:
+    return bool(options.source and options.source.startswith(s3_endpoint.SCHEME))
+
+
+def _check_tree(root: Path, store: str) -> None:
+    """Refuse a directory whose files are not objects. Raises CommandFailed."""
+    if is_data_directory(root):
+        text = "is a data directory of BleepStore: run `bleepstore export` on it, and import the result"
+        raise CommandFailed(f"{root} {text}")
+    if not has_only_objects(root) and minio_volumes.is_volume(root):
+        text = "has the files of MinIO, which are not objects"
+        raise CommandFailed(f"{root} {text}: {minio_volumes.how_to_import(root, store)}")
 
 
 def _check_directory(options: Namespace) -> None:
@@ -77,6 +106,7 @@ def _check_directory(options: Namespace) -> None:
     if options.directory.startswith(s3_endpoint.SCHEME):
         raise CommandFailed("the data directory must come first: bleepstore import DIR s3://...")
     if _is_no_store(folder):
+        _check_tree(folder, "DIR")
         text = "is not a data directory: to import from it, put the data directory first"
         raise CommandFailed(f"{folder} {text}: bleepstore import DIR {folder}")
 
@@ -89,8 +119,6 @@ def _is_no_store(folder: Path) -> bool:
 
 
 async def _import(options: Namespace, services: Services, report: Report) -> None:
-    if options.into is not None and not is_bucket_name(options.into):
-        raise CommandFailed(f"--into {options.into}: this is not a valid bucket name")
     gateway = gateway_of(services)
     if not options.dry_run:
         if services.metadata.read_only:
@@ -99,17 +127,44 @@ async def _import(options: Namespace, services: Services, report: Report) -> Non
             await services.objects.keyring.check()  # one message, instead of one for each object
         await services.objects.recover()
     if options.replica:
-        from bleepstore.transfer.replica_import import import_replicas
+        from bleepstore.transfer.replica_import import check_store, import_replicas
 
-        await import_replicas(options, _place(options), services, report)
+        check_store(services)
+        async with _settings(options, services, report):
+            await import_replicas(options, _place(options), services, report)
     elif options.source is not None:
-        await _copy(options, services, report)
+        async with _settings(options, services, report):
+            await _copy(options, services, report)
     elif gateway is None:
         raise CommandFailed("only a gateway can import without a SOURCE: name a directory or s3://...")
     elif options.into is not None:
         raise CommandFailed("--into needs a SOURCE: objects in the cloud behind a gateway keep their buckets")
     else:
         await _adopt_all(options, services, gateway, report)
+
+
+async def _preview(options: Namespace, _: None, report: Report) -> None:
+    """A dry run before the store exists: everything is to import."""
+    source = _source(options, report)
+    async with _settings(options, None, report):
+        async for _item in source.items(options.bucket, options.prefix):
+            report.progress.objects += 1
+            report.count("to import")
+
+
+@asynccontextmanager
+async def _settings(options: Namespace, services: Services | None, report: Report) -> AsyncIterator[None]:
+    """List or copy the settings of a server's buckets, around the import of their objects."""
+    if not _is_from_server(options) or _place(options).prefix:
+        yield
+        return
+    from bleepstore.transfer.settings_import import SettingsImport
+
+    names = [name async for name in _source(options, report).buckets(options.bucket)]
+    settings = SettingsImport(options, services, report)
+    await settings.begin({_place(options).bucket or name: name for name in names})
+    yield
+    await settings.finish()
 
 
 async def _adopt_all(options: Namespace, services: Services, gateway: Gateway, report: Report) -> None:
@@ -152,16 +207,13 @@ async def _copy(options: Namespace, services: Services, report: Report) -> None:
 
 
 def _source(options: Namespace, report: Report) -> Source:
-    if not options.source.startswith(s3_endpoint.SCHEME):
-        root = Path(options.source)
-        if is_data_directory(root):
-            text = "is a data directory of BleepStore: run `bleepstore export` on it, and import the result"
-            raise CommandFailed(f"{root} {text}")
-        return TreeSource(root, options.into, report)
-    place = _place(options)
+    if not _is_from_server(options):
+        return TreeSource(Path(options.source), options.into, report)
     from bleepstore.transfer.endpoint_source import EndpointSource
+    from bleepstore.transfer.version_source import VersionSource
 
-    return EndpointSource(s3_endpoint.Endpoint(options), place, options.into, report)
+    place, kind = _place(options), VersionSource if options.replica else EndpointSource
+    return kind(s3_endpoint.Endpoint(options), place, options.into, report)
 
 
 def _place(options: Namespace) -> s3_endpoint.Place:

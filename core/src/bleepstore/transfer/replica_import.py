@@ -39,12 +39,16 @@ POSTPONED = (
 )
 
 
-async def import_replicas(options: Namespace, place: Place, services: Services, report: Report) -> None:
-    """Raises CommandFailed, and the errors of :meth:`Importer.import_item`."""
+def check_store(services: Services) -> None:
+    """Raises CommandFailed if the store cannot have replicas."""
     if not services.objects.keeps_versions:
         raise CommandFailed("--replica needs versioning, which a gateway does not have: import without it")
     if services.metadata.replication is None:
         raise CommandFailed("--replica needs replication, which the metadata engine does not have")
+
+
+async def import_replicas(options: Namespace, place: Place, services: Services, report: Report) -> None:
+    """Raises CommandFailed, and the errors of :meth:`Importer.import_item`."""
     source = VersionSource(Endpoint(options), place, options.into, report)
     importer = ReplicaImporter(services, source, report, options)
     names = [name async for name in source.buckets(options.bucket)]

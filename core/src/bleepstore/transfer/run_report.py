@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from dataclasses import field
 from typing import Any
 
@@ -21,6 +22,8 @@ class Report:
     """Objects without problems, by kind. They have no line of their own."""
     found: dict[str, int] = field(default_factory=dict)
     """Findings, by kind."""
+    omitted: int = 0
+    """Settings of buckets that are not copied."""
 
     @classmethod
     def silent(cls) -> Report:
@@ -42,6 +45,11 @@ class Report:
         self.count(kind, number)
         self._print(kind, bucket, key, detail, more)
 
+    def add_omission(self, bucket: str, names: Sequence[str], remedy: str) -> None:
+        """Print what is not copied of a bucket. The summary is not ``clean``, but the exit code stays."""
+        self.omitted += len(names)
+        self._print("not copied", bucket, "", f"{', '.join(names)}: {remedy}", {"settings": names})
+
     def _print(self, kind: str, bucket: str, key: str, detail: str, more: dict[str, Any]) -> None:
         if self.line is None:
             return
@@ -60,7 +68,8 @@ class Report:
         moved = self.progress.moved
         done = [f"{self.progress.objects:,} objects"] + ([f"{moved / MIB:,.1f} MiB read"] if moved else [])
         done += [f"{number:,} {kind}" for kind, number in self.counts.items()]
-        return f"{', '.join(done)}: {self._findings() or 'clean'}"
+        omitted = f"{self.omitted:,} not copied" if self.omitted else ""
+        return f"{', '.join(done)}: {', '.join(filter(None, (self._findings(), omitted))) or 'clean'}"
 
     def progress_line(self) -> str:
         """The progress line."""
@@ -71,7 +80,12 @@ class Report:
         """Print the summary and return the exit code. ``whole``: the command was not interrupted."""
         totals = {"objects": self.progress.objects, "bytes_read": self.progress.moved}
         if self.line is not None and self.json:
-            ended = {**totals, **self.counts, **self.found}
+            ended = {
+                **totals,
+                **self.counts,
+                **self.found,
+                **({"not copied": self.omitted} if self.omitted else {}),
+            }
             self.line.say(json.dumps({"kind": "summary", **({} if whole else {"cut_off": True}), **ended}))
         elif self.line is not None:
             self.line.say(str(self))

@@ -16,6 +16,7 @@ from itertools import islice
 from pathlib import Path
 from typing import BinaryIO
 
+from bleepstore.config.minio_volumes import SYSTEM_FOLDERS, has_plain_files, is_object_folder
 from bleepstore.http.object_headers import DEFAULT_CONTENT_TYPE
 from bleepstore.metadata import Attributes
 from bleepstore.objects.name_rules import is_bucket_name
@@ -39,6 +40,12 @@ _PACKED = {
 _NO_FOLLOW = getattr(os, "O_NOFOLLOW", 0) | getattr(os, "O_NONBLOCK", 0) | getattr(os, "O_BINARY", 0)
 
 
+def has_only_objects(root: Path) -> bool:
+    """Whether a file ``xl.meta`` in this directory is an object: in an export, or an older MinIO volume."""
+    folders = (root, root.absolute().parent)
+    return any(os.path.exists(folder / INDEX) or has_plain_files(folder) for folder in folders)  # noqa: PTH110
+
+
 class TreeSource(Source):
     at_once = 128
 
@@ -50,6 +57,7 @@ class TreeSource(Source):
         self._small = BatchedCalls(_read)
         self._seen: set[int] = set()
         """Hashes of the paths that were imported by the index. Each takes about 60 bytes."""
+        self._has_only_objects = has_only_objects(root)
         if not root.is_dir():
             raise CommandFailed(f"{root} is not a directory")
         if into is not None and (root / INDEX).exists():
@@ -150,13 +158,22 @@ class TreeSource(Source):
             for entry in self._scan(above.pop()):
                 relative = entry.path.removeprefix(f"{folder}/")
                 if entry.is_dir(follow_symlinks=False):
-                    above.append(Path(entry.path))
+                    if self._is_of_minio(entry):
+                        text = "skipped, as only MinIO can read this folder: import from a running MinIO"
+                        self._report.add_finding("unusable", bucket, relative, text)
+                    else:
+                        above.append(Path(entry.path))
                 elif not entry.is_file(follow_symlinks=False):
                     self._report.add_finding(
                         "unusable", bucket, relative, "skipped, as it is not a regular file"
                     )
                 elif (item := self._item(bucket, relative, entry)) and item.key.startswith(prefix):
                     yield item
+
+    def _is_of_minio(self, folder: os.DirEntry[str]) -> bool:
+        if self._has_only_objects:
+            return folder.name in SYSTEM_FOLDERS and has_plain_files(Path(folder.path).parent)
+        return folder.name in SYSTEM_FOLDERS or is_object_folder(Path(folder.path))
 
     def _item(self, bucket: str, relative: str, entry: os.DirEntry[str]) -> Item | None:
         key = key_of(relative.split("/"))

@@ -550,6 +550,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using import' -l endpoint -x -d 'UR
 complete -c bleepstore -n '_shtab_bleepstore_using import' -l profile -x -d 'profile of the AWS configuration with the credentials (default: the credentials that boto3 finds)'
 complete -c bleepstore -n '_shtab_bleepstore_using import' -l region -x -d 'region of the S3 server'
 complete -c bleepstore -n '_shtab_bleepstore_using import' -l replica -d 'import all versions and delete markers of an S3 server, as replicas: the later write wins'
+complete -c bleepstore -n '_shtab_bleepstore_using import' -l settings -d 'also copy policy, versioning, lifecycle rules and the other settings of an S3 server'"'"'s buckets'
 complete -c bleepstore -n '_shtab_bleepstore_using import' -l claim -d 'take over the objects of a gateway whose metadata.db is lost'
 complete -c bleepstore -n '_shtab_bleepstore_using import' -l bucket -x -d 'only this bucket (repeatable)'
 complete -c bleepstore -n '_shtab_bleepstore_using import' -l json -d 'print a JSON object for each finding, and a summary'

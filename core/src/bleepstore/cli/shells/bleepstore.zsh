@@ -851,6 +851,7 @@ _shtab_bleepstore_import_options=(
   "--profile[profile of the AWS configuration with the credentials (default\: the credentials that boto3 finds)]:NAME:"
   "--region[region of the S3 server]:NAME:"
   "--replica[import all versions and delete markers of an S3 server, as replicas\: the later write wins]"
+  "--settings[also copy policy, versioning, lifecycle rules and the other settings of an S3 server\'s buckets]"
   "--claim[take over the objects of a gateway whose metadata.db is lost]"
   "*--bucket[only this bucket (repeatable)]:NAME:"
   "--json[print a JSON object for each finding, and a summary]"

@@ -1,0 +1,60 @@
+"""Recognises the data directory of MinIO, which is neither a store nor a directory of objects.
+
+It has a folder ``.minio.sys``. Each object is a folder with a file ``xl.meta``, which only MinIO can read.
+Older volumes have the format ``fs``: their objects are plain files.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+from contextlib import suppress
+from itertools import islice
+from pathlib import Path
+
+SYSTEM_FOLDERS = (".minio.sys", ".rustfs.sys")
+"""RustFS has the same layout."""
+OBJECT_FILE = "xl.meta"
+MAX_FOLDERS = 200
+"""So many folders are searched for an object, if the system folder is missing."""
+
+
+def has_plain_files(folder: Path) -> bool:
+    """Whether a folder is a volume with the format ``fs``."""
+    with (
+        suppress(OSError, ValueError, AttributeError),
+        (folder / ".minio.sys/format.json").open("rb") as file,
+    ):
+        return bool(json.loads(file.read(65536)).get("format") == "fs")
+    return False
+
+
+def is_object_folder(folder: Path) -> bool:
+    """Whether a folder is one object of MinIO."""
+    path = folder / OBJECT_FILE
+    if not os.path.isfile(path):  # noqa: PTH113 - Path.is_file raises PermissionError
+        return False
+    with suppress(OSError), path.open("rb") as file:
+        return file.read(4) == b"XL2 "
+    return False
+
+
+def is_volume(folder: Path) -> bool:
+    """Whether a folder is a volume, a part of one, or a copy without the system folder."""
+    for path, folders, _ in islice(os.walk(folder), MAX_FOLDERS):
+        if any(name in folders for name in SYSTEM_FOLDERS):
+            if path == str(folder):
+                return True
+            folders.clear()  # a volume among other folders
+        elif is_object_folder(Path(path)):
+            return True
+    return False
+
+
+def how_to_import(volume: Path, store: Path | str = "DIR") -> str:
+    """The command that copies the objects of a volume to the data directory ``store``."""
+    command = f"bleepstore import {shlex.quote(str(store))}"
+    if has_plain_files(volume):
+        return f"run `{command} {shlex.quote(str(volume))}`"
+    return f"start MinIO on it, and run `{command} s3:// --endpoint http://MINIO:9000 --settings`"
