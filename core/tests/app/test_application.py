@@ -22,10 +22,12 @@ from bleepstore.auth.presign import presign
 from bleepstore.events import Event, EventSink
 from bleepstore.exchange import Load, Operation, Services
 from bleepstore.metadata import MetadataFull, MetadataUnavailable
+from bleepstore.monitoring.lifecycle_counts import add_counts
 from bleepstore.plugin import Context, MetadataSpec, StorageSpec, hookimpl
+from bleepstore.secret import Secret
 from bleepstore.server.http_server import serve
 from bleepstore.server.sockets import bind
-from bleepstore.settings import MetadataSettings, ServerSettings, Settings
+from bleepstore.settings import MetadataSettings, MetricsSettings, ServerSettings, Settings
 from bleepstore.sqlite.plugin import SqliteSettings
 from bleepstore.storage import BackendFailed
 from bleepstore.terminal import CommandFailed
@@ -78,6 +80,26 @@ async def test_objects_exist_after_a_restart(tmp_path):
         assert (await client.get(url("GET", "bucket", "key"))).content == b"bytes"
     async with started(create_app(settings(tmp_path))) as client:
         assert (await client.get(url("GET", "bucket", "key"))).content == b"bytes"
+
+
+async def test_metrics_of_an_embedded_server_count_damaged_reads_and_lifecycle_actions(tmp_path):
+    app = create_app(settings(tmp_path, buckets=("bucket",), metrics=MetricsSettings(token=Secret("token"))))
+
+    async def counts() -> list[float]:
+        lines = (
+            await client.get("/_bleepstore/metrics", headers={"authorization": "Bearer token"})
+        ).text.splitlines()
+        names = ("bleepstore_damaged_reads_total", 'bleepstore_lifecycle_actions_total{action="expire"}')
+        return [sum(float(line.split()[1]) for line in lines if line.startswith(name)) for name in names]
+
+    async with started(app) as client:
+        damaged, expired = await counts()
+        await client.put(url("PUT", "bucket", "key"), content=bytes(100_000))
+        (blob,) = (path for path in (tmp_path / "objects" / "blobs").rglob("*") if path.is_file())
+        blob.write_bytes(b"\1" * blob.stat().st_size)
+        assert (await client.get(url("GET", "bucket", "key"))).status_code == 500
+        add_counts({"expire": 2})  # as the lifecycle task does after a bucket
+        assert await counts() == [damaged + 1, expired + 2]
 
 
 async def test_stop_is_idempotent_and_allowed_before_start(tmp_path):

@@ -8,16 +8,22 @@ from __future__ import annotations
 
 import json
 import os
+from collections import Counter
 from collections.abc import Mapping
 
 from bleepstore.monitoring.shared_memory import SharedMemory
 
 MEMORY = SharedMemory("BLEEPSTORE_SERVER_LIFECYCLE", slots=1, slot_bytes=4096)
+_UNSHARED = Counter[str]()
+"""The counts of this process if there is no shared memory, as under ``create_app``."""
 
 
 def add_counts(done: Mapping[str, int]) -> None:
     """Add numbers of actions by name."""
-    file = MEMORY.open()
+    file = MEMORY.find()
+    if file is None:
+        _UNSHARED.update(done)
+        return
     try:
         totals = {**_read(file)}
         for name, count in done.items():
@@ -29,7 +35,9 @@ def add_counts(done: Mapping[str, int]) -> None:
 
 def total_counts() -> Mapping[str, int]:
     """Actions since the start of the server, by name."""
-    file = MEMORY.open()
+    file = MEMORY.find()
+    if file is None:
+        return dict(_UNSHARED)
     try:
         return _read(file)
     finally:

@@ -12,9 +12,14 @@ class SharedCounter:
     def __init__(self, variable: str) -> None:
         """``variable``: as in :class:`SharedMemory`."""
         self.memory = SharedMemory(variable, slots=1, slot_bytes=4096)
+        self._unshared = 0
+        """The count of this process if there is no shared memory, as under ``create_app``."""
 
     def add(self, count: int) -> None:
-        file = self.memory.open()
+        file = self.memory.find()
+        if file is None:
+            self._unshared += count
+            return
         try:
             fcntl.lockf(file, fcntl.LOCK_EX)  # until the file is closed
             os.pwrite(file, (self._read(file) + count).to_bytes(8, "little"), 0)
@@ -24,7 +29,9 @@ class SharedCounter:
     @property
     def total(self) -> int:
         """The sum since the start of the server."""
-        file = self.memory.open()
+        file = self.memory.find()
+        if file is None:
+            return self._unshared
         try:
             return self._read(file)
         finally:

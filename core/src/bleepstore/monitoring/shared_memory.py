@@ -34,13 +34,18 @@ class SharedMemory:
         os.ftruncate(file, self.slots * self.slot_bytes)
         return file
 
-    def open(self) -> int:
-        """Returns a descriptor of the server's memory, or of new memory if no server has created it."""
+    def find(self) -> int | None:
+        """Returns a descriptor of the server's memory, or ``None`` if no server has created it."""
         with contextlib.suppress(KeyError, ValueError, OSError):
             file = int(os.environ[self.variable])
             if os.fstat(file).st_size == self.slots * self.slot_bytes:
                 return os.dup(file)
-        return self.create()
+        return None
+
+    def open(self) -> int:
+        """Returns a descriptor of the server's memory, or of new memory if no server has created it."""
+        file = self.find()
+        return self.create() if file is None else file
 
     def map(self, file: int, slot: int) -> mmap.mmap:
         return mmap.mmap(file, self.slot_bytes, offset=slot * self.slot_bytes)
