@@ -40,8 +40,11 @@ PUBLISHED = (
     *("testing.notifications", "testing.key_providers", "testing.server", "pytest_plugin"),
 )
 """Modules below ``bleepstore`` whose API has the version ``API_VERSION``."""
-HARMLESS = {name: {griffe.BreakageKind.PARAMETER_ADDED_REQUIRED} for name in ("hookspecs", "pytest_plugin")}
-"""Changes that break no plugin. A hook or a fixture gets only the arguments that it names."""
+HARMLESS = {
+    "hookspecs": {griffe.BreakageKind.PARAMETER_ADDED_REQUIRED},
+    "pytest_plugin": {griffe.BreakageKind.PARAMETER_ADDED_REQUIRED, griffe.BreakageKind.PARAMETER_REMOVED},
+}
+"""Changes that break no plugin. A hook gets only the arguments that it names. Only pytest calls fixtures."""
 LABELS = {"abstractmethod", "async", "dataclass", "property"}
 Json = dict[str, Any]
 

@@ -15,7 +15,7 @@ from bleepstore import pytest_plugin
 from bleepstore.testing import Server
 
 s3_server, s3_client, s3_bucket = pytest_plugin.s3_server, pytest_plugin.s3_client, pytest_plugin.s3_bucket
-s3_settings, s3_events = pytest_plugin.s3_settings, pytest_plugin.s3_events
+bleepstore_settings, s3_events = pytest_plugin.bleepstore_settings, pytest_plugin.s3_events
 
 PATIENCE = 120.0
 """Seconds that anything awaited may take before a test fails."""
@@ -99,6 +99,19 @@ def test_server_takes_the_settings_of_a_configuration_file():
         while client.list_objects_v2(Bucket="short")["KeyCount"]:
             assert time.monotonic() < end
             time.sleep(0.1)
+
+
+def test_server_without_settings_answers_select(s3_bucket, s3_client):
+    s3_client.put_object(Bucket=s3_bucket, Key="a.csv", Body=b"1,2\n")
+    reply = s3_client.select_object_content(
+        Bucket=s3_bucket,
+        Key="a.csv",
+        Expression="SELECT s._2 FROM S3Object s",
+        ExpressionType="SQL",
+        InputSerialization={"CSV": {}},
+        OutputSerialization={"CSV": {}},
+    )
+    assert [event["Records"]["Payload"] for event in reply["Payload"] if "Records" in event] == [b"2\n"]
 
 
 def test_wrong_setting_is_reported(capfd):

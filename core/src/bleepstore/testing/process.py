@@ -13,6 +13,7 @@ import os
 import shutil
 import sys
 from importlib import import_module
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -43,6 +44,7 @@ class Known(NamedTuple):
 PLUGINS = (
     *(Known(name, f"bleepstore.{name}.plugin") for name in BUILT_INS),
     Known("local", "bleepstore_backend_local.plugin"),
+    *([Known("select", "bleepstore_select.plugin")] if find_spec("bleepstore_select") else []),
 )
 OF_TESTS = (
     Known("emptying", "bleepstore.testing.emptying"),
