@@ -2,7 +2,7 @@
 
     .venv/bin/python tests/releases/record.py NAME
 
-writes ``tests/releases/NAME.tar.xz`` (about 200 KB), which is committed with the release.
+writes ``tests/releases/NAME.tar.xz`` and ``names/NAME.json``, to be committed with the release.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ ROOT = Path(__file__).parents[2]
 sys.path += [str(ROOT / "tests" / "e2e"), str(ROOT / "tests" / "releases")]
 
 from bleepstore.cli.main import parser_of  # noqa: E402
+from built_in_names import record_names  # noqa: E402
 from command_lines import command_lines  # noqa: E402
 from releases import FIRST, OTHERS, SETTINGS, archive_of, pack  # noqa: E402
 from server_process import ServerProcess, command  # noqa: E402
@@ -82,6 +83,7 @@ def record(archive: Path) -> None:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description="Record what this version has, for the tests of later ones.")
     parser.add_argument("name", metavar="NAME", help="of the release, as 0.2.0")
-    path = archive_of(parser.parse_args().name)
-    record(path)
+    name = parser.parse_args().name
+    record(path := archive_of(name))
+    record_names(name, {})
     print(f"{path}: {path.stat().st_size >> 10} KiB")

@@ -3,7 +3,8 @@
 import sys
 
 import pytest
-from bleepstore.app.discovery import BUILT_INS, DiscoveryError, discover, implementations
+from bleepstore.app.discovery import BUILT_INS, DiscoveryError, discover
+from bleepstore.app.plugin_manager import implementations
 from bleepstore.plugin import PROJECT
 from importlib_metadata import distributions, entry_points
 
@@ -94,13 +95,15 @@ def test_disabling_an_unknown_plugin_is_refused(distribution, found):
 # --- refusals ---------------------------------------------------------------------------------------
 
 
-def test_two_plugins_with_the_same_name_are_refused(distribution, found):
-    distribution("shop-one", plugin="same")
-    distribution("shop-two", plugin="same")
-    message = refused(found=found())
-    assert message.startswith("plugin same: both shop-")
-    assert {"shop-one", "shop-two"} <= set(message.split())
-    assert message.endswith("claim this name")
+def test_two_plugins_with_the_same_name_are_loaded_and_disabled_separately(distribution, found):
+    distribution("shop-one", BACKEND.format(name="one"), plugin="same")
+    distribution("shop-two", BACKEND.format(name="two"), plugin="same")
+
+    def backends(*disabled):
+        hook = discover(disabled, found=found()).manager.hook
+        return sorted(spec.name for specs in hook.bleepstore_storage_backends() for spec in specs)
+
+    assert (backends(), backends("shop-one:same"), backends("same")) == (["one", "two"], ["two"], [])
 
 
 def test_misspelt_hook_is_refused_with_suggestion(distribution, found):
@@ -197,7 +200,6 @@ COMMAND = """
             "hooks",
             "the name of the configuration section hooks is already used by plugin a of shop-a",
         ),
-        (COMMAND, "greet", "the name of the command greet is already used by plugin a of shop-a"),
     ],
 )
 def test_plugin_with_name_of_another_plugin_is_refused(distribution, found, body, name, message):
@@ -223,12 +225,43 @@ def test_plugin_with_name_of_the_core_is_refused(distribution, found, body, name
     assert refused(found=found()) == f"plugin a of shop-a: {message}"
 
 
-def test_plugin_command_with_name_of_built_in_command_is_refused(distribution, found):
-    distribution("shop-a", COMMAND.format(name="serve"), plugin="a")
-    message = (
-        "plugin a of shop-a: the name of the command serve is already used by plugin cli of bleepstore-core"
+def commands_of(plugins):
+    specs = [spec for specs in plugins.manager.hook.bleepstore_commands() for spec in specs]
+    assert len({spec.name for spec in specs}) == len(specs)
+    return {spec.name: spec.module for spec in specs}
+
+
+@pytest.mark.parametrize(
+    ("name", "requires_api", "wins"),
+    [("serve", "(1, 0)", False), ("mv", "(2, 0)", True), ("mv", "(2, 4)", False), ("user", "(1, 0)", True)],
+)
+def test_command_replaces_only_a_newer_built_in_one(distribution, found, name, requires_api, wins):
+    body = COMMAND.format(name=name) + BACKEND.format(name="disk")
+    distribution("shop-a", body, plugin="a", requires_api=requires_api)
+    plugins = discover(found=[*entry_points(group=PROJECT, name="cli"), *found()])
+    assert (commands_of(plugins)[name] == "hooks") is wins
+    assert plugins.inventory[-1].registers == ("commands", "storage_backends")
+    notice = (
+        f"plugin a of shop-a: the name of the command {name} is already used by plugin cli of "
+        "bleepstore-core; its command is not available"
     )
-    assert refused(found=[*entry_points(group=PROJECT, name="cli"), *found()]) == message
+    assert plugins.manager.notices == ([] if wins else [notice])
+    assert commands_of(discover(found=entry_points(group=PROJECT, name="cli")))[name] != "hooks"
+
+
+def test_two_plugins_with_one_command_are_loaded(distribution, found):
+    for name in "ab":
+        distribution(f"shop-{name}", COMMAND.format(name="greet"), plugin=name)
+    plugins = discover(found=found())
+    assert list(commands_of(plugins)) == ["greet"]
+    assert plugins.manager.notices[0].startswith("plugin b of shop-b: the name of the command greet")
+
+
+@pytest.mark.parametrize("name", ["lifecycle", "select"])
+def test_section_is_refused_if_the_built_in_one_is_not_newer(distribution, found, name):
+    distribution("shop-a", SECTION.format(name=name), plugin="a", requires_api="(2, 4)")
+    message = refused(found=[*entry_points(group=PROJECT, name="select"), *found()])
+    assert message.startswith(f"plugin a of shop-a: the name of the configuration section {name} is already")
 
 
 def test_error_of_failing_hook_names_plugin(distribution, found):
@@ -300,7 +333,7 @@ def bleepstore_sections():
 
 def test_lenient_discovery_omits_unusable_plugins_and_reports_why(distribution, found):
     distribution("shop-a", COMMAND.format(name="greet"), plugin="a")
-    distribution("shop-b", COMMAND.format(name="greet") + BACKEND.format(name="disk"), plugin="b")
+    distribution("shop-b", SECTION.format(name="server") + BACKEND.format(name="disk"), plugin="b")
     distribution("shop-c", module="import no_such_sdk", plugin="c")
     distribution("shop-d", "    @hookimpl\n    def bleepstore_sectoins(self): ...", plugin="d")
     distribution("shop-e", BACKEND.format(name="tape"), plugin="e")
@@ -317,12 +350,13 @@ def test_lenient_discovery_omits_unusable_plugins_and_reports_why(distribution, 
     assert (commands, backends) == (["greet"], ["tape"])
 
 
-def test_lenient_discovery_keeps_the_built_in_plugin_of_two_with_one_name(distribution, found):
-    distribution("a-shop", BACKEND.format(name="disk"), plugin="auth")
+def test_error_of_plugin_with_built_in_name_says_how_to_disable_only_it(distribution, found):
+    distribution("a-shop", module="import no_such_sdk", plugin="auth")
     points = [*found(), *entry_points(group=PROJECT, name="auth")]
-    plugins = discover(found=points, lenient=True)
-    assert plugins.problems == ["plugin auth: both bleepstore-core and a-shop claim this name"]
-    assert [plugin.registers for plugin in plugins.inventory] == [("authenticators", "authorizers"), ()]
+    with pytest.raises(DiscoveryError, match=r"set plugins.disabled: \[a-shop:auth\]"):
+        discover(found=points)
+    for plugins in (discover(found=points, lenient=True), discover(["a-shop:auth"], found=points)):
+        assert [plugin.registers for plugin in plugins.inventory] == [("authenticators", "authorizers"), ()]
 
 
 # --- order ------------------------------------------------------------------------------------------
@@ -337,7 +371,7 @@ ORDERED = """
 def test_hooks_run_built_ins_first_then_by_name_except_tryfirst_and_trylast(distribution, found):
     for name, options in (("b", ""), ("a", "(trylast=True)"), ("d", "(tryfirst=True)"), ("c", "")):
         distribution(f"shop-{name}", ORDERED.format(options=options), plugin=name)
-    distribution("shop-e", ORDERED.format(options=""), plugin="upkeep")  # a built-in's name
-    manager = discover(found=found()).manager
+    distribution("shop-e", ORDERED.format(options=""), plugin="notify")
+    manager = discover(found=[*entry_points(group=PROJECT, name="notify"), *found()]).manager
     order = [one.plugin_name for one in implementations(manager, "bleepstore_event_sinks")]
-    assert order == ["d", "upkeep", "b", "c", "a"]
+    assert order == ["d", "notify", "b", "c", "shop-e:notify", "a"]

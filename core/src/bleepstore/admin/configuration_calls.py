@@ -16,7 +16,10 @@ DEFAULT, COMPUTED = "default", "computed"
 async def get_configuration(call: Call) -> Json:
     """GetConfiguration: secrets are ``***``."""
     settings = call.services.settings
-    values = [*_values(settings, "")]
+    replaced = tuple(
+        f"{name}." for name in settings.sections
+    )  # an earlier plugin can have a name of the core
+    values = [entry for entry in _values(settings, "") if not f"{entry[0]}.".startswith(replaced)]
     for name, section in settings.sections.items():
         values += _values(section, f"{name}.")
     return {

@@ -27,9 +27,11 @@ from typing import Any, cast
 import pluggy
 
 from bleepstore.app.background import BackgroundRunner
-from bleepstore.app.discovery import BUILT_INS, Plugins, discover, implementations, remedy
+from bleepstore.app.discovery import BUILT_INS, Plugins, discover, remedy
+from bleepstore.app.earlier_plugins import choose_operations, sink_for_version
 from bleepstore.app.hook_results import WrongContribution, call, contributions, one_line
 from bleepstore.app.lifespan import Lifespan, answer_without_slash
+from bleepstore.app.plugin_manager import Manager, Replacement, implementations
 from bleepstore.app.provisioning import check_buckets, provision
 from bleepstore.app.quota_report import report_full_quotas
 from bleepstore.app.request_handling import request_handling
@@ -108,9 +110,7 @@ class App:
     console: Sequence[socket] = ()
     """Listening sockets of the console. ``bleepstore serve`` sets them; without them no console runs."""
 
-    def __init__(
-        self, settings: Settings, manager: pluggy.PluginManager, *, data: Path | str | None = None
-    ) -> None:
+    def __init__(self, settings: Settings, manager: Manager, *, data: Path | str | None = None) -> None:
         self._data = data
         self._configured = self._settings = settings
         self._manager = manager
@@ -124,10 +124,13 @@ class App:
     async def start(self) -> None:
         """Open the engines and get ready for requests. Raises :class:`StartFailed`."""
         async with self._stopped_on_failure():
-            table = OperationTable(self._all("operations", Operation, context=self._context()))
+            operations = self._by_plugin("operations", Operation, context=self._context())
+            rows, replacements = choose_operations(self._manager, operations)
+            table = OperationTable(rows)
             self.services = services = await self._open_engines()
             settings, context = self._settings, self._context()
             if services.metadata.is_writer:
+                await self._check_replacements([*self._manager.replacements, *replacements])
                 assert services.users is not None
                 buckets = await unowned_buckets(settings.auth, services.metadata)
                 for line in filter(None, (buckets, await services.users.unable_to_sign())):
@@ -162,14 +165,28 @@ class App:
                 tasks = (*tasks, *self._console_tasks())
             if services.metadata.replicated:  # a node must start even if the others do not answer
                 tasks = (BackgroundTask(name="provisioning", run=provision), *tasks)
-            sinks = self._all("event_sinks", EventSink, context=context)
-            names = [sink.name for sink in sinks]
-            if shared := next((name for name in names if names.count(name) > 1), None):
-                # They would share a cursor, and each would miss the events that the other received.
-                raise StartFailed(f"two event sinks are named {shared!r}")
-            background = BackgroundRunner((*tasks, delivery(sinks)), services)
+            background = BackgroundRunner((*tasks, delivery(self._sinks(context))), services)
             background.start()
             self._running.push_async_callback(background.stop)
+
+    async def _check_replacements(self, replacements: Sequence[Replacement]) -> None:
+        """Log the names that plugins share. Raises StartFailed if one replaces a feature that is in use."""
+        if replacements:
+            from bleepstore.app.features_in_use import refusal
+
+            if reason := await refusal(self.services.metadata, replacements):
+                raise StartFailed(reason)
+        for line in (*replacements, *self._manager.notices):
+            log.warning("%s", line)
+
+    def _sinks(self, context: Context) -> Sequence[EventSink]:
+        """The event sinks of all plugins. Raises StartFailed."""
+        sinks = self._by_plugin("event_sinks", EventSink, context=context)
+        names = [sink.name for _, sink in sinks]
+        if shared := next((name for name in names if names.count(name) > 1), None):
+            # They would share a cursor, and each would miss the events that the other received.
+            raise StartFailed(f"two event sinks are named {shared!r}")
+        return [sink_for_version(self._manager, plugin, sink) for plugin, sink in sinks]
 
     async def open(self, *, create: bool = False, claim: bool = False, shared: bool = False) -> None:
         """Open only the engines, for a command: see :func:`open_store`. Raises StartFailed."""
@@ -323,20 +340,26 @@ class App:
         ]
 
     def _all(self, hook: str, kind: Any, *, lenient: bool = False, **arguments: Any) -> tuple[Any, ...]:
-        """All objects of a kind that plugins return from a hook.
+        """The objects of :meth:`_by_plugin`."""
+        return tuple(one for _, one in self._by_plugin(hook, kind, lenient=lenient, **arguments))
+
+    def _by_plugin(
+        self, hook: str, kind: Any, *, lenient: bool = False, **arguments: Any
+    ) -> Sequence[tuple[str, Any]]:
+        """All objects of a kind that plugins return from a hook, each with the name of its plugin.
 
         ``lenient``: skip a plugin whose hook fails, and log a warning.
         """
-        objects: list[Any] = []
+        objects: list[tuple[str, Any]] = []
         for name, implementation in self._hooks(hook):
             try:
                 with _named(name):
-                    objects += contributions(implementation, kind, **arguments)
+                    objects += [(name, one) for one in contributions(implementation, kind, **arguments)]
             except StartFailed as error:
                 if not lenient:
                     raise
                 log.warning("%s", error)
-        return tuple(objects)
+        return objects
 
     def _context(self, name: str = "plugins", section: Any = None) -> Context:
         return Context(

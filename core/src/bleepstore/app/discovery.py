@@ -8,27 +8,19 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Sequence
-from dataclasses import fields, replace
+from dataclasses import replace
 from functools import cache
 from typing import Any, Protocol
 
 import pluggy
 
 from bleepstore import hookspecs
-from bleepstore.app.hook_results import WrongContribution, contributions, one_line
-from bleepstore.config.setting_values import nearest, what_cannot_be_set
-from bleepstore.notifications import TargetSpec
-from bleepstore.plugin import (
-    API_VERSION,
-    OLDEST_API_VERSION,
-    PROJECT,
-    CommandSpec,
-    KeyProviderSpec,
-    MetadataSpec,
-    SectionSpec,
-    StorageSpec,
-)
-from bleepstore.settings import EncryptionSettings, MetadataSettings, Settings, StorageSettings
+from bleepstore.app.built_in_names import is_built_in
+from bleepstore.app.hook_results import WrongContribution, one_line
+from bleepstore.app.name_claims import Claims
+from bleepstore.app.plugin_manager import Manager
+from bleepstore.config.setting_values import nearest
+from bleepstore.plugin import API_VERSION, OLDEST_API_VERSION, PROJECT
 from bleepstore.terminal import CommandFailed
 from bleepstore.values import dataclass
 
@@ -91,7 +83,7 @@ class Installed:
 class Plugins:
     """All installed plugins, and the plugin manager with the active ones."""
 
-    manager: pluggy.PluginManager
+    manager: Manager
     inventory: tuple[Installed, ...]
 
     @property
@@ -117,82 +109,78 @@ def discover(
         from importlib_metadata import entry_points  # a slow import, which callers with ``found`` do not need
 
         found = entry_points(group=PROJECT)
-    points = sorted(
-        found,
-        key=lambda point: (
-            point.name not in BUILT_INS,
-            point.name,
-            _distribution(point) != f"{PROJECT}-core",
-        ),
-    )
-    unknown = sorted(set(disabled) - {point.name for point in points})
+    points = sorted(found, key=_order)
+    names = [point.name for point in points]
+    full_names = [f"{_distribution(point)}:{point.name}" for point in points]
+    unknown = sorted(set(disabled) - {*names, *full_names})
     if unknown:
-        names = [point.name for point in points]
         hint = nearest(unknown[0], names) or f"; there are {', '.join(names)}"
         raise DiscoveryError(f"{source}: no plugin is named {unknown[0]!r}{hint}")
     registry = _Registry(lenient)
-    for point in points:
-        registry.add(point, enabled=point.name not in disabled)
+    for point, full_name in zip(points, full_names, strict=True):
+        shared = names.count(point.name) > 1 and not is_built_in(point.module)
+        enabled = point.name not in disabled and full_name not in disabled
+        registry.add(point, full_name if shared else point.name, enabled=enabled)
     registry.check_claims()
     return Plugins(registry.manager, tuple(registry.inventory.values()))
+
+
+def _order(point: PluginPoint) -> tuple[bool, str, bool, str]:
+    built_in = is_built_in(point.module)
+    return not (built_in and point.name in BUILT_INS), point.name, not built_in, point.module
 
 
 class _Registry:
     """Adds plugins to a plugin manager."""
 
     def __init__(self, lenient: bool) -> None:
-        self.manager = pluggy.PluginManager(PROJECT)
-        self.manager.add_hookspecs(hookspecs)
-        self.inventory: dict[tuple[str, str], Installed] = {}
-        """By name and distribution."""
+        self.manager = Manager()
+        self.inventory: dict[str, Installed] = {}
+        """By the name in the manager, which is ``DISTRIBUTION:NAME`` if another plugin has the same name."""
         self._lenient = lenient
 
-    def add(self, point: PluginPoint, *, enabled: bool) -> None:
-        """Import a plugin and register its hooks, if it is enabled."""
+    def add(self, point: PluginPoint, name: str, *, enabled: bool) -> None:
+        """Import a plugin and register its hooks under ``name``, if it is enabled."""
         distribution, version = _owner(point)
-        plugin = Installed(
+        self.inventory[name] = plugin = Installed(
             name=point.name, distribution=distribution, version=version, module=point.module, active=enabled
         )
-        other = next((owner for name, owner in self.inventory if name == point.name), None)
-        self.inventory[plugin.name, distribution] = plugin
         if not enabled:
             return
-        if other is not None:
-            text = f"plugin {point.name}: both {other} and {distribution} claim this name"
-            self._refuse(plugin, DiscoveryError(text))
-            return
         try:
-            registers = _register(self.manager, point)
+            self.inventory[name] = replace(plugin, registers=_register(self.manager, point, name))
         except DiscoveryError as error:
-            self._unregister(point.name)
-            self._refuse(plugin, error)
-        else:
-            self.inventory[plugin.name, distribution] = replace(plugin, registers=registers)
+            self._refuse(name, error)
+            return
+        if is_built_in(point.module):
+            self.manager.built_ins.add(name)
+        elif name != point.name:
+            self.manager.notices.append(
+                f"plugin {point.name} of {distribution} has the name of another plugin; in plugins.disabled, "
+                f"{name} means only this one"
+            )
 
     def check_claims(self) -> None:
-        """Refuse plugins that return a wrong value, or a name that another plugin already uses."""
-        plugins = {plugin.name: plugin for plugin in self.inventory.values() if plugin.registers}
-        for hook, (what, kind, keys) in _CLAIMS.items():
-            claimed = dict.fromkeys((key.name for key in keys), "the core")
-            for implementation in implementations(self.manager, f"{PROJECT}_{hook}"):
-                plugin = plugins[implementation.plugin_name]
-                who = f"plugin {plugin.name} of {plugin.distribution}"
-                try:
-                    _check_claims(implementation, who, what, kind, claimed)
-                except DiscoveryError as error:
-                    self._unregister(plugin.name)
-                    self._refuse(plugin, error)
+        """Refuse plugins that return a wrong value, or a name that they cannot have."""
+        titles = {
+            name: f"plugin {plugin.name} of {plugin.distribution}"
+            for name, plugin in self.inventory.items()
+            if plugin.registers
+        }
+        claims = Claims(self.manager, titles)
+        for name in sorted(titles, key=lambda name: name not in self.manager.built_ins):
+            try:
+                claims.add(name)
+            except WrongContribution as error:
+                self._refuse(name, DiscoveryError(f"{titles[name]}: {error}"))
 
-    def _refuse(self, plugin: Installed, error: DiscoveryError) -> None:
-        """Record why a plugin is left out. Unless ``lenient``, raise the error with its remedy."""
+    def _refuse(self, name: str, error: DiscoveryError) -> None:
+        """Leave a plugin out and record why. Unless ``lenient``, raise the error with its remedy."""
         if not self._lenient:
-            raise DiscoveryError(f"{error}; {remedy(plugin.name)}") from error
-        unusable = replace(plugin, active=False, registers=(), problem=str(error))
-        self.inventory[plugin.name, plugin.distribution] = unusable
-
-    def _unregister(self, name: str) -> None:
+            raise DiscoveryError(f"{error}; {remedy(name)}") from error
         if self.manager.has_plugin(name):
             self.manager.unregister(name=name)
+        self.inventory[name] = replace(self.inventory[name], active=False, registers=(), problem=str(error))
 
 
 def remedy(plugin: str) -> str:
@@ -200,13 +188,7 @@ def remedy(plugin: str) -> str:
     return f"to start the server without it, set plugins.disabled: [{plugin}]"
 
 
-def implementations(manager: pluggy.PluginManager, hook: str) -> Sequence[pluggy.HookImpl]:
-    """The implementations of a hook in order of registration, except ``tryfirst`` and ``trylast``."""
-    registered = getattr(manager.hook, hook).get_hookimpls()
-    return sorted(registered, key=lambda hookimpl: (not hookimpl.tryfirst, hookimpl.trylast))
-
-
-def _register(manager: pluggy.PluginManager, point: PluginPoint) -> tuple[str, ...]:
+def _register(manager: pluggy.PluginManager, point: PluginPoint, name: str) -> tuple[str, ...]:
     where = f"plugin {point.name} of {_distribution(point)}"
     try:
         plugin = point.load()
@@ -214,8 +196,10 @@ def _register(manager: pluggy.PluginManager, point: PluginPoint) -> tuple[str, .
         raise DiscoveryError(f"{where}: cannot be imported: {one_line(error)}") from error
     _check_api(where, plugin)
     _check_marked(where, plugin)
+    if manager.is_registered(plugin):
+        raise DiscoveryError(f"{where}: is already loaded as plugin {manager.get_name(plugin)}")
     try:
-        manager.register(plugin, point.name)
+        manager.register(plugin, name)
         manager.check_pending()
     except pluggy.PluginValidationError as error:
         raise DiscoveryError(f"{where}: {_mistake(error, plugin)}") from error
@@ -256,53 +240,6 @@ def _mistake(error: pluggy.PluginValidationError, plugin: Any) -> str:
         return text.partition(": ")[2] if text.startswith("Plugin ") else text
     hooks = [name for name in dir(hookspecs) if name.startswith(f"{PROJECT}_")]
     return f"there is no hook {unknown_hook[1]}{nearest(unknown_hook[1], hooks)}"
-
-
-_CLAIMS = {
-    "storage_backends": ("storage backend", StorageSpec, fields(StorageSettings)),
-    "metadata_engines": ("metadata engine", MetadataSpec, fields(MetadataSettings)),
-    "key_providers": ("key provider", KeyProviderSpec, fields(EncryptionSettings)),
-    "sections": ("configuration section", SectionSpec, fields(Settings)),
-    "commands": ("command", CommandSpec, ()),
-    "notification_targets": ("kind of notification target", TargetSpec, ()),
-}
-"""Hooks that return named specs: their kind, their class, and the fields of the core whose names are taken.
-
-Only one plugin may use a name.
-"""
-
-
-def _check_claims(
-    implementation: pluggy.HookImpl,
-    who: str,
-    what: str,
-    kind: type,
-    claimed: dict[str, str],
-) -> None:
-    """Add the names that one plugin returns from a hook to ``claimed``. Raises DiscoveryError."""
-    try:
-        specs = contributions(implementation, kind)
-    except WrongContribution as error:
-        raise DiscoveryError(f"{who}: {error}") from error
-    for spec in specs:
-        if spec.name in claimed:
-            raise DiscoveryError(
-                f"{who}: the name of the {what} {spec.name} is already used by {claimed[spec.name]}"
-            )
-        claimed[spec.name] = who
-        if hasattr(spec, "section"):
-            _check_section(f"{who}: the {what} {spec.name}", spec)
-
-
-def _check_section(who: str, spec: Any) -> None:
-    """Check that a file and environment variables can set all settings of a section."""
-    if spec.section is None:
-        return
-    if not re.fullmatch(r"[a-z][a-z0-9_]*", spec.name):
-        raise DiscoveryError(f"{who}: a section's name is a-z, 0-9 and _, and begins with a letter")
-    wrong = what_cannot_be_set(spec.section)
-    if wrong:
-        raise DiscoveryError(f"{who}: {wrong}")
 
 
 def _distribution(point: PluginPoint) -> str:

@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from bleepstore.app.discovery import Plugins, implementations
+from bleepstore.app.discovery import Plugins
+from bleepstore.app.plugin_manager import implementations
 from bleepstore.cli.options import local_endpoint
 from bleepstore.config.console_address import console_address
 from bleepstore.plugin import PROJECT

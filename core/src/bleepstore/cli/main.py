@@ -13,6 +13,8 @@ import os
 import sys
 from collections.abc import Iterable, Sequence
 from importlib import import_module
+from itertools import pairwise
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from bleepstore import __version__
@@ -66,6 +68,7 @@ def parser_of(given: Sequence[str] | None) -> argparse.ArgumentParser:
 
     parser.set_defaults(run=print_help, command_parser=parser)
     commands = parser.add_subparsers(metavar="COMMAND")
+    _add(commands, _replacing_commands(given), given)
     _add(commands, plugin.bleepstore_commands(), given)
     if given is None:
         _add_installed(commands, given)
@@ -77,6 +80,33 @@ def parser_of(given: Sequence[str] | None) -> argparse.ArgumentParser:
         if given[0] not in commands.choices:
             _check_first(given[0], parser, list(commands.choices))
     return parser
+
+
+def _replacing_commands(given: Sequence[str] | None) -> Sequence[CommandSpec]:
+    """The commands of earlier plugins that replace built-in ones, if ``given`` could mean one of them."""
+    from bleepstore.app.built_in_names import added_in, is_built_in
+    from bleepstore.plugin import OLDEST_API_VERSION, PROJECT
+
+    if given and given[0] not in ("-h", "--help") and added_in("command", given[0]) == OLDEST_API_VERSION:
+        return ()
+    from importlib_metadata import entry_points
+
+    if all(is_built_in(point.module) for point in entry_points(group=PROJECT)):
+        return ()
+    from bleepstore.cli.options import discover_plugins
+
+    try:
+        manager = discover_plugins(_named_configuration(given or ()), warn=False).manager
+    except (CommandFailed, OSError):  # the command reports it, if it needs the configuration
+        return ()
+    names = {one.name for one in manager.replacements if one.kind == "command"}
+    return [spec for specs in manager.hook.bleepstore_commands() for spec in specs if spec.name in names]
+
+
+def _named_configuration(given: Sequence[str]) -> Path | None:
+    """The value of ``--config``, which can disable plugins, before the arguments are parsed."""
+    words = [word for one in given for word in (one.split("=", 1) if one.startswith("--") else [one])]
+    return next((Path(value) for name, value in pairwise(words) if name == "--config"), None)
 
 
 def _check_first(word: str, parser: argparse.ArgumentParser, commands: list[str]) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from dataclasses import asdict
 
-from bleepstore.app.discovery import BUILT_INS
+from bleepstore.app.built_in_names import is_built_in
 from bleepstore.app.plugin_imports import renamed_imports
 from bleepstore.cli.options import add_config_option, discover_plugins
 from bleepstore.terminal import DONE, print_json, print_result, table
@@ -17,12 +17,11 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    inventory = discover_plugins(options.config).inventory
-    renamed = {p.name: renamed_imports(p.module) if p.name not in BUILT_INS else {} for p in inventory}
+    plugins = discover_plugins(options.config)
+    inventory = plugins.inventory
+    renamed = {p: {} if is_built_in(p.module) else renamed_imports(p.module) for p in inventory}
     if options.json:
-        print_json(
-            [{**asdict(plugin), "renamed_modules": renamed[plugin.name]} for plugin in inventory], indent=2
-        )
+        print_json([{**asdict(plugin), "renamed_modules": renamed[plugin]} for plugin in inventory], indent=2)
         return DONE
     rows = [("NAME", "VERSION", "DISTRIBUTION", "ACTIVE", "REGISTERS")]
     rows += [
@@ -30,7 +29,9 @@ def run(options: Namespace) -> int:
         for p in inventory
     ]
     print_result(*table(rows))
-    for name, modules in renamed.items():
+    for plugin, modules in renamed.items():
         for old, new in modules.items():
-            print_result(f"{name} imports {old}, which was renamed to {new}; the old name still works")
+            print_result(f"{plugin.name} imports {old}, which was renamed to {new}; the old name still works")
+    for line in (*plugins.manager.replacements, *plugins.manager.notices):
+        print_result(str(line))
     return DONE

@@ -87,10 +87,11 @@ class Choices:
         engines = [spec for specs in hook.bleepstore_metadata_engines() for spec in specs]
         providers = [spec for specs in hook.bleepstore_key_providers() for spec in specs]
         tops = [spec for specs in hook.bleepstore_sections() for spec in specs]
+        replaced = any(spec.name == "encryption" for spec in tops)  # by a plugin from before that section
         named = (
             *((f"storage.{spec.name}", spec.section) for spec in backends),
             *((f"metadata.{spec.name}", spec.section) for spec in engines),
-            *((f"encryption.{spec.name}", spec.section) for spec in providers),
+            *((f"encryption.{spec.name}", spec.section) for spec in providers if not replaced),
             *((spec.name, spec.section) for spec in tops),
         )
         return cls(
@@ -163,9 +164,8 @@ def load(
     choices = choices or Choices()
     tree = SettingsTree(choices.sections, absent=PACKAGES, targets=choices.targets, complete=choices.complete)
     raw: dict[KeyPath, RawValue] = {}
-    raw |= {
-        value.place.at: value for value in variables(environ, MINIO_VARIABLES, tree.leaves) if value.value
-    }
+    of_minio = {name: at for name, at in MINIO_VARIABLES.items() if at[:1] not in tree.plugin_sections}
+    raw |= {value.place.at: value for value in variables(environ, of_minio, tree.leaves) if value.value}
     if path is None:
         return _configuration(tree, raw, environ, overrides or {}, choices)
     file = read_file(path)

@@ -48,7 +48,9 @@ Entry = tuple[str, Any, Field[Any] | None]
 def _entries(shape: Any, at: str, sections: Mapping[str, type]) -> Iterator[Entry]:
     """The entries of the section ``at``: the fields of its dataclass, then the sections of plugins."""
     hints = typing.get_type_hints(shape)
-    yield from ((item.name, hints[item.name], item) for item in settable(shape))
+    for item in settable(shape):
+        if f"{at}.{item.name}".lstrip(".") not in sections:  # an earlier plugin can have the name
+            yield item.name, hints[item.name], item
     for path, section in sections.items():
         parent, _, name = path.rpartition(".")
         if parent == at:

@@ -55,6 +55,8 @@ class SettingsTree:
         self._shapes[at] = shape
         hints = typing.get_type_hints(shape)
         for item in settable(shape):
+            if (*at, item.name) in self._plugins:
+                continue  # an earlier plugin has this name, and the core keeps its defaults
             if is_dataclass(hints[item.name]):
                 self._walk(typing.cast(type, hints[item.name]), (*at, item.name))
             else:
@@ -123,6 +125,8 @@ class SettingsTree:
         values = {}
         for item in settable(shape):
             path = (*at, item.name)
+            if path in self._plugins:
+                continue
             if path in self._shapes:
                 values[item.name] = self._build(self._shapes[path], path, raw)
             elif path == TARGETS and path in raw:

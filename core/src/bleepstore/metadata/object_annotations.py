@@ -122,3 +122,7 @@ class AnnotationReads(ABC):
     @abstractmethod
     async def needs_purge(self) -> bool:
         """Whether :class:`PurgeAnnotations` would delete a value."""
+
+    async def any_stored(self) -> bool:
+        """Whether any object has an annotation. ``False`` if the engine cannot tell."""
+        return False

@@ -100,4 +100,5 @@ class ReplicationSettings:
 
 def replication_settings(settings: Settings) -> ReplicationSettings:
     """The section, or its defaults."""
-    return settings.sections.get(SECTION) or ReplicationSettings()
+    section = settings.sections.get(SECTION)  # an earlier plugin can have this name
+    return section if isinstance(section, ReplicationSettings) else ReplicationSettings()

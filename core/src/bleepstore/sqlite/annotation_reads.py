@@ -46,6 +46,9 @@ class SqliteAnnotationReads(AnnotationReads):
         )
         return [_annotation(row) for row in rows]
 
+    async def any_stored(self) -> bool:
+        return bool(await self._rows("SELECT 1 FROM annotations LIMIT 1"))
+
     async def needs_purge(self) -> bool:
         return bool(await self._rows("SELECT 1 FROM annotation_garbage LIMIT 1"))
 

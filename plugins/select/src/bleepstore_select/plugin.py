@@ -26,7 +26,8 @@ class SelectPlugin:
     def bleepstore_operations(self, context: Context) -> Iterable[Operation]:
         from bleepstore.shares import Slots
 
-        settings: SelectSettings = context.settings.sections.get("select") or SelectSettings()
+        section = context.settings.sections.get("select")  # an earlier plugin can have this name
+        settings = section if isinstance(section, SelectSettings) else SelectSettings()
         slots = Slots(settings.queries, spare=1)
 
         async def select_object_content(x: Exchange) -> Reply:

@@ -111,7 +111,7 @@ class ExamplePlugin:
     """One of everything."""
 
     name = "example"
-    requires_api = (2, 4)
+    requires_api = (2, 5)
 
     @hookimpl
     def bleepstore_storage_backends(self) -> Iterable[StorageSpec]:

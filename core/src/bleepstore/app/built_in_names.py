@@ -1,0 +1,70 @@
+"""The version of the plugin API in which BleepStore took each of its names.
+
+A plugin for an earlier version may use such a name, and then replaces the built-in one
+(``specs/plugin-api.md``, "Names"). Names that are not listed are as old as version 1.0. To add a name, list
+it under a version that no release has. ``tests/releases/test_built_in_names.py`` checks this table.
+"""
+
+from __future__ import annotations
+
+from typing import TypeAlias
+
+from bleepstore.plugin import OLDEST_API_VERSION
+
+Version: TypeAlias = tuple[int, int]
+
+PACKAGES = frozenset(
+    {"bleepstore", "bleepstore_console", "bleepstore_metadata_raft", "bleepstore_select"}
+    | {f"bleepstore_backend_{name}" for name in ("aws", "azure", "gcp", "local")}
+)
+"""The packages of BleepStore's own plugins."""
+
+ADDED: dict[Version, dict[str, str]] = {
+    (2, 0): {
+        "plugin": "cli monitoring raft",
+        "command": "admin backup cluster compact completion health lifecycle restore user",
+        "configuration section": "events metrics",
+        "storage backend": "replicas sync",
+        "metadata engine": "raft",
+        "operation": """
+            PutBucketLifecycleConfiguration PutBucketRequestPayment PutBucketVersioning PutObjectLegalHold
+            PutObjectLockConfiguration PutObjectRetention
+        """,
+    },
+    (2, 4): {
+        "plugin": "console jobs keys notify replication select",
+        "command": "batch console events find key mv rekey replication sql undo",
+        "configuration section": """
+            bucket_logging console encryption lifecycle notifications replication select
+        """,
+        "storage backend": "cold_classes",
+        "key provider": "aws kms kms_key kms_keys root_key root_key_file root_kms_key transit",
+        "kind of notification target": "amqp nats sqs webhook",
+        "operation": """
+            DeleteObjectAnnotation GetBucketAbac GetBucketAnalyticsConfiguration
+            GetBucketIntelligentTieringConfiguration GetBucketInventoryConfiguration
+            GetBucketMetadataConfiguration GetBucketMetricsConfiguration GetObjectAnnotation
+            ListObjectAnnotations PutBucketAbac PutBucketAccelerateConfiguration
+            PutBucketAnalyticsConfiguration PutBucketEncryption PutBucketIntelligentTieringConfiguration
+            PutBucketInventoryConfiguration PutBucketLogging PutBucketMetricsConfiguration
+            PutBucketNotificationConfiguration PutBucketReplication PutBucketWebsite PutObjectAnnotation
+            RenameObject SelectObjectContent UpdateObjectEncryption
+        """,
+    },
+}
+"""By version and kind, the names that came with it. The version of a name is that of its first release.
+
+``storage backend``, ``metadata engine`` and ``key provider`` include the core's keys in their sections, such
+as ``storage.sync``. A row that answers 501 is an ``unimplemented operation``.
+"""
+
+
+def is_built_in(module: str) -> bool:
+    """Whether the plugin in this module is a part of BleepStore."""
+    return module.partition(".")[0] in PACKAGES
+
+
+def added_in(kind: str, name: str) -> Version:
+    """The version in which BleepStore took a name that it has."""
+    versions = (version for version, names in ADDED.items() if name in names.get(kind, "").split())
+    return max(versions, default=OLDEST_API_VERSION)

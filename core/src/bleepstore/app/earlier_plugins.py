@@ -1,0 +1,67 @@
+"""Gives plugins for earlier versions of the API the operations and events that they had then."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from bleepstore.app.plugin_manager import Manager, Replacement
+from bleepstore.events import Event, EventSink
+from bleepstore.exchange import Operation
+
+LAST_WITH_FEW_EVENTS = (2, 0)
+_EARLY_EVENTS = frozenset(
+    {f"s3:ObjectCreated:{how}" for how in ("Put", "Copy", "CompleteMultipartUpload")}
+    | {
+        f"s3:{cause}:{how}"
+        for cause in ("ObjectRemoved", "LifecycleExpiration")
+        for how in ("Delete", "DeleteMarkerCreated")
+    }
+)
+
+
+def choose_operations(
+    manager: Manager, rows: Sequence[tuple[str, Operation]]
+) -> tuple[list[Operation], list[Replacement]]:
+    """Omit each built-in row whose name or requests an earlier plugin has. ``rows``: with their plugins."""
+    foreign = [(plugin, row) for plugin, row in rows if plugin not in manager.built_ins]
+    chosen, replacements = [], []
+    for owner, row in rows:
+        kind = "unimplemented operation" if row.handler is None else "operation"
+        rivals = foreign if owner in manager.built_ins else ()
+        for plugin, other in rivals:
+            if _collide(row, other) and manager.predates(plugin, kind, row.name):
+                replacements.append(Replacement(plugin, kind, row.name))
+                break
+        else:
+            chosen.append(row)
+    return chosen, replacements
+
+
+def _collide(one: Operation, other: Operation) -> bool:
+    def requests(row: Operation) -> object:
+        return row.method, row.scope, set(row.query), set(row.headers)
+
+    names = {one.name, *one.aliases} & {other.name, *other.aliases}
+    return bool(names) or requests(one) == requests(other)
+
+
+def sink_for_version(manager: Manager, plugin: str, sink: EventSink) -> EventSink:
+    """The sink, with a filter if its plugin does not know all kinds of events."""
+    return _EarlySink(sink) if manager.written_for(plugin) <= LAST_WITH_FEW_EVENTS else sink
+
+
+class _EarlySink(EventSink):
+    """Passes on only the kinds of events of version 2.0, in which the upload of a form was a Put."""
+
+    def __init__(self, sink: EventSink) -> None:
+        self._sink = sink
+        self.name, self.all_buckets = sink.name, sink.all_buckets
+
+    async def deliver(self, events: Sequence[Event]) -> None:
+        renamed = (
+            replace(event, name="s3:ObjectCreated:Put") if event.name == "s3:ObjectCreated:Post" else event
+            for event in events
+        )
+        if known := [event for event in renamed if event.name in _EARLY_EVENTS]:
+            await self._sink.deliver(known)
