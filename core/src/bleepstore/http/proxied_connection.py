@@ -1,4 +1,4 @@
-"""``http.client`` through a proxy, for threads. ``HttpTransport`` does the same on an event loop."""
+"""Python's HTTP client through a proxy, for threads. ``HttpTransport`` does the same on an event loop."""
 
 from __future__ import annotations
 
