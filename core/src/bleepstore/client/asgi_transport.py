@@ -29,7 +29,7 @@ Application = Callable[
     Awaitable[None],
 ]
 
-CANCEL_TIMEOUT = 2.0
+_CANCEL_TIMEOUT = 2.0
 """Seconds for which a cancelled caller waits until the application has ended its request."""
 
 log = logging.getLogger("bleepstore.client")
@@ -83,7 +83,7 @@ class AsgiTransport(Transport):
         except asyncio.CancelledError:
             await call.aclose()
             # If the server stops, it closes its engines next. The request must not find them closed.
-            await asyncio.wait((task,), timeout=CANCEL_TIMEOUT)
+            await asyncio.wait((task,), timeout=_CANCEL_TIMEOUT)
             raise
         except BaseException:
             await call.aclose()
