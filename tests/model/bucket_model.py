@@ -65,6 +65,12 @@ class BucketModel:
     def objects(self):
         return {key: version for key, version in self.latest.items() if version.body is not None}
 
+    def remaining_object(self, key, moment):
+        """The object of a moment, as if the removed versions had never existed. Ids ascend with time."""
+        newest = moment.latest[key].id if key in moment.latest else ""
+        versions = [one for one in self.versions[key] if one.id <= newest]
+        return versions[-1] if versions and versions[-1].body is not None else None
+
     def stored(self):
         """Key and version of all versions that are not delete markers."""
         return [(key, one) for key, kept in self.versions.items() for one in kept if one.body is not None]

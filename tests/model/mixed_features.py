@@ -260,9 +260,8 @@ class MixedFeatures:
             if version_id != before[key].id:
                 assert key.startswith(prefix)
                 changes += 1
-                kept = self.main.versions[key]
-                source = moment.objects.get(key) if key not in moment.lost_keys else None
-                assert source or key not in self._listed("main"), f"{key} is restored from one of {kept}"
+                source = self.main.remaining_object(key, moment)
+                assert (source is not None) == (key in self._listed("main")), key
                 self.main.add(key, source.copy(version_id) if source else Version(version_id, None))
         assert changes == done["restored"] + done["deleted"]
         now, then = self.main.objects, moment.objects
