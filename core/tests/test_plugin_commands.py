@@ -58,7 +58,7 @@ BROKEN = [
     (
         "other-core",
         {"requires_api": "(9, 0)"},
-        "needs version 9.0 of the plugin API, and this release has 2.4",
+        "needs version 9.0 of the plugin API, and this release has 2.5",
     ),
     (
         "misspelt",
@@ -104,7 +104,7 @@ def test_command_warns_of_a_broken_plugin_and_continues(distribution, command, c
     done = run_with(distribution("shop-old", plugin="broken", requires_api="(9, 0)"), *command)
     assert done.returncode == code
     assert text in done.stdout
-    reason = "needs version 9.0 of the plugin API, and this release has 2.4; continuing without this plugin"
+    reason = "needs version 9.0 of the plugin API, and this release has 2.5; continuing without this plugin"
     assert done.stderr == f"bleepstore: plugin broken of shop-old: {reason}\n"
 
 
@@ -200,9 +200,9 @@ def test_broken_plugin_can_be_disabled(distribution, monkeypatch):
     assert subprocess.run(command, env=variables, capture_output=True, check=False).returncode == 0
 
 
-def test_two_plugins_with_one_name_are_refused(distribution):
+def test_two_plugins_with_one_name_are_listed_as_active(distribution):
     distribution("first", plugin="same")
-    folder = distribution("second", plugin="same")
-    done = run_with(folder, "serve", "data", "--port", "0")
-    assert done.returncode == 2
-    assert re.match(r"bleepstore: plugin same: both (first and second|second and first) claim", done.stderr)
+    done = run_with(distribution("second", plugin="same"), "plugins")
+    assert (done.returncode, done.stderr) == (0, "")
+    assert re.findall(r"^same +1.2.3 +(\w+) +yes", done.stdout, re.MULTILINE) == ["first", "second"]
+    assert "in plugins.disabled, second:same means only this one" in done.stdout
