@@ -175,7 +175,7 @@ def filled(directory: Path, workers: int) -> None:
         store.end()
     finally:
         server.kill()
-        subprocess.run(["umount", disk], check=True)
+        subprocess.run(["umount", "--lazy", disk], check=True)  # killed workers may not have ended yet
 
 
 def emptied(directory: Path, *, restart: bool) -> None:
@@ -212,7 +212,7 @@ def emptied(directory: Path, *, restart: bool) -> None:
         client.close()
     finally:
         server.kill()
-        subprocess.run(["umount", disk], check=True)
+        subprocess.run(["umount", "--lazy", disk], check=True)  # killed workers may not have ended yet
 
 
 def emptied_by_jobs(directory: Path, workers: int, size: int) -> None:
@@ -240,7 +240,7 @@ def emptied_by_jobs(directory: Path, workers: int, size: int) -> None:
         store.client.close()
     finally:
         server.kill()
-        subprocess.run(["umount", disk], check=True)
+        subprocess.run(["umount", "--lazy", disk], check=True)  # killed workers may not have ended yet
 
 
 def covered(directory: Path, workers: int) -> None:
