@@ -16,9 +16,17 @@ from bleepstore.auth.iam_records import KeyRecord, UserRecord
 from bleepstore.cli.main import main
 from bleepstore.exchange import Services
 from bleepstore.metadata import ObjectProperties
-from bleepstore.metadata.commands import CommitObject, Content, DeleteObject, PutIamDocuments, SetQuota
+from bleepstore.metadata.commands import (
+    CommitObject,
+    Content,
+    CopyObject,
+    DeleteObject,
+    PutIamDocuments,
+    SetQuota,
+)
 from bleepstore.settings import MetadataSettings, Settings, UpkeepSettings
 from bleepstore.sqlite.copying import copy_database
+from bleepstore.testing.metadata.kit_store import source_of
 from bleepstore.upkeep.cleanup import remove_garbage
 from bleepstore.upkeep.scrub import Finding, Scrub
 from bleepstore_backend_local.backup import backup as backup_module
@@ -200,6 +208,21 @@ async def test_second_backup_brings_what_is_new_and_drops_what_was_deleted(store
     assert blobs(tmp_path / "backup") == {kept.name, new.name}
     assert not old.exists()
     assert (await store.backed_up_at())[0] > first
+
+
+async def test_file_that_copies_share_is_brought_once(store, backup, monkeypatch):
+    """Two threads that bring the same file at once report it as missing."""
+    await store.put("source")
+    _, source = await store.services.metadata.object(BUCKET, "source")
+    for key in ("a", "b"):
+        values = {"source": source_of(source), "etag": source.etag, "properties": source.properties}
+        await store.command(CopyObject, key, **values)
+    brought, bring = [], blobs_module.BlobCopy._bring
+    monkeypatch.setattr(
+        blobs_module.BlobCopy, "_bring", lambda *given: brought.append(given) or bring(*given)
+    )
+    assert await backup() == 0
+    assert len(brought) == 1
 
 
 async def test_objects_in_the_database_are_counted(store, backup, capsys):

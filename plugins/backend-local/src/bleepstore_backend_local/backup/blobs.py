@@ -89,6 +89,8 @@ class BlobCopy:
             sync_folder(self._target.path(f"{number:02x}").parent)
 
     async def _take(self, pool: ThreadPoolExecutor, blobs: Sequence[Blob]) -> None:
+        # Copies of an object share a blob, and two threads would use the same temporary file for it.
+        blobs = [*{blob.name: blob for blob in blobs}.values()]
         taken = await asyncio.to_thread(lambda: list(pool.map(self._bring, blobs)))
         self._blobs += len(blobs)
         self._new += sum(size > 0 for size in taken)
