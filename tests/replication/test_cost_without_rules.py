@@ -1,6 +1,7 @@
 """A bucket without rules costs nothing: the server's SQL statements for its requests are recorded."""
 
 import re
+from itertools import groupby
 
 from replicating_server import put_rules, rule, versioned_bucket
 from s3_client import S3Client
@@ -25,7 +26,8 @@ def statements(server, trace, bucket, key):
             reply = client.ask(method, f"/{bucket}/{key}", b"data" if method == "PUT" else b"")
             assert reply.status < 300
     lines = trace.read_text().splitlines()
-    return [LITERAL.sub("?", line) for line in lines if key.encode().hex() in line or key in line]
+    of_key = (LITERAL.sub("?", line) for line in lines if key.encode().hex() in line or key in line)
+    return [line for line, _ in groupby(of_key)]  # after a slow read, a thread runs each read first
 
 
 def test_requests_run_the_same_statements_while_another_bucket_has_rules(start, tmp_path):

@@ -96,7 +96,8 @@ def test_no_handler_asks_the_authorizers_itself():
         for path in sorted(room.rglob("*.py"))
         if re.search(r"\bAccess\(|\.authorizers\b|\.could_allow\(", path.read_text())
     ]
-    assert asking == ["authorization.py"]
+    # The authors of configurations need these rights in addition to those of the row.
+    assert asking == ["authorization.py", "bucket/author_rights.py"]
 
 
 # --- reachable --------------------------------------------------------------------------------------

@@ -49,7 +49,7 @@ async def check_destination(
     check_key(key + "-" * LONGEST_NAME * is_prefix)
     destination = await x.services.metadata.bucket(arn.removeprefix(ARN))
     if destination is None:
-        raise S3Error(code, "The destination bucket does not exist.")
+        raise S3Error(code, "The destination bucket does not exist, or is on another server.")
     caller = ServiceCaller(source.name, source.owner)
     await Author(x, code).require_reports(
         caller, destination, key, is_prefix=is_prefix, encryption=encryption
