@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import difflib
 import typing
 from collections.abc import Collection, Mapping
 from dataclasses import is_dataclass
@@ -85,7 +84,9 @@ class SettingsTree:
         """A hint: a similar key of the section, the same key in another one, or all keys of the section."""
         paths = [path for path in (*self.leaves, *self._shapes) if path]
         siblings = {path[-1]: path for path in paths if path[:-1] == at[:-1]}
-        found = difflib.get_close_matches(at[-1], siblings, n=1, cutoff=0.5)
+        from difflib import get_close_matches  # imported here, because it is needed only after a mistake
+
+        found = get_close_matches(at[-1], siblings, n=1, cutoff=0.5)
         if found:
             return f", did you mean {dotted(siblings[found[0]])}?"
         for path in paths:

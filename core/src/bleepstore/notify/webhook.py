@@ -7,13 +7,13 @@ stay open and are used again.
 from __future__ import annotations
 
 import asyncio
-import http.client
 import socket
 import ssl
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
+from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from bleepstore import __version__
@@ -22,6 +22,9 @@ from bleepstore.notifications import MessageRefused, Notification, NotificationT
 from bleepstore.secret import Secret, SecretUrl
 from bleepstore.settings import REQUIRED, Duration, setting
 from bleepstore.values import dataclass
+
+if TYPE_CHECKING:
+    import http.client
 
 THREADS = 24
 """Maximum number of requests at the same time: as many as ``delivery`` sends."""
@@ -174,13 +177,15 @@ class Webhook(NotificationTarget):
         self, connection: http.client.HTTPConnection, notification: Notification
     ) -> tuple[http.client.HTTPResponse, bytes]:
         """The response, and the begin of its body."""
+        from http.client import BadStatusLine  # imported here, because it takes 1 MB with its parsers
+
         reused = connection.sock is not None
         # The name of the header is that of https://www.standardwebhooks.com.
         body, headers = notification.body, {**self._headers, "webhook-id": notification.id}
         try:
             connection.request("POST", self._path, body, headers)
             response = connection.getresponse()
-        except (ConnectionError, http.client.BadStatusLine):
+        except (ConnectionError, BadStatusLine):
             if not reused or self._closed:
                 raise
             # The target has closed the idle connection. If it got the message, it gets it twice.

@@ -6,8 +6,6 @@ from collections.abc import Callable
 
 from bleepstore.metadata import MetadataEngine
 from bleepstore.objects.encryption.object_keys import ObjectKeys
-from bleepstore.objects.gateway.engines import Engines
-from bleepstore.objects.gateway.gateway import GatewayObjects
 from bleepstore.objects.local import LocalObjects
 from bleepstore.objects.store import ObjectStore
 from bleepstore.storage import StorageBackend
@@ -26,6 +24,10 @@ def make_store(
 ) -> ObjectStore:
     """``inline_limit``: objects up to this size in bytes are stored in the metadata database."""
     if isinstance(storage, NativeBackend):
+        # Imported here, so that a local store does not keep this code in memory.
+        from bleepstore.objects.gateway.engines import Engines
+        from bleepstore.objects.gateway.gateway import GatewayObjects
+
         return GatewayObjects(Engines(metadata, storage, clock, new_id), encrypted_at_rest=encrypted_at_rest)
     return LocalObjects(
         metadata, storage, new_id, inline_limit=min(inline_limit, metadata.inline_limit), keys=keys
