@@ -45,4 +45,5 @@ def test_server_of_lowest_versions_stores_an_object(programs, tmp_path):
 
 def test_short_suites_pass_with_lowest_versions(programs):
     options = ("-p", "no:cacheprovider", "-m", "not system", "--timeout=120")
+    options += ("-k", "not test_each_feature_is_refused_only_after_its_use")  # old boto3 has no annotations
     assert " passed" in run(str(programs / "python"), "-m", "pytest", *options, *SUITES, cwd=ROOT)

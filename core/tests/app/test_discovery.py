@@ -257,7 +257,8 @@ def test_two_plugins_with_one_command_are_loaded(distribution, found):
     assert plugins.manager.notices[0].startswith("plugin b of shop-b: the name of the command greet")
 
 
-@pytest.mark.parametrize("name", ["lifecycle", "select"])
+# The tests with the lowest versions of dependencies run without the plugin select.
+@pytest.mark.parametrize("name", ["lifecycle", *entry_points(group=PROJECT, name="select").names])
 def test_section_is_refused_if_the_built_in_one_is_not_newer(distribution, found, name):
     distribution("shop-a", SECTION.format(name=name), plugin="a", requires_api="(2, 4)")
     message = refused(found=[*entry_points(group=PROJECT, name="select"), *found()])

@@ -1,6 +1,7 @@
 """A plugin of an earlier version cannot replace a built-in feature that the store uses."""
 
 import os
+import socket
 import sqlite3
 from dataclasses import replace
 from types import SimpleNamespace
@@ -80,11 +81,14 @@ async def refused_names(server, copy):
 
 
 @pytest.mark.anyio
-async def test_each_feature_is_refused_only_after_its_use(tmp_path):
+async def test_each_feature_is_refused_only_after_its_use(tmp_path, request):
+    silent = socket.create_server(("127.0.0.1", 0))  # no event is sent to it
+    request.addfinalizer(silent.close)
+    url = f"http://127.0.0.1:{silent.getsockname()[1]}/events"
     settings = {
         "buckets": ["plain"],
         "encryption": {"root_key": os.urandom(32).hex()},
-        "notifications": {"targets": {"hook": {"type": "webhook", "url": "http://127.0.0.1:9/events"}}},
+        "notifications": {"targets": {"hook": {"type": "webhook", "url": url}}},
     }
     with Server() as server:
         server.create_bucket("plain")
