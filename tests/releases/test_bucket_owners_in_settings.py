@@ -5,7 +5,7 @@ from contextlib import closing
 from http.client import HTTPConnection
 
 import pytest
-from encrypting_server import refused
+from encrypting_server import refused, wait_for
 from release_code import environment_of
 from replicating_server import ReplicatingServer, put_rules, rule, target, versioned_bucket
 from server_process import SECOND, THIRD
@@ -68,8 +68,8 @@ def assert_refused(server, s3):
 
 
 def warned(server, result):
-    """The settings for which the log has this result, and the entry to write."""
-    lines = [line for line in server.log.read_text().splitlines() if result in line]
+    """The settings for which the log has this result. A thread writes the log, so wait for it."""
+    lines = [line for line in server.log.read_text().split("\n")[:-1] if result in line]
     assert all(line.endswith(f"write {SECOND.access_key}/{NAME}") for line in lines)
     return tuple(name for name in SETTINGS if any(f"{name}: bucket {NAME} " in line for line in lines))
 
@@ -81,10 +81,10 @@ def test_name_alone_refuses_bucket_of_another_account(server, far):
     server.s3.delete_bucket(Bucket=NAME)
     create_site(server.client(SECOND))
     assert_refused(server, server.client(SECOND))
-    assert warned(server, "is refused") == SETTINGS[:2]
+    wait_for(lambda: warned(server, "is refused") == SETTINGS[:2])
 
     server.restart(buckets=[f"{NAME}:public-read"])
-    assert warned(server, "is refused") == SETTINGS
+    wait_for(lambda: warned(server, "is refused") == SETTINGS)
     assert_refused(server, server.client(SECOND))
     with refused(404, "NoSuchBucketPolicy"):
         server.s3.get_bucket_policy(Bucket=NAME)
@@ -120,7 +120,7 @@ def test_bucket_of_earlier_release_works_until_it_is_deleted(server, far, tmp_pa
     create_site(start_release().client(SECOND))
     for _ in range(2):
         server.restart(buckets=[f"{NAME}:public-read"])
-        assert warned(server, "older than the upgrade") == SETTINGS
+        wait_for(lambda: warned(server, "older than the upgrade") == SETTINGS)
         assert_accepted(server, server.client(SECOND))
     assert server.s3.get_bucket_policy(Bucket=NAME)
 
