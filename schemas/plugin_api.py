@@ -23,7 +23,7 @@ MODULES = (
     *("storage.backend", "storage.native", "storage.threads", "storage.staging", "storage.reading"),
     "storage.cloud_backend",
     *("storage.names", "metadata.records", "metadata.errors", "metadata.engine", "objects.store"),
-    *("objects.body", "access", "exchange", "events", "notifications", "plugin", "terminal"),
+    *("objects.body", "access", "exchange", "events", "notifications", "plugin", "problems", "terminal"),
     *("client.signed_client", "client.s3", "client.transport", "client.asgi_transport"),
     *("client.http_transport", "kms", "metadata.encryption"),
 )

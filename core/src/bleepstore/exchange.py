@@ -28,6 +28,7 @@ from bleepstore.objects.body import BodyStream as BodyStream
 from bleepstore.objects.body import IncomingBody, Sender
 from bleepstore.objects.encryption.customer_keys import CustomerKey
 from bleepstore.objects.store import ObjectStore
+from bleepstore.problems import Problems
 from bleepstore.settings import Settings
 from bleepstore.storage import StorageBackend
 from bleepstore.values import dataclass
@@ -250,6 +251,8 @@ class Services:
     """The ASGI application of this process, for requests without a socket. ``None`` in commands."""
     reports: dict[str, TaskReport] = field(default_factory=dict)
     """The last reports of background tasks in this process, by task name."""
+    problems: Problems = field(default_factory=Problems)
+    """The recorded problems of this node, for ``bleepstore status``."""
     shared: dict[type[Any], Any] = field(default_factory=dict)
     """Objects that a built-in plugin shares with handlers of requests in this process, by their class."""
     task: str = ""

@@ -35,6 +35,7 @@ if TYPE_CHECKING:
         Context,
         KeyProviderSpec,
         MetadataSpec,
+        ProblemCheck,
         SectionSpec,
         StorageSpec,
         StorageWrapper,
@@ -130,6 +131,12 @@ def bleepstore_asgi_wrappers(context: Context) -> Sequence[object]:
 @hookspec
 def bleepstore_background_tasks(context: Context) -> Iterable[BackgroundTask]:
     """Return tasks that run in the background, in one process of each node or of the whole cluster."""
+    return ()
+
+
+@hookspec
+def bleepstore_problems(context: Context) -> Iterable[ProblemCheck]:
+    """Return checks, which find the problems that ``bleepstore status`` shows."""
     return ()
 
 

@@ -11,7 +11,7 @@ costs almost no memory and start time.
 from __future__ import annotations
 
 import logging
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from socket import socket
 from typing import Any, Literal, TypeAlias
 
@@ -20,6 +20,7 @@ import pluggy
 from bleepstore.exchange import Services
 from bleepstore.kms import KeyProvider
 from bleepstore.metadata import MetadataEngine
+from bleepstore.problems import Problem
 from bleepstore.settings import Settings
 from bleepstore.storage import StorageBackend
 from bleepstore.values import dataclass
@@ -125,6 +126,19 @@ class BackgroundTask:
     per: Literal["node", "store"] = "store"
     """``node``: one process of each node runs it, for work on the node's own disk. ``store``: one process of
     the whole cluster runs it. Without a cluster both mean the process with the writer role."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProblemCheck:
+    """Finds problems for ``bleepstore status``.
+
+    ``run`` returns the problems that exist now. It is called every ten seconds and when an operator asks, in
+    the process of each node that runs the background tasks. So it must be cheap, and should import nothing
+    while its feature is not in use. If it raises or hangs, that is a problem.
+    """
+
+    name: str
+    run: Callable[[Services], Awaitable[Iterable[Problem]]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -71,6 +71,7 @@ from bleepstore.plugin import (
     MetadataSpec,
     StorageSpec,
 )
+from bleepstore.problems import Problems
 from bleepstore.s3.cors_headers import allows_origin
 from bleepstore.s3.entry import OTHER_PATHS, S3Entry
 from bleepstore.s3.router import OperationTable, RouteConflict
@@ -273,6 +274,7 @@ class App:
             clock=clock,
             new_id=new_id,
             directory=self._folder,
+            problems=Problems(self._folder),
             application=self if record else None,
         )
 

@@ -51,6 +51,7 @@ ADDED: dict[Version, dict[str, str]] = {
             RenameObject SelectObjectContent UpdateObjectEncryption
         """,
     },
+    (2, 5): {"command": "salvage status"},
 }
 """By version and kind, the names that came with it. The version of a name is that of its first release.
 

@@ -1,0 +1,227 @@
+"""Problems: the one list that tells an operator whether the store is safe. See ``specs/problems.md``.
+
+A problem gets on the list in one of two ways:
+
+- A ``plugin.ProblemCheck`` returns it for as long as it exists, such as a disk that is nearly full.
+- Any process records it with :meth:`Problems.record` when it happens, such as a read that finds damage.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import hashlib
+import json
+import logging
+import os
+import time
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import asdict, fields, replace
+from pathlib import Path
+from typing import Any, Literal, TypeAlias
+
+from bleepstore.values import dataclass
+
+Severity: TypeAlias = Literal["warning", "critical"]
+"""``critical``: data is lost or damaged, or requests fail. ``warning``: that will happen if nobody acts, or
+background work is not done."""
+
+MAX_RECORDS = 100
+"""Maximum number of recorded problems of one kind. All further ones share the subject :data:`MORE`."""
+MORE = "more"
+"""The subject of a problem that stands for several others."""
+_RETRY_SECONDS = 5.0
+
+log = logging.getLogger("bleepstore.problems")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Problem:
+    """Something that an operator must mend. Only administrators see it, but it must contain no secret."""
+
+    kind: str
+    """Lower-case words with hyphens, such as ``disk-full``. It is a label of the gauge."""
+    subject: str = ""
+    """Tells problems of one kind apart, such as the name of a target. It stays the same while they last."""
+    severity: Severity
+    text: str
+    """What is wrong and what follows from it, in whole sentences."""
+    remedy: str
+    """The command or step that mends it, in whole sentences."""
+    since: int = 0
+    """Milliseconds since 1970. 0: the time when it was first reported."""
+    is_loss: bool = False
+    """It has happened and cannot be mended. Record it: it stays until the operator acknowledges it."""
+    fails_requests: bool = False
+    """Requests to this node fail. The node is not ready while another node does not have this problem."""
+
+    @property
+    def id(self) -> str:
+        """``KIND`` or ``KIND:SUBJECT``."""
+        return f"{self.kind}:{self.subject}" if self.subject else self.kind
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeStatus:
+    """The state of a single server, or of one node of a cluster. Times are milliseconds since 1970."""
+
+    node: str = ""
+    """Empty without a cluster."""
+    answers: bool = True
+    """If not, ``problems`` has the reason and the other values are unknown."""
+    problems: Sequence[Problem] = ()
+    disk_bytes: int | None = None
+    disk_free_bytes: int | None = None
+    last_backup: int | None = None
+    last_scrub: int | None = None
+
+    def to_json(self) -> dict[str, Any]:
+        """The status as a JSON object for other processes and nodes."""
+        return asdict(self)
+
+    @classmethod
+    def from_json(cls, document: Mapping[str, Any]) -> NodeStatus:
+        """The reverse of :meth:`to_json`. Members of later releases are ignored."""
+        problems = [Problem(**_known(Problem, problem)) for problem in document["problems"]]
+        return cls(**{**_known(cls, document), "problems": problems})
+
+
+class OtherNodes(ABC):
+    """Connects the lists of the nodes of a cluster. The methods work in every process of a node."""
+
+    @abstractmethod
+    async def statuses(self) -> Sequence[NodeStatus]:
+        """The result of :attr:`Problems.own_status` of each other member, within 10 seconds.
+
+        A member that does not answer has ``answers=False`` and a problem that says so.
+        """
+
+    @abstractmethod
+    async def acknowledge(self, name: str) -> Sequence[str]:
+        """Call :meth:`Problems.acknowledge` on each other member that answers. Returns all their results."""
+
+
+class Problems:
+    """The recorded problems of a node: ``Services.problems``. Every process and command can use them.
+
+    Each is a small file in ``status/`` next to the database, so it is kept when the server restarts.
+    """
+
+    other_nodes: OtherNodes | None = None
+    """The plugin of a cluster sets it in ``bleepstore_start``."""
+    own_status: Callable[[], Awaitable[NodeStatus]] | None = None
+    """Runs the checks of this node now. The server sets it; call it in the process with the writer role."""
+
+    def __init__(self, directory: Path | None = None) -> None:
+        """``directory``: that of the database. Without one, the records are only in this process."""
+        self._directory = None if directory is None else directory / "status"
+        self._unwritten: dict[str, Any] = {}
+        """Documents that are not on the disk, by file name."""
+        self._retry: asyncio.TimerHandle | None = None
+
+    def record(self, problem: Problem) -> None:
+        """Keep a problem until it is resolved or acknowledged. It replaces one with the same id.
+
+        This writes and syncs a file if the problem has changed, so do not call it often with a new text. It
+        raises nothing: on a full disk the record waits in memory.
+        """
+        name = _file_name(problem.kind, problem.subject)
+        existing = self._read(name)
+        if existing is None and len(self._names(problem.kind)) >= MAX_RECORDS:
+            text = f"There are more than {MAX_RECORDS} problems of this kind, and the others are not listed."
+            problem, name = replace(problem, subject=MORE, text=text), _file_name(problem.kind, MORE)
+            existing = self._read(name)
+        since = (existing or {}).get("since") or problem.since or time.time_ns() // 1_000_000
+        if (document := asdict(replace(problem, since=since))) != existing:
+            self._write(name, document)
+
+    def recorded(self, kind: str = "") -> Sequence[Problem]:
+        """The recorded problems of a kind, or of all kinds."""
+        documents = filter(None, map(self._read, self._names(kind)))
+        return [Problem(**_known(Problem, document)) for document in documents]
+
+    def resolve(self, kind: str, subject: str = "") -> None:
+        """Remove a recorded problem that is mended, if it exists."""
+        name = _file_name(kind, subject)
+        self._unwritten.pop(name, None)
+        if self._directory is not None:
+            with contextlib.suppress(OSError):
+                (self._directory / name).unlink()
+
+    def acknowledge(self, name: str) -> Sequence[str]:
+        """Remove the losses with this id or kind, or all losses for ``all``. Returns their ids."""
+        losses = [loss for loss in self.recorded() if loss.is_loss and name in (loss.id, loss.kind, "all")]
+        for loss in losses:
+            self.resolve(loss.kind, loss.subject)
+        return [loss.id for loss in losses]
+
+    def note_done(self, work: Literal["backup", "scrub"], at: int) -> None:
+        """Keep the time of a complete backup or scrub, in milliseconds since 1970."""
+        self._write(f"last-{work}.json", {"at": at})
+
+    def last_done(self, work: Literal["backup", "scrub"]) -> int | None:
+        """The time of the last :meth:`note_done`."""
+        return (self._read(f"last-{work}.json") or {}).get("at")
+
+    def _names(self, kind: str) -> Sequence[str]:
+        names = set(self._unwritten)
+        if self._directory is not None:
+            with contextlib.suppress(OSError):
+                names.update(os.listdir(self._directory))  # noqa: PTH208
+        prefix = f"problem.{kind}." if kind else "problem."
+        return sorted(name for name in names if name.startswith(prefix))
+
+    def _read(self, name: str) -> dict[str, Any] | None:
+        document = self._unwritten.get(name)
+        if document is None and self._directory is not None:
+            with contextlib.suppress(OSError, ValueError):
+                document = json.loads((self._directory / name).read_bytes())
+        needed = {"kind", "severity", "text", "remedy"} if name.startswith("problem.") else {"at"}
+        return document if isinstance(document, dict) and needed <= document.keys() else None
+
+    def _write(self, name: str, document: Mapping[str, Any]) -> None:
+        self._unwritten[name] = document
+        self._flush()
+
+    def _flush(self) -> None:
+        if self._directory is None:
+            return
+        if self._retry is not None:
+            self._retry.cancel()
+        try:
+            for name, document in list(self._unwritten.items()):
+                _write_file(self._directory / name, json.dumps(document).encode())
+                self._unwritten.pop(name, None)
+        except OSError as error:
+            log.debug("%s cannot be written now: %s", self._directory, error)
+            with contextlib.suppress(RuntimeError):  # no event loop
+                self._retry = asyncio.get_running_loop().call_later(_RETRY_SECONDS, self._flush)
+
+
+def _file_name(kind: str, subject: str) -> str:
+    return f"problem.{kind}.{hashlib.sha256(subject.encode(errors='replace')).hexdigest()[:16]}.json"
+
+
+def _known(cls: Any, document: Mapping[str, Any]) -> dict[str, Any]:
+    return {field.name: document[field.name] for field in fields(cls) if field.name in document}
+
+
+def _write_file(path: Path, data: bytes) -> None:
+    """Replace a file. It gets the owner of the data directory, if root runs a command. Raises OSError."""
+    folder, temporary = path.parent, path.with_name(f".{os.getpid()}.{path.name}")
+    owner = folder.parent.stat()
+    folder.mkdir(mode=0o700, exist_ok=True)
+    flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW
+    try:
+        with os.fdopen(os.open(temporary, flags, 0o600), "wb") as file:
+            file.write(data)
+            file.flush()
+            os.fsync(file.fileno())
+        if os.geteuid() == 0:
+            for owned in (folder, temporary):
+                with contextlib.suppress(OSError):
+                    os.chown(owned, owner.st_uid, owner.st_gid, follow_symlinks=False)
+        temporary.replace(path)
+    finally:
+        temporary.unlink(missing_ok=True)

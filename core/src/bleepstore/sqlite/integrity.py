@@ -1,0 +1,37 @@
+"""Checks the structure of a database: https://www.sqlite.org/pragma.html#pragma_integrity_check.
+
+``quick_check`` is not enough, because it does not compare indexes with their tables. Rows have no checksum,
+so neither finds a changed value that leaves the order of the keys intact.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Sequence
+
+MAX_FINDINGS = 10
+DAMAGED_METADATA = "damaged-metadata"
+"""The kind of the problem."""
+
+
+def is_damage(error: BaseException) -> bool:
+    """Whether an error of SQLite means a damaged file, and not a busy file or a failing disk."""
+    code = getattr(error, "sqlite_errorcode", 0) & 0xFF
+    return isinstance(error, sqlite3.Error) and code in (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
+
+
+def find_damage(database: sqlite3.Connection) -> Sequence[str]:
+    """SQLite's first findings; empty if there is no damage. Reads the whole file. Raises sqlite3.Error."""
+    text_factory, database.text_factory = database.text_factory, bytes  # findings can quote damaged text
+    try:
+        rows = database.execute(f"PRAGMA integrity_check({MAX_FINDINGS})").fetchall()
+    except UnicodeDecodeError:  # so can the message of an error
+        return ["the schema is malformed"]
+    except sqlite3.Error as error:
+        if not is_damage(error):
+            raise
+        return [str(error)]
+    finally:
+        database.text_factory = text_factory
+    findings = [" ".join(row[0].decode(errors="replace").split()) for row in rows]
+    return [] if findings == ["ok"] else findings
