@@ -7,14 +7,13 @@ import re
 from bleepstore.http.dates import parse_iso_time
 from bleepstore.jobs.job_errors import bad_request
 from bleepstore.jobs.job_shapes import CreateJobRequest
+from bleepstore.metadata.job_records import DRY_RUN
 from bleepstore.objects.name_rules import is_bucket_name
 
 UPLOADED = "BleepStore_Uploaded_CSV"
 """The format of a manifest that is not an object: the creator of the job sends its lines with AddJobTasks."""
 MAX_UPLOAD_BYTES, MAX_UPLOAD_LINES = 1024 * 1024, 20_000
 """Of one AddJobTasks."""
-DRY_RUN = "dry run: "
-"""The beginning of the description of a dry run, in all releases. A description cannot be changed."""
 _ARN = re.compile(r"arn:aws[a-z-]*:s3:::([^/]+)(?:/(.+))?", re.DOTALL)
 
 

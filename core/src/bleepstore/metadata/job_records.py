@@ -26,6 +26,10 @@ ENDS = {COMPLETING: COMPLETE, CANCELLING: CANCELLED, FAILING: FAILED}
 """The statuses in which a job writes its report, and the final status that follows each."""
 RUNNABLE = (READY, ACTIVE, PAUSED)
 CANCELLABLE = (NEW, PREPARING, SUSPENDED, *RUNNABLE)
+RESTORED = "The store was restored to an earlier state. Confirm or cancel the job."
+"""The beginning of :attr:`JobRecord.reason` of a job that a restore has stopped."""
+DRY_RUN = "dry run: "
+"""The beginning of the description of a dry run, in all releases. A description cannot be changed."""
 
 KEPT_TIME = 90 * 24 * 60 * 60 * 1000
 """Milliseconds for which a job is kept after its end."""

@@ -14,7 +14,7 @@ from bleepstore.cli.batch.batch_operations import ACTIONS, question
 from bleepstore.cli.batch.batch_output import counts, objects, print_job, task_name, wait_for
 from bleepstore.cli.batch.batch_selection import check_selection, generator_of, manifest_of
 from bleepstore.jobs.job_shapes import CreateJobRequest, JobDescriptor, JobOperation, JobReport
-from bleepstore.jobs.job_values import DRY_RUN
+from bleepstore.metadata.job_records import DRY_RUN
 from bleepstore.terminal import (
     DONE,
     FOUND,

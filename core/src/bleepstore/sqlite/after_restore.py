@@ -1,0 +1,123 @@
+"""Makes a database safe to run that is older than the last state of its store.
+
+Call :func:`after_restore` on each such database before a server opens it. It changes only values that
+earlier releases understand, so they can open the database too.
+"""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+import time
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from bleepstore.metadata.job_records import CANCELLABLE, DRY_RUN, NEW, PREPARING, RESTORED, SUSPENDED
+
+JUMP_WITHOUT_CLOCK = 10**10
+"""Added to a sequence number that is ahead of the clock."""
+SHOWN_JOBS = 20
+
+_OPERATION = re.compile(rb"<Operation><(\w+)")
+_CONFIRMED = b"<ConfirmationRequired>true</ConfirmationRequired>"
+_UNCONFIRMED = b"<ConfirmationRequired>false</ConfirmationRequired>"
+_DRY_RUN = f"<Description>{DRY_RUN}".encode()
+
+
+class WaitingJob(NamedTuple):
+    """A batch job that waits for a confirmation because of a restore."""
+
+    id: str
+    operation: str
+    """Such as ``S3DeleteObject``."""
+    left: int | None
+    """The number of tasks that have not run. ``None``: its list of objects is incomplete."""
+
+
+class Precautions(NamedTuple):
+    """The result of :func:`after_restore`."""
+
+    jobs: Sequence[WaitingJob]
+    is_clock_behind: bool
+    """The clock was behind that of an earlier restore, so sequencers may be repeated."""
+
+    def lines(self) -> Iterator[str]:
+        """The report for the operator. It is empty if there is nothing to do."""
+        if self.is_clock_behind:
+            yield (
+                "The clock of this machine is behind that of an earlier restore, so events may get "
+                "sequencers that were used before. Check the clock."
+            )
+        if not self.jobs:
+            return
+        yield "Unfinished batch jobs wait for a confirmation, because they may have been cancelled since:"
+        for job in self.jobs[:SHOWN_JOBS]:
+            left = "objects not listed yet" if job.left is None else f"objects left: {job.left:,}"
+            yield f"  {job.id}: {job.operation}, {left}"
+        if len(self.jobs) > SHOWN_JOBS:
+            yield f"  {len(self.jobs) - SHOWN_JOBS:,} more: start the server and run `bleepstore batch list`"
+        yield "After the start: bleepstore batch confirm JOB, or bleepstore batch cancel JOB"
+
+
+def after_restore(database: sqlite3.Connection, now: int | None = None) -> Precautions:
+    """Suspend the unfinished jobs and move the sequence number ahead. It can be repeated.
+
+    No server may use the database. ``now``: milliseconds since 1970. Both steps are one transaction, or part
+    of the caller's open transaction. Raises sqlite3.Error.
+    """
+    now = time.time_ns() // 1_000_000 if now is None else now
+    database.execute("SAVEPOINT after_restore")
+    precautions = Precautions(_suspend_jobs(database, now), is_clock_behind=not _jump_ahead(database, now))
+    database.execute("RELEASE after_restore")
+    return precautions
+
+
+def _jump_ahead(database: sqlite3.Connection, now: int) -> bool:
+    """Set the sequence number to the time in microseconds. Returns ``False`` if it is higher already.
+
+    The sequencer of an event is its sequence number, and the last one of the lost state is unknown. But no
+    store applies a million commands per second, so it is below the time, also if that state began with
+    another restore. A fixed distance would give two restores of one backup the same numbers. The result stays
+    below 2**53, the limit of numbers in JavaScript, until the year 2255.
+    """
+    (seq,) = database.execute("SELECT seq FROM state").fetchone()
+    is_behind: bool = seq < now * 1000
+    ahead = now * 1000 if is_behind else seq + JUMP_WITHOUT_CLOCK
+    if database.execute("SELECT 1 FROM pragma_table_info('state') WHERE name = 'counted'").fetchone():
+        database.execute("UPDATE state SET counted = ? WHERE counted = seq", (ahead,))  # avoids a recount
+    database.execute("UPDATE state SET seq = ?", (ahead,))
+    return is_behind
+
+
+def _suspend_jobs(database: sqlite3.Connection, now: int) -> Sequence[WaitingJob]:
+    """Dry runs, and jobs that only have to write their report, are not changed."""
+    if not database.execute("SELECT 1 FROM sqlite_master WHERE name = 'jobs'").fetchone():
+        return ()
+    rows = database.execute(
+        "SELECT seq, id, status, total - done, request FROM jobs WHERE ended IS NULL ORDER BY seq"
+    ).fetchall()
+    jobs = []
+    for seq, job, status, left, request in rows:
+        if status not in CANCELLABLE or (_CONFIRMED in request and _DRY_RUN in request):
+            continue
+        if status in (NEW, PREPARING):
+            # A suspended job must have all its tasks. This one is suspended when it has listed them.
+            change = "UPDATE jobs SET request = ?, reason = ? WHERE seq = ?"
+            database.execute(change, (_with_confirmation(request), RESTORED, seq))
+            jobs.append(WaitingJob(job, _operation(request), None))
+        else:
+            change = "UPDATE jobs SET status = ?, suspended = ?, reason = ? WHERE seq = ?"
+            database.execute(change, (SUSPENDED, now, RESTORED, seq))
+            jobs.append(WaitingJob(job, _operation(request), left))
+    return jobs
+
+
+def _operation(request: bytes) -> str:
+    match = _OPERATION.search(request)
+    return "unknown operation" if match is None else match[1].decode()
+
+
+def _with_confirmation(request: bytes) -> bytes:
+    """A stored CreateJobRequest with ``ConfirmationRequired``, which is the element before ``Operation``."""
+    request = request.replace(_UNCONFIRMED, b"", 1).replace(_CONFIRMED, b"", 1)
+    return request.replace(b"<Operation>", _CONFIRMED + b"<Operation>", 1)
