@@ -496,6 +496,53 @@ paths:
                 $ref: "#/components/schemas/AnalyticsExports"
         default:
           $ref: "#/components/responses/Error"
+  /_bleepstore/v1/status:
+    get:
+      operationId: GetStatus
+      summary: Whether the store is safe, and the problems of all its nodes.
+      parameters:
+        - name: cached
+          in: query
+          description: Return the result of the last checks at once, instead of running them.
+          schema:
+            type: string
+            enum: ["true", "false", "1", "0"]
+      responses:
+        "200":
+          description: The status.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Status"
+        default:
+          $ref: "#/components/responses/Error"
+  /_bleepstore/v1/status/acknowledgements:
+    post:
+      operationId: AcknowledgeLosses
+      summary: Remove past losses from the problems of all nodes.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [name]
+              additionalProperties: false
+              properties:
+                name: {type: string, minLength: 1, description: "The id or the kind of a problem, or all."}
+      responses:
+        "200":
+          description: The ids of the problems that were removed.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [acknowledged]
+                additionalProperties: false
+                properties:
+                  acknowledged: {type: array, items: {type: string}}
+        default:
+          $ref: "#/components/responses/Error"
   /_bleepstore/v1/tasks:
     get:
       operationId: ListTasks
@@ -1283,6 +1330,45 @@ components:
               problem:
                 type: string
                 description: Why the file was not written. Empty if it was.
+    Status:
+      type: object
+      required: [safe, objects, bytes, last_backup, last_scrub, nodes, problems]
+      additionalProperties: false
+      properties:
+        safe: {type: boolean, description: No problem is known.}
+        objects: {type: [integer, "null"], minimum: 0, description: null if the metadata cannot be read.}
+        bytes: {type: [integer, "null"], minimum: 0}
+        last_backup: {type: [string, "null"], description: The latest backup of any node.}
+        last_scrub: {type: [string, "null"], description: The earliest of the last scrubs of the nodes.}
+        nodes:
+          type: array
+          items:
+            type: object
+            required: [name, answers, disk_bytes, disk_free_bytes, last_backup, last_scrub]
+            additionalProperties: false
+            properties:
+              name: {type: [string, "null"], description: null without a cluster.}
+              answers: {type: boolean}
+              disk_bytes: {type: [integer, "null"], description: Of the disk with the least free space.}
+              disk_free_bytes: {type: [integer, "null"]}
+              last_backup: {type: [string, "null"]}
+              last_scrub: {type: [string, "null"]}
+        problems:
+          type: array
+          items:
+            type: object
+            required: [id, kind, subject, severity, text, remedy, since, is_loss, node]
+            additionalProperties: false
+            properties:
+              id: {type: string}
+              kind: {type: string}
+              subject: {type: string}
+              severity: {type: string, enum: [critical, warning]}
+              text: {type: string}
+              remedy: {type: string}
+              since: {$ref: "#/components/schemas/Time"}
+              is_loss: {type: boolean, description: It stays until it is acknowledged.}
+              node: {type: [string, "null"]}
     Tasks:
       type: object
       required: [tasks]

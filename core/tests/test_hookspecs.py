@@ -230,6 +230,18 @@ async def test_background_tasks_run_beside_requests(serve):
                 await asyncio.sleep(0.01)
 
 
+async def test_problems_of_a_plugin_are_in_the_status_while_they_last(serve, tmp_path):
+    journal = tmp_path / "journal"
+    async with serve(example={"journal": str(journal)}) as (_, client):
+        journal.unlink()
+        status = (await client.get("/_bleepstore/v1/status")).json()
+        assert [(one["kind"], one["remedy"]) for one in status["problems"]] == [
+            ("journal-missing", "Create the file again.")
+        ]
+        journal.touch()
+        assert (await client.get("/_bleepstore/v1/status")).json()["safe"]
+
+
 async def test_consoles_answer_on_their_port(plugins, settings):
     app = create_app(settings(buckets=["from-settings"]), plugins)
     app.console = bind("127.0.0.1", 0)
@@ -374,6 +386,7 @@ def test_the_example_imports_what_is_published_and_nothing_else():
             "exchange",
         ),
         *("errors", "events", "notifications", "sqlite", "terminal", "testing", "client", "kms"),
+        "problems",
     }
     for source in SOURCES[:-1]:
         for node in ast.walk(ast.parse(source)):

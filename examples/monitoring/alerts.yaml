@@ -7,6 +7,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not answer."
+      - alert: BleepStoreProblem
+        expr: max by (job, kind, severity, node) (bleepstore_problems) > 0
+        for: 1m
+        annotations:
+          summary: "The store has the problem {{ $labels.kind }}. Run `bleepstore status`."
       - alert: BleepStoreErrors
         expr: >-
           sum by (instance) (rate(bleepstore_requests_total{status="5xx"}[5m]))

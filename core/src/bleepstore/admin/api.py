@@ -29,6 +29,7 @@ from bleepstore.admin import (
     replication_check_calls,
     search_calls,
     server_calls,
+    status_calls,
     task_calls,
     undo_calls,
     upload_calls,
@@ -51,6 +52,7 @@ from bleepstore.storage import StorageFault
 
 PREFIX = "/_bleepstore/v1"
 ROWS: tuple[Row, ...] = (
+    *status_calls.ROWS,
     *server_calls.ROWS,
     *configuration_calls.ROWS,
     *usage_calls.ROWS,

@@ -2,7 +2,7 @@
 
 With it each worker can answer admin requests for the whole server, and apply settings to all workers::
 
-    slot 0        the numbers STARTED, LEVEL and WATCHED of the server
+    slot 0        the numbers STARTED, LEVEL and WATCHED of the server, then ``monitoring.shared_status``
     other slots   one process each: the numbers PID, SINCE and REPORTED, and one for each ring
                   at REPORTS: the reports of its background tasks, REPORTED bytes of JSON
                   at REQUESTS and FAILURES: its last requests, ring buffers with lines of the JSON access log.

@@ -15,6 +15,7 @@ from time import monotonic
 
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataUnavailable
+from bleepstore.monitoring.problem_monitor import ProblemMonitor
 from bleepstore.storage import (
     AccessRefused,
     OutOfSpace,
@@ -50,6 +51,7 @@ class Readiness:
 
     def __init__(self, services: Services) -> None:
         self._metadata = services.metadata
+        self._shared = services.shared
         self._storage = StorageProbe(services.storage)
 
     async def fault(self) -> str | None:
@@ -58,7 +60,14 @@ class Readiness:
             await self._metadata.check()
         except MetadataUnavailable as error:
             return str(error)
-        return await self._storage.fault()
+        fault, monitor = await self._storage.fault(), self._shared.get(ProblemMonitor)
+        if monitor is None:
+            return fault
+        if fault is not None:
+            monitor.suspect_storage()
+        elif self._metadata.replicated and (kinds := monitor.worse_than_others()):
+            return f"this node fails requests that other nodes serve: {', '.join(kinds)}"
+        return fault
 
 
 class StorageProbe:

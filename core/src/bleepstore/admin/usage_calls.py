@@ -40,7 +40,9 @@ async def get_bucket(call: Call) -> Json:
 async def list_accounts(call: Call) -> Json:
     """ListAccounts: the first account and those of auth.users. Data of IAM users belongs to the first one."""
     metadata = call.services.metadata
-    accounts = [_account(key, account, await metadata.usage(account.id)) for key, account in _accounts(call)]
+    accounts = [
+        _account(key, account, await metadata.usage(account.id)) for key, account in configured_accounts(call)
+    ]
     return {"accounts": accounts}
 
 
@@ -53,7 +55,7 @@ async def set_bucket_quota(call: Call) -> Json:
 async def set_account_quota(call: Call) -> Json:
     """SetAccountQuota: the quota for all buckets of an account together."""
     wanted = call.path["account"]
-    found = next(((key, one) for key, one in _accounts(call) if wanted in (key, one.id)), None)
+    found = next(((key, one) for key, one in configured_accounts(call) if wanted in (key, one.id)), None)
     if found is None:
         raise AdminError("NoSuchAccount")
     await _set_quota(call, f"account {found[0]}", owner=found[1].id)
@@ -72,7 +74,7 @@ async def _set_quota(call: Call, of: str, **holder: Any) -> None:
     log.info("%s has set the quota of %s: %s", call.caller, of, call.content)
 
 
-def _accounts(call: Call) -> Iterator[tuple[str, Account]]:
+def configured_accounts(call: Call) -> Iterator[tuple[str, Account]]:
     """All accounts with their access keys."""
     auth = call.services.settings.auth
     for key in (auth.access_key, *(user.access_key for user in auth.users)):

@@ -59,6 +59,7 @@ from bleepstore.metadata import (
     MetadataFull,
     MetadataUnavailable,
 )
+from bleepstore.monitoring.problem_monitor import ProblemMonitor
 from bleepstore.objects.encryption.keyring import Keyring
 from bleepstore.objects.encryption.object_keys import ObjectKeys
 from bleepstore.objects.store_factory import make_store
@@ -69,6 +70,7 @@ from bleepstore.plugin import (
     Context,
     KeyProviderSpec,
     MetadataSpec,
+    ProblemCheck,
     StorageSpec,
 )
 from bleepstore.problems import Problems
@@ -166,9 +168,18 @@ class App:
                 tasks = (*tasks, *self._console_tasks())
             if services.metadata.replicated:  # a node must start even if the others do not answer
                 tasks = (BackgroundTask(name="provisioning", run=provision), *tasks)
-            background = BackgroundRunner((*tasks, delivery(self._sinks(context))), services)
+            tasks = (*tasks, delivery(self._sinks(context)), self._problems_task(context))
+            background = BackgroundRunner(tasks, services)
             background.start()
             self._running.push_async_callback(background.stop)
+
+    def _problems_task(self, context: Context) -> BackgroundTask:
+        """The task that runs the checks of all plugins."""
+        services = self.services
+        monitor = ProblemMonitor(services, self._all("problems", ProblemCheck, context=context))
+        self._running.push_async_callback(monitor.close)
+        services.shared[ProblemMonitor], services.problems.own_status = monitor, monitor.own_status
+        return BackgroundTask(name="problems", run=monitor.run, per="node")
 
     async def _check_replacements(self, replacements: Sequence[Replacement]) -> None:
         """Log the names that plugins share. Raises StartFailed if one replaces a feature that is in use."""
@@ -274,7 +285,7 @@ class App:
             clock=clock,
             new_id=new_id,
             directory=self._folder,
-            problems=Problems(self._folder),
+            problems=Problems(None if metadata.read_only else self._folder),
             application=self if record else None,
         )
 

@@ -23,6 +23,14 @@ NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LO
 """Reasons of OpenSSL, depending on its version, for a reply that is plain HTTP."""
 
 
+class Refusal(CommandFailed):
+    """The server has answered with an error document."""
+
+    def __init__(self, code: str, text: str) -> None:
+        super().__init__(text)
+        self.code = code
+
+
 class SignedConnection:
     """Sends requests signed with a key pair. All methods raise CommandFailed."""
 
@@ -92,7 +100,7 @@ class SignedConnection:
                 f" The request was signed with auth.access_key, which is {self._access_key} here: set "
                 "BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY to the keys of that server"
             )
-        return CommandFailed(text)
+        return Refusal(code, text)
 
 
 def tls_context(certificate: Path | None) -> SSLContext:

@@ -8,6 +8,11 @@ from bleepstore.plugin import API_VERSION, CommandSpec, hookimpl
 
 COMMANDS = (
     ("serve", "run the server", "bleepstore.cli.serve"),
+    (
+        "status",
+        "show whether the store is safe, and how to mend its problems",
+        "bleepstore.cli.admin.status_command",
+    ),
     ("health", "check whether a server is ready (exit code 0) or not (1)", "bleepstore.cli.health"),
     ("user", "create, list and delete users of a running server and their keys", "bleepstore.cli.user"),
     (

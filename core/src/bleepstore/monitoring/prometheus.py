@@ -8,6 +8,7 @@ older (:mod:`~bleepstore.monitoring.replication_gauges`). All other values are r
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import accumulate
 from operator import attrgetter
@@ -34,11 +35,13 @@ from bleepstore.monitoring.counters import (
 )
 from bleepstore.monitoring.filter_counts import FilterCounts
 from bleepstore.monitoring.lifecycle_counts import total_counts
+from bleepstore.monitoring.problem_monitor import ProblemMonitor
 from bleepstore.monitoring.replication_gauges import ReplicationCounts, replication_metrics
 from bleepstore.monitoring.replication_status import RuleStatus
 from bleepstore.monitoring.reply_batches import ReplyBatches
 from bleepstore.monitoring.shared_counter import DAMAGED_READS, DROPPED_LOG_LINES
 from bleepstore.monitoring.target_counts import TargetStatus, target_statuses
+from bleepstore.problems import NodeStatus
 from bleepstore.secret import Secret
 from bleepstore.shares import even_part
 from bleepstore.storage import Measure, StorageFault
@@ -90,6 +93,7 @@ def routes(services: Services, counters: RequestCounters, batches: ReplyBatches)
             await _targets(services),
             filtered,
             await services.shared[ReplicationCounts].statuses(),
+            services.shared[ProblemMonitor].last(),
         )
         return Response(page, headers={"content-type": kind})
 
@@ -158,6 +162,7 @@ def write_page(
     targets: Mapping[str, TargetStatus] | None = None,
     filtered: filter_counts.Counts | None = None,
     rules: Sequence[RuleStatus] = (),
+    nodes: Sequence[NodeStatus] = (),
 ) -> tuple[bytes, str]:
     """The response and its Content-Type, in the format that the client prefers (``accept``)."""
     from prometheus_client import CollectorRegistry
@@ -169,6 +174,7 @@ def write_page(
             build = GaugeMetricFamily("bleepstore_info", "Version of the server.", labels=["version"])
             build.add_metric([__version__], 1)
             yield build
+            yield _problems(nodes)
             yield from _requests(totals)
             yield from _filtered_requests(filtered or {})
             done = CounterMetricFamily(
@@ -205,6 +211,20 @@ def write_page(
     registry.register(Collector())
     encode, kind = choose_encoder(accept)
     return encode(registry), kind
+
+
+def _problems(nodes: Sequence[NodeStatus]) -> Metric:
+    from prometheus_client.core import GaugeMetricFamily
+
+    text = "Problems that `bleepstore status` shows, of all nodes."
+    gauge = GaugeMetricFamily("bleepstore_problems", text, labels=["kind", "severity", "node"])
+    counts = Counter[tuple[str, ...]](
+        (one.kind, one.severity, node.node) for node in nodes for one in node.problems
+    )
+    # Without a sample, a store without problems would look like a server without this gauge.
+    for labels, count in sorted(counts.items()) or [(("", "", ""), 0)]:
+        gauge.add_metric(labels, count)
+    return gauge
 
 
 def _target_metrics(targets: Mapping[str, TargetStatus]) -> Iterator[Metric]:

@@ -9,9 +9,25 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Sequence
 
+from bleepstore.problems import Problem
+
 MAX_FINDINGS = 10
 DAMAGED_METADATA = "damaged-metadata"
 """The kind of the problem."""
+
+
+def damaged_metadata(finding: str) -> Problem:
+    """The problem to record. A complete scrub that finds no damage resolves it."""
+    return Problem(
+        kind=DAMAGED_METADATA,
+        severity="critical",
+        text=f"The metadata database is damaged, so objects may be hidden or unreadable: {finding[:300]}",
+        remedy=(
+            "Stop the server, run `bleepstore salvage DIR NEW --backup FOLDER`, and serve NEW. A node of a "
+            "cluster copies the database from the other nodes automatically."
+        ),
+        fails_requests=True,
+    )
 
 
 def is_damage(error: BaseException) -> bool:

@@ -17,9 +17,10 @@ _shtab_bleepstore_admin_analytics_subparsers=(run)
 _shtab_bleepstore_admin_subparsers=(server usage quota keep-deleted uploads inventory analytics tasks requests log-level configuration explain)
 _shtab_bleepstore_cluster_subparsers=(dev status join remove export leave)
 _shtab_bleepstore_key_subparsers=(create add rotate)
-_shtab_bleepstore_subparsers=(serve health user lifecycle find sql mv batch undo presign plugins config completion conformance plugin events replication admin cluster backup restore console scrub import export rescan compact key rekey)
+_shtab_bleepstore_subparsers=(serve status health user lifecycle find sql mv batch undo presign plugins config completion conformance plugin events replication admin cluster backup restore console scrub import export rescan compact key rekey)
 
 _shtab_bleepstore_serve_option_strings=(-h --help --config --host --port --console-address --workers --bucket --json --json-logs)
+_shtab_bleepstore_status_option_strings=(-h --help --acknowledge --all --json --endpoint --config)
 _shtab_bleepstore_health_option_strings=(-h --help --endpoint --config)
 _shtab_bleepstore_user_add_option_strings=(-h --help --rights --endpoint --config)
 _shtab_bleepstore_user_list_option_strings=(-h --help --json --endpoint --config)
@@ -103,6 +104,7 @@ _shtab_bleepstore_option_strings=(-h --help --version)
 
 _shtab_bleepstore_serve_pos_0_COMPGEN=_shtab_compgen_dirs
 _shtab_bleepstore_serve___config_COMPGEN=_shtab_compgen_files
+_shtab_bleepstore_status___config_COMPGEN=_shtab_compgen_files
 _shtab_bleepstore_health___config_COMPGEN=_shtab_compgen_files
 _shtab_bleepstore_user_add___config_COMPGEN=_shtab_compgen_files
 _shtab_bleepstore_user_list___config_COMPGEN=_shtab_compgen_files
@@ -213,12 +215,16 @@ _shtab_bleepstore_admin_analytics_pos_0_choices=(run)
 _shtab_bleepstore_admin_pos_0_choices=(server usage quota keep-deleted uploads inventory analytics tasks requests log-level configuration explain)
 _shtab_bleepstore_cluster_pos_0_choices=(dev status join remove export leave)
 _shtab_bleepstore_key_pos_0_choices=(create add rotate)
-_shtab_bleepstore_pos_0_choices=(serve health user lifecycle find sql mv batch undo presign plugins config completion conformance plugin events replication admin cluster backup restore console scrub import export rescan compact key rekey)
+_shtab_bleepstore_pos_0_choices=(serve status health user lifecycle find sql mv batch undo presign plugins config completion conformance plugin events replication admin cluster backup restore console scrub import export rescan compact key rekey)
 
 _shtab_bleepstore_serve__h_nargs=0
 _shtab_bleepstore_serve___help_nargs=0
 _shtab_bleepstore_serve___json_nargs=0
 _shtab_bleepstore_serve___json_logs_nargs=0
+_shtab_bleepstore_status__h_nargs=0
+_shtab_bleepstore_status___help_nargs=0
+_shtab_bleepstore_status___all_nargs=0
+_shtab_bleepstore_status___json_nargs=0
 _shtab_bleepstore_health__h_nargs=0
 _shtab_bleepstore_health___help_nargs=0
 _shtab_bleepstore_user_add__h_nargs=0

@@ -37,6 +37,7 @@ _shtab_bleepstore_commands() {
     scrub:'Read and check all stored data, also while the server runs.'
     serve:'Run the server.'
     sql:'Query a CSV, JSON or Parquet object with SQL.'
+    status:'Show whether the store of a running server is safe, on all its nodes, and how to mend each problem. Exit code 1: there is a problem, or the server does not answer.'
     undo:'Make the objects of a bucket what they were at an earlier time.'
     user:'Create, list and delete users of a running server and their keys.'
   )
@@ -1105,6 +1106,18 @@ _shtab_bleepstore_sql_options=(
 # guard to ensure default positional specs are added only once per session
 _shtab_bleepstore_sql_defaults_added=0
 
+_shtab_bleepstore_status_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--acknowledge[first remove a past loss from the list\: its id, its kind, or all]:NAME:"
+  "--all[show more than 3 problems of one kind]"
+  "--json[print JSON]"
+  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_status_defaults_added=0
+
 _shtab_bleepstore_undo_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--to[the time to go back to\: 10\:05 (today), 2h (ago), 2026-01-31T10\:05 or 2026-01-31T10\:05Z]:TIME:"
@@ -1216,6 +1229,7 @@ _shtab_bleepstore() {
         scrub) _arguments -C -s $_shtab_bleepstore_scrub_options ;;
         serve) _arguments -C -s $_shtab_bleepstore_serve_options ;;
         sql) _arguments -C -s $_shtab_bleepstore_sql_options ;;
+        status) _arguments -C -s $_shtab_bleepstore_status_options ;;
         undo) _arguments -C -s $_shtab_bleepstore_undo_options ;;
         user) _shtab_bleepstore_user ;;
       esac

@@ -25,11 +25,13 @@ from bleepstore.plugin import (
     Context,
     KeyProviderSpec,
     MetadataSpec,
+    ProblemCheck,
     SectionSpec,
     StorageSpec,
     StorageWrapper,
     hookimpl,
 )
+from bleepstore.problems import Problem
 from bleepstore.secret import Secret
 from bleepstore.settings import REQUIRED, setting
 
@@ -194,6 +196,18 @@ class ExamplePlugin:
 
         inbox = section_of(context).inbox
         return [BackgroundTask(name="inbox", run=inbox_keeper(inbox))] if inbox else []
+
+    @hookimpl
+    def bleepstore_problems(self, context: Context) -> Iterable[ProblemCheck]:
+        journal = section_of(context).journal
+
+        async def check(services: Services) -> Iterable[Problem]:
+            if journal is None or journal.exists():
+                return []
+            text, remedy = f"The journal {journal} was deleted.", "Create the file again."
+            return [Problem(kind="journal-missing", severity="warning", text=text, remedy=remedy)]
+
+        return [ProblemCheck(name="journal", run=check)]
 
     @hookimpl(tryfirst=True)
     def bleepstore_consoles(self) -> Iterable[ConsoleSpec]:

@@ -1,0 +1,104 @@
+"""Whether the store is safe: its problems on all nodes, and the acknowledgement of losses."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Sequence
+
+from bleepstore.admin.calls import AdminError, Call, Json, Row, iso
+from bleepstore.admin.usage_calls import configured_accounts
+from bleepstore.metadata import MetadataBusy, MetadataUnavailable
+from bleepstore.monitoring.problem_monitor import ProblemMonitor
+from bleepstore.problems import NodeStatus, Problem
+
+log = logging.getLogger("bleepstore.admin")
+
+
+async def get_status(call: Call) -> Json:
+    """GetStatus: runs the checks on all nodes, unless the caller accepts the result of the last round."""
+    cached = call.query.get("cached", "false")
+    if cached not in ("true", "1", "false", "0"):
+        raise AdminError("InvalidArgument", "cached must be true or false.")
+    monitor = call.services.shared[ProblemMonitor]
+    nodes = monitor.last() if cached in ("true", "1") else await monitor.current()
+    return status_document(nodes, *await _size(call))
+
+
+async def acknowledge_losses(call: Call) -> Json:
+    """AcknowledgeLosses: on all nodes that answer."""
+    name, problems = call.content["name"], call.services.problems
+    if not isinstance(name, str) or not name:
+        raise AdminError("InvalidArgument", "name must be the id or the kind of a problem, or all.")
+    ids = set(problems.acknowledge(name))
+    if problems.other_nodes is not None:
+        ids.update(await problems.other_nodes.acknowledge(name))
+    nodes = await call.services.shared[ProblemMonitor].current()
+    if ids:
+        log.warning("%s has acknowledged %s", call.caller, ", ".join(sorted(ids)))
+    elif name != "all":
+        named = [one for node in nodes for one in node.problems if name in (one.id, one.kind)]
+        if not named:
+            raise AdminError("NoSuchProblem")
+        raise AdminError("InvalidArgument", f"Only a past loss can be acknowledged. {named[0].remedy}")
+    return {"acknowledged": sorted(ids)}
+
+
+def status_document(nodes: Sequence[NodeStatus], objects: int | None = None, size: int | None = None) -> Json:
+    """The reply of GetStatus. The most severe problems come first, and among them the oldest."""
+    nodes = sorted(nodes, key=lambda node: node.node)
+    problems = [(node.node, problem) for node in nodes for problem in node.problems]
+    problems.sort(key=lambda pair: (pair[1].severity, pair[1].since))
+    answering = [node for node in nodes if node.answers]
+    return {
+        "safe": not problems,
+        "objects": objects,
+        "bytes": size,
+        # The backup of any node has the whole store, but each node scrubs only its own files.
+        "last_backup": _time(max((node.last_backup or 0 for node in nodes), default=0)),
+        "last_scrub": _time(min((node.last_scrub or 0 for node in answering), default=0)),
+        "nodes": [_node(node) for node in nodes],
+        "problems": [_problem(*pair) for pair in problems],
+    }
+
+
+async def _size(call: Call) -> tuple[int, int] | tuple[None, None]:
+    try:
+        used = [await call.services.metadata.usage(account.id) for _, account in configured_accounts(call)]
+    except (MetadataBusy, MetadataUnavailable):
+        return None, None
+    return sum(one.objects for one in used), sum(one.bytes for one in used)
+
+
+def _node(node: NodeStatus) -> Json:
+    return {
+        "name": node.node or None,
+        "answers": node.answers,
+        "disk_bytes": node.disk_bytes,
+        "disk_free_bytes": node.disk_free_bytes,
+        "last_backup": _time(node.last_backup),
+        "last_scrub": _time(node.last_scrub),
+    }
+
+
+def _problem(node: str, problem: Problem) -> Json:
+    members = ("id", "kind", "subject", "severity", "text", "remedy", "is_loss")
+    return {name: getattr(problem, name) for name in members} | {
+        "since": iso(problem.since),
+        "node": node or None,
+    }
+
+
+def _time(milliseconds: int | None) -> str | None:
+    return iso(milliseconds) if milliseconds else None
+
+
+ROWS = (
+    Row(name="GetStatus", method="GET", path="/status", handler=get_status, query=("cached",)),
+    Row(
+        name="AcknowledgeLosses",
+        method="POST",
+        path="/status/acknowledgements",
+        handler=acknowledge_losses,
+        content=("name",),
+    ),
+)

@@ -1,0 +1,131 @@
+"""``bleepstore status``: shows whether the store is safe, and what to do if it is not."""
+
+from __future__ import annotations
+
+import time
+from argparse import ArgumentParser, Namespace
+from collections.abc import Iterator
+from datetime import datetime
+
+from bleepstore.admin.client import AdminClient
+from bleepstore.admin.status_calls import status_document
+from bleepstore.auth.signed_connection import Refusal
+from bleepstore.cli.admin.output import Json, Shown, add_options, duration, facts, print_shown, styled, table
+from bleepstore.cli.options import admin_client
+from bleepstore.problems import NodeStatus, Problem
+from bleepstore.terminal import DONE, FOUND, CommandFailed, format_bytes, print_error, print_json
+
+OUTAGES = ("ServiceUnavailable", "SlowDown", "InternalError")
+"""Error codes that are the fault of the server, and not of the command."""
+SHOWN = 3
+"""Problems of one kind that are shown without ``--all``."""
+COLOURS = {"critical": "bold red", "warning": "bold yellow"}
+
+
+def configure(parser: ArgumentParser) -> None:
+    parser.description = (
+        "Show whether the store of a running server is safe, on all its nodes, and how to mend each problem. "
+        "Exit code 1: there is a problem, or the server does not answer."
+    )
+    text = "first remove a past loss from the list: its id, its kind, or all"
+    parser.add_argument("--acknowledge", metavar="NAME", help=text)
+    parser.add_argument("--all", action="store_true", help=f"show more than {SHOWN} problems of one kind")
+    add_options(parser)
+
+
+def run(options: Namespace) -> int:
+    with admin_client(options) as server:
+        if options.acknowledge is not None:
+            reply = server.call("POST", "status", "acknowledgements", content={"name": options.acknowledge})
+            print_error(f"acknowledged: {', '.join(reply['acknowledged']) or 'nothing'}")
+        status = _ask(server)
+    if options.json:
+        print_json(status, indent=2)
+    else:
+        print_shown(*_show(status))
+        print_shown(*_problems(status["problems"], shows_all=options.all), wrap=False)
+    return DONE if status["safe"] else FOUND
+
+
+def _ask(server: AdminClient) -> Json:
+    """The status. A server that cannot answer is a problem. Raises CommandFailed if it refuses the keys."""
+    try:
+        return server.call("GET", "status")
+    except CommandFailed as error:
+        if isinstance(error, Refusal) and error.code == "NoSuchCall":
+            raise CommandFailed("this server is too old to report its status: upgrade it") from error
+        if isinstance(error, Refusal) and error.code not in OUTAGES:
+            raise
+        silent = Problem(
+            kind="server-silent",
+            severity="critical",
+            text=str(error),
+            remedy="Start the server, or read in its log why it has stopped. In a cluster, ask another node.",
+            since=time.time_ns() // 1_000_000,
+        )
+    return status_document([NodeStatus(answers=False, problems=[silent])])
+
+
+def _show(status: Json) -> Iterator[Shown]:
+    count, nodes = len(status["problems"]), status["nodes"]
+    if count:
+        verdict = f"The store is not safe: {count} problem{'s' if count > 1 else ''}."
+        yield styled((verdict, COLOURS[status["problems"][0]["severity"]]))
+    else:
+        yield styled(("The store is safe: no problem is known.", "bold green"))
+    if not any(node["answers"] for node in nodes):
+        return
+    is_cluster, objects = nodes[0]["name"] is not None, status["objects"]
+    size = "unknown" if objects is None else f"{objects:,} objects, {format_bytes(status['bytes'])}"
+    rows = [("size", size), *(() if is_cluster else [("free space", _free(nodes[0]))])]
+    rows += [("last backup", _ago(status["last_backup"])), ("last scrub", _ago(status["last_scrub"]))]
+    yield ""
+    yield facts(rows)
+    if is_cluster:
+        yield ""
+        yield table(("NODE", "FREE SPACE", "LAST SCRUB"), map(_node, nodes))
+
+
+def _node(node: Json) -> tuple[str, str, str]:
+    if not node["answers"]:
+        return node["name"], "does not answer", ""
+    return node["name"], _free(node), _ago(node["last_scrub"])
+
+
+def _problems(problems: list[Json], *, shows_all: bool) -> Iterator[Shown]:
+    """Each problem once, with all nodes that have it."""
+    by_kind: dict[str, dict[tuple[str, str], list[Json]]] = {}
+    for problem in problems:
+        by_kind.setdefault(problem["kind"], {}).setdefault((problem["id"], problem["text"]), []).append(
+            problem
+        )
+    for kind, different in by_kind.items():
+        for same in list(different.values())[: None if shows_all else SHOWN]:
+            first, nodes = same[0], ", ".join(sorted(filter(None, (one["node"] for one in same))))
+            where = f" on {nodes}" if nodes else ""
+            yield ""
+            yield styled(
+                (first["severity"], COLOURS[first["severity"]]),
+                (f"  {first['id']}", "bold"),
+                (f"{where}, since {_ago(first['since'])}", ""),
+            )
+            yield f"  {first['text']}"
+            yield f"  What to do: {first['remedy']}"
+            if first["is_loss"] and "--acknowledge" not in first["remedy"]:
+                yield f"  Then run: bleepstore status --acknowledge {kind}"
+        if not shows_all and len(different) > SHOWN:
+            yield ""
+            yield f"Run `bleepstore status --all` for {len(different) - SHOWN} more of the kind {kind}."
+
+
+def _free(node: Json) -> str:
+    if node["disk_bytes"] is None:
+        return "unknown"
+    return f"{format_bytes(node['disk_free_bytes'])} of {format_bytes(node['disk_bytes'])}"
+
+
+def _ago(text: str | None) -> str:
+    if text is None:
+        return "none is known"
+    seconds = max(int(time.time() - datetime.fromisoformat(text).timestamp()), 0)
+    return f"{text} ({duration(seconds)} ago)"

@@ -1,0 +1,258 @@
+"""Runs the checks of a node, asks the other nodes, and logs when a problem begins and ends.
+
+The process with the writer role does this in rounds, and shares each result with the other processes
+(:mod:`~bleepstore.monitoring.shared_status`). See ``specs/problems.md``.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from time import monotonic
+
+from bleepstore.exchange import Services
+from bleepstore.metadata import MetadataBusy, MetadataUnavailable
+from bleepstore.monitoring.shared_status import ASKED, FAILED, SharedStatus, shortened
+from bleepstore.plugin import ProblemCheck
+from bleepstore.problems import NodeStatus, Problem
+from bleepstore.storage import StorageFault
+
+INTERVAL = 10.0
+"""Seconds between two rounds."""
+POLL_INTERVAL = 1.0
+"""Seconds in which the writer notices that another process has asked for a round."""
+CHECK_WAIT = 5.0
+"""Seconds for which a round waits for a check. After that it uses the last result of the check."""
+CHECK_TIMEOUT = 40.0
+"""Seconds after which a check is cancelled and is a problem itself."""
+ROUND_TIMEOUT = 25.0
+"""Seconds for which a request waits for a new round."""
+MAX_AGE = 60.0
+"""Seconds after which the last round is too old to be trusted."""
+STORAGE, METADATA = "storage-unavailable", "metadata-unavailable"
+NO_ROUND = Problem(
+    kind="checks-stopped",
+    severity="critical",
+    text="The process that checks this server does not answer, so this list may be incomplete.",
+    remedy="Read the log of the server, and restart it.",
+)
+
+log = logging.getLogger("bleepstore.problems")
+
+
+class ProblemMonitor:
+    """The list of problems as one process sees it. It is in ``Services.shared``."""
+
+    def __init__(self, services: Services, checks: Iterable[ProblemCheck]) -> None:
+        self._services = services
+        self._checks = (ProblemCheck(name="storage", run=self._check_storage), *checks)
+        self._shared = SharedStatus()
+        self._started = self._storage_checked = monotonic()
+        self._wake = asyncio.Event()
+        self._running: dict[int, asyncio.Task[None]] = {}
+        self._results: dict[int, Sequence[Problem]] = {}
+        """The running checks and their last results, by position."""
+        self._since: dict[str, int] = {}
+        """When each problem of this node was first reported, by id."""
+        self._logged: dict[tuple[str, str], Problem] = {}
+        """The problems of the last round, by node and id."""
+
+    async def close(self) -> None:
+        for task in (running := list(self._running.values())):
+            task.cancel()
+        await asyncio.gather(*running, return_exceptions=True)
+        self._shared.close()
+
+    # --- in every process -------------------------------------------------------------------------------
+
+    def last(self) -> Sequence[NodeStatus]:
+        """The nodes of the last round, this one first."""
+        last = self._shared.read()
+        nodes = (NodeStatus(node=self._services.metadata.node),) if last is None else last.nodes
+        age = monotonic() - (self._started if last is None else last.begun)
+        return nodes if age < MAX_AGE else self._outdated(nodes, age)
+
+    async def current(self) -> Sequence[NodeStatus]:
+        """The nodes of a round that begins after this call."""
+        asked = self._shared.set_time(ASKED)
+        self._wake.set()
+        while (last := self._shared.read()) is None or last.begun < asked:
+            if monotonic() > asked + ROUND_TIMEOUT:
+                return self._outdated(self.last(), ROUND_TIMEOUT)
+            await asyncio.sleep(0.02)
+        return last.nodes
+
+    def _outdated(self, nodes: Sequence[NodeStatus], seconds: float) -> Sequence[NodeStatus]:
+        own, *others = nodes
+        if all(problem.kind != NO_ROUND.kind for problem in own.problems):
+            since = self._services.clock() - int(1000 * seconds)
+            own = replace(own, problems=(*own.problems, replace(NO_ROUND, since=since)))
+        return (own, *others)
+
+    def worse_than_others(self) -> Sequence[str]:
+        """The kinds of problems that fail requests here, if another node serves all that this one serves."""
+        own, *others = self.last()
+        failing = _failing(own)
+        is_worse = any(other.answers and _failing(other).keys() < failing.keys() for other in others)
+        return sorted(set(failing.values())) if is_worse else ()
+
+    def suspect_storage(self) -> None:
+        """Have the next round check the storage."""
+        self._shared.set_time(FAILED)
+
+    # --- in the process with the writer role ------------------------------------------------------------
+
+    async def run(self, services: Services) -> None:
+        """The background task."""
+        last = self._shared.read()  # of the process that had the role before
+        if last is not None:
+            self._logged = {(node.node, one.id): one for node in last.nodes for one in node.problems}
+            self._since = {problem.id: problem.since for problem in last.nodes[0].problems}
+        # A single server first answers its first requests. The readiness of a node depends on the list.
+        begun, due = 0.0, monotonic() + (0 if services.metadata.replicated else POLL_INTERVAL)
+        while True:
+            self._wake.clear()
+            if monotonic() >= due or self._shared.time(ASKED) > begun:
+                begun = monotonic()
+                await self._round(begun)
+                due = monotonic() + INTERVAL
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._wake.wait(), POLL_INTERVAL)
+
+    async def _round(self, begun: float) -> None:
+        cluster = self._services.problems.other_nodes
+        if cluster is None:
+            own, others = await self.own_status(), list[NodeStatus]()
+        else:
+            own, answers = await asyncio.gather(self.own_status(), cluster.statuses())
+            others = [self._with_times(node) for node in answers]
+        self._log_changes((own, *others))
+        self._shared.write(begun, (own, *others))
+        count = sum(len(node.problems) for node in (own, *others))
+        self._services.report("problems", f"{count or 'none'} in the last round")
+
+    async def own_status(self) -> NodeStatus:
+        """Run the checks of this node now."""
+        for position in range(len(self._checks)):
+            if position not in self._running:
+                self._running[position] = asyncio.create_task(self._check(position), name="problem-check")
+        await asyncio.wait(list(self._running.values()), timeout=CHECK_WAIT)
+        services = self._services
+        checked = (problem for result in self._results.values() for problem in result)
+        problems = {problem.id: problem for problem in (*services.problems.recorded(), *checked)}
+        if not any(problem.fails_requests for problem in problems.values()):
+            problems |= {problem.id: problem for problem in await self._check_metadata()}
+        free, size = await self._fullest_disk()
+        self._since = {
+            id: one.since or self._since.get(id) or services.clock() for id, one in problems.items()
+        }
+        return NodeStatus(
+            node=services.metadata.node,
+            problems=shortened([replace(one, since=self._since[id]) for id, one in problems.items()]),
+            disk_bytes=size,
+            disk_free_bytes=free,
+            last_backup=services.problems.last_done("backup"),
+            last_scrub=services.problems.last_done("scrub"),
+        )
+
+    async def _check(self, position: int) -> None:
+        check = self._checks[position]
+        try:
+            async with asyncio.timeout(CHECK_TIMEOUT):
+                problems = tuple(await check.run(self._services))
+            if wrong := [one for one in problems if not isinstance(one, Problem)]:
+                raise TypeError(f"it returned {wrong[0]!r}, which is not a Problem")
+            self._results[position] = problems
+        except (MetadataBusy, MetadataUnavailable) as outage:  # that is a problem of its own
+            log.debug("check %s keeps its last result: %s", check.name, outage)
+        except Exception as error:
+            log.debug("check %s failed", check.name, exc_info=True)
+            reason = (
+                "it does not end" if isinstance(error, TimeoutError) else f"{type(error).__name__}: {error}"
+            )
+            failed = Problem(
+                kind="check-failed",
+                subject=check.name,
+                severity="warning",
+                text=f"The check {check.name} fails, so this list may be incomplete: {reason}",
+                remedy="Run `bleepstore admin log-level debug` and read the traceback in the log.",
+            )
+            known = (one for one in self._results.get(position, ()) if one.kind != failed.kind)
+            self._results[position] = (*known, failed)
+        finally:
+            del self._running[position]
+
+    async def _check_metadata(self) -> Sequence[Problem]:
+        try:
+            await self._services.metadata.check()
+        except (MetadataBusy, MetadataUnavailable) as fault:
+            text, remedy = f"Requests fail: {fault}.", "Read the cause in the log of the server."
+            return (
+                Problem(kind=METADATA, severity="critical", text=text, remedy=remedy, fails_requests=True),
+            )
+        return ()
+
+    async def _check_storage(self, services: Services) -> Sequence[Problem]:
+        """Clouds charge for requests. So an idle gateway asks its upstream only if there is a reason."""
+        reason = max(self._shared.time(ASKED), self._shared.time(FAILED))
+        if (
+            services.storage.capabilities.shared
+            and not self._results.get(0)
+            and reason < self._storage_checked
+        ):
+            return ()
+        self._storage_checked = monotonic()
+        try:
+            await services.storage.check()
+        except StorageFault as fault:
+            text = f"Objects cannot be read or written: {fault}"
+            remedy = "Check the disk or the upstream, and the settings in `storage`."
+            return (
+                Problem(kind=STORAGE, severity="critical", text=text, remedy=remedy, fails_requests=True),
+            )
+        except Exception:  # for example an unrelated method ``check`` in a backend for an earlier release
+            log.debug("the storage cannot be asked", exc_info=True)
+        return ()
+
+    async def _fullest_disk(self) -> tuple[int, int] | tuple[None, None]:
+        """Free bytes and size of the disk of the metadata or of the objects."""
+        disks = []
+        for engine in (self._services.metadata, self._services.storage):
+            with contextlib.suppress(Exception):  # the other checks report why
+                async with asyncio.timeout(CHECK_WAIT):
+                    measures = {measure.name: int(measure.value) for measure in await engine.measures()}
+                disks.append((measures["disk_free_bytes"], measures["disk_bytes"]))
+        return min(disks) if disks else (None, None)
+
+    def _with_times(self, node: NodeStatus) -> NodeStatus:
+        """A node that does not answer cannot say since when."""
+        now = self._services.clock()
+        problems = [
+            replace(one, since=one.since or self._logged.get((node.node, one.id), one).since or now)
+            for one in node.problems
+        ]
+        return replace(node, problems=problems)
+
+    def _log_changes(self, nodes: Sequence[NodeStatus]) -> None:
+        before = self._logged
+        now = {(node.node, problem.id): problem for node in nodes for problem in node.problems}
+        silent = {node.node for node in nodes if not node.answers}
+        # The problems of a node do not end because it stops answering.
+        self._logged = {key: problem for key, problem in before.items() if key[0] in silent} | now
+        for (node, id), problem in now.items():
+            if (node, id) not in before or before[node, id].severity != problem.severity:
+                level = logging.ERROR if problem.severity == "critical" else logging.WARNING
+                log.log(level, "problem %s%s began: %s %s", id, _on(node), problem.text, problem.remedy)
+        for node, id in sorted(before.keys() - self._logged.keys()):
+            log.warning("problem %s%s ended", id, _on(node))
+
+
+def _failing(node: NodeStatus) -> dict[str, str]:
+    return {problem.id: problem.kind for problem in node.problems if problem.fails_requests}
+
+
+def _on(node: str) -> str:
+    return f" on node {node}" if node else ""
