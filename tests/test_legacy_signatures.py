@@ -12,6 +12,7 @@ from typing import Any
 import boto3
 import pytest
 from botocore.client import Config
+from encrypting_server import wait_for
 from expectations import Answer, fetch, send
 from server_process import FIRST, ServerProcess
 from warm_server import WarmServer
@@ -151,4 +152,4 @@ def test_authorization_header_is_accepted_only_where_everything_is_allowed(
 
 def test_log_names_the_setting_that_accepts_version_2(server: ServerProcess, setting: str) -> None:
     send(server.url, "GET", None, {"Authorization": f"AWS {FIRST.access_key}:c2lnbmF0dXJl"})
-    assert ("auth.legacy_sigv2" in server.log.read_text()) is (setting != "all")
+    wait_for(lambda: ("auth.legacy_sigv2" in server.log.read_text()) is (setting != "all"))

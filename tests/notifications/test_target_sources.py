@@ -16,6 +16,7 @@ def test_rule_of_bucket_outside_of_sources_is_refused_without_test_event(server,
                 server.follow(s3, bucket, SkipDestinationValidation=skips)
     assert webhook.tried == []
     warning = f"notifications.targets.jobs.sources: bucket taken belongs to account {THIRD.access_key}"
+    wait_for(lambda: warning in server.log.read_text())
     assert server.log.read_text().count(warning) == 1
     for s3, bucket in ((server.s3, "first"), (second, "second")):
         server.follow(s3, bucket)
@@ -33,7 +34,9 @@ def test_stored_rule_of_bucket_outside_of_sources_delivers_nothing(server, webho
     server.s3.put_object(Bucket="first", Key="key")
     wait_for(lambda: webhook.keys("first") and not server.waiting())
     assert webhook.keys("second") == []
-    assert server.log.read_text().count("target jobs gets no events of bucket second") == 1
+    warning = "target jobs gets no events of bucket second"
+    wait_for(lambda: warning in server.log.read_text())
+    assert server.log.read_text().count(warning) == 1
 
 
 def test_test_events_of_one_account_leave_room_for_another(server, webhook):
