@@ -55,6 +55,8 @@ class Problem:
     """It has happened and cannot be mended. Record it: it stays until the operator acknowledges it."""
     fails_requests: bool = False
     """Requests to this node fail. The node is not ready while another node does not have this problem."""
+    state: str = ""
+    """What the reporter of a recorded problem needs to find out whether it is mended. It is never shown."""
 
     @property
     def id(self) -> str:
@@ -156,14 +158,6 @@ class Problems:
             self.resolve(loss.kind, loss.subject)
         return [loss.id for loss in losses]
 
-    def note_done(self, work: Literal["backup", "scrub"], at: int) -> None:
-        """Keep the time of a complete backup or scrub, in milliseconds since 1970."""
-        self._write(f"last-{work}.json", {"at": at})
-
-    def last_done(self, work: Literal["backup", "scrub"]) -> int | None:
-        """The time of the last :meth:`note_done`."""
-        return (self._read(f"last-{work}.json") or {}).get("at")
-
     def _names(self, kind: str) -> Sequence[str]:
         names = set(self._unwritten)
         if self._directory is not None:
@@ -177,7 +171,7 @@ class Problems:
         if document is None and self._directory is not None:
             with contextlib.suppress(OSError, ValueError):
                 document = json.loads((self._directory / name).read_bytes())
-        needed = {"kind", "severity", "text", "remedy"} if name.startswith("problem.") else {"at"}
+        needed = {"kind", "severity", "text", "remedy"}
         return document if isinstance(document, dict) and needed <= document.keys() else None
 
     def _write(self, name: str, document: Mapping[str, Any]) -> None:

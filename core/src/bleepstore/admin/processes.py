@@ -21,10 +21,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bleepstore.exchange import TaskReport
-from bleepstore.monitoring.shared_memory import SharedMemory
+from bleepstore.monitoring.shared_status import MEMORY as MEMORY
 from bleepstore.values import dataclass
 
-MEMORY = SharedMemory("BLEEPSTORE_SERVER_PROCESSES", slots=1024, slot_bytes=256 * 1024)
 STARTED, LEVEL, WATCHED = range(3)
 """Start time of the server; its log level as a number of ``logging``, or 0 if it was not changed; end of the
 time in which all requests are recorded. Times are in milliseconds since 1970."""

@@ -194,6 +194,10 @@ class MetadataEngine(ABC):
         """For health probes: raises MetadataUnavailable if no command can be applied, not even a deletion."""
         await self.bucket("")
 
+    async def find_damage(self) -> Sequence[str]:
+        """For ``scrub``: check the structure of all metadata. Returns a line for each finding."""
+        return ()
+
     async def measures(self) -> Sequence[Measure]:
         """Metrics, such as the length of the queue and of the log. Raises MetadataUnavailable, OSError."""
         return ()

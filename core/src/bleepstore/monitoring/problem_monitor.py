@@ -14,11 +14,11 @@ from dataclasses import replace
 from time import monotonic
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import MetadataBusy, MetadataUnavailable
+from bleepstore.metadata import MetadataBusy, MetadataEngine, MetadataUnavailable
 from bleepstore.monitoring.shared_status import ASKED, FAILED, SharedStatus, shortened
 from bleepstore.plugin import ProblemCheck
 from bleepstore.problems import NodeStatus, Problem
-from bleepstore.storage import StorageFault
+from bleepstore.storage import StorageBackend, StorageFault
 
 INTERVAL = 10.0
 """Seconds between two rounds."""
@@ -145,7 +145,11 @@ class ProblemMonitor:
         problems = {problem.id: problem for problem in (*services.problems.recorded(), *checked)}
         if not any(problem.fails_requests for problem in problems.values()):
             problems |= {problem.id: problem for problem in await self._check_metadata()}
-        free, size = await self._fullest_disk()
+        measures = [await _measures(engine) for engine in (services.metadata, services.storage)]
+        disks = [
+            (one["disk_free_bytes"], one.get("disk_bytes", 0)) for one in measures if "disk_free_bytes" in one
+        ]
+        free, size = map(int, min(disks)) if disks else (None, None)
         self._since = {
             id: one.since or self._since.get(id) or services.clock() for id, one in problems.items()
         }
@@ -154,8 +158,8 @@ class ProblemMonitor:
             problems=shortened([replace(one, since=self._since[id]) for id, one in problems.items()]),
             disk_bytes=size,
             disk_free_bytes=free,
-            last_backup=services.problems.last_done("backup"),
-            last_scrub=services.problems.last_done("scrub"),
+            last_backup=_time(measures[1].get("backed_up_timestamp_seconds")),
+            last_scrub=_time(measures[1].get("scrubbed_timestamp_seconds")),
         )
 
     async def _check(self, position: int) -> None:
@@ -217,16 +221,6 @@ class ProblemMonitor:
             log.debug("the storage cannot be asked", exc_info=True)
         return ()
 
-    async def _fullest_disk(self) -> tuple[int, int] | tuple[None, None]:
-        """Free bytes and size of the disk of the metadata or of the objects."""
-        disks = []
-        for engine in (self._services.metadata, self._services.storage):
-            with contextlib.suppress(Exception):  # the other checks report why
-                async with asyncio.timeout(CHECK_WAIT):
-                    measures = {measure.name: int(measure.value) for measure in await engine.measures()}
-                disks.append((measures["disk_free_bytes"], measures["disk_bytes"]))
-        return min(disks) if disks else (None, None)
-
     def _with_times(self, node: NodeStatus) -> NodeStatus:
         """A node that does not answer cannot say since when."""
         now = self._services.clock()
@@ -248,6 +242,17 @@ class ProblemMonitor:
                 log.log(level, "problem %s%s began: %s %s", id, _on(node), problem.text, problem.remedy)
         for node, id in sorted(before.keys() - self._logged.keys()):
             log.warning("problem %s%s ended", id, _on(node))
+
+
+async def _measures(engine: MetadataEngine | StorageBackend) -> dict[str, float]:
+    with contextlib.suppress(Exception):  # the checks report why an engine fails
+        async with asyncio.timeout(CHECK_WAIT):
+            return {measure.name: measure.value for measure in await engine.measures()}
+    return {}
+
+
+def _time(seconds: float | None) -> int | None:
+    return None if seconds is None else int(1000 * seconds)
 
 
 def _failing(node: NodeStatus) -> dict[str, str]:

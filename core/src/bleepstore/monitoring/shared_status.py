@@ -1,6 +1,6 @@
 """The last list of problems, in memory that all processes of a server share.
 
-It uses the first slot of :data:`bleepstore.admin.processes.MEMORY`, behind the numbers of the server::
+It uses the first slot of :data:`MEMORY`, behind the numbers of :mod:`bleepstore.admin.processes`::
 
     at ASKED     when a process last asked for a new list
     at FAILED    when a request last failed because of the storage
@@ -20,9 +20,10 @@ from dataclasses import replace
 from time import monotonic
 from typing import NamedTuple
 
-from bleepstore.admin.processes import MEMORY
+from bleepstore.monitoring.shared_memory import SharedMemory
 from bleepstore.problems import MORE, NodeStatus, Problem
 
+MEMORY = SharedMemory("BLEEPSTORE_SERVER_PROCESSES", slots=1024, slot_bytes=256 * 1024)
 ASKED, FAILED, LIST = 64, 72, 80
 MAX_OF_KIND = 20
 """Maximum number of problems of one kind and node in the list. One more problem counts the others."""
@@ -95,5 +96,6 @@ def shortened(problems: Sequence[Problem], most: int = MAX_OF_KIND) -> Sequence[
             others = [replace(others[0], subject=MORE, text=text)]
         result += others
     return [
-        replace(one, text=one.text[:MAX_CHARACTERS], remedy=one.remedy[:MAX_CHARACTERS]) for one in result
+        replace(one, text=one.text[:MAX_CHARACTERS], remedy=one.remedy[:MAX_CHARACTERS], state="")
+        for one in result
     ]

@@ -30,13 +30,13 @@ from bleepstore.http.identifiers import host_id as make_host_id
 from bleepstore.http.identifiers import new_request_id
 from bleepstore.http.mounting import below_root
 from bleepstore.http.reply_writer import AsgiWriter, ReplyWriter, Send
-from bleepstore.monitoring.shared_counter import DAMAGED_READS
 from bleepstore.objects.body import BodyStream
 from bleepstore.replication.replica_protocol import SCOPE_SERVICES
 from bleepstore.s3.console_redirect import redirect_to_console
 from bleepstore.s3.error_replies import ACCOUNT_ID, CONTROL_PATH, FAULTS, error_reply
 from bleepstore.s3.reply_observers import call_observers, fast_call
-from bleepstore.storage import Damaged, StorageFault
+from bleepstore.s3.storage_faults import note_fault
+from bleepstore.storage import StorageFault
 
 Scope = MutableMapping[str, Any]
 Receive = Callable[[], Awaitable[MutableMapping[str, Any]]]
@@ -255,8 +255,7 @@ def _content_length(method: str, reply: Reply) -> int | None:
 
 def _log_aborted(x: Exchange, error: Exception) -> None:
     """Log an aborted reply: in one line if the storage failed, otherwise with a traceback."""
-    if isinstance(error, Damaged):
-        DAMAGED_READS.add(1)
+    note_fault(error, x)
     text, unexpected = f"{type(error).__name__}: {error}", not isinstance(error, StorageFault)
     log.error("aborted the reply to request %s: %s", x.request_id, text, exc_info=unexpected)
 

@@ -18,10 +18,9 @@ from bleepstore.metadata import (
     Reason,
     Refused,
 )
-from bleepstore.monitoring.shared_counter import DAMAGED_READS
+from bleepstore.s3.storage_faults import note_fault
 from bleepstore.storage import (
     AccessRefused,
-    Damaged,
     EncryptionRefused,
     KeyTooLong,
     OutOfSpace,
@@ -50,6 +49,7 @@ def s3_error(fault: Exception, x: Exchange) -> S3Error:
     """The error that the client gets. If an operator must act, the cause is logged."""
     if isinstance(fault, Refused):
         return _refused(fault, x)
+    note_fault(fault, x)
     if isinstance(fault, MetadataBusy | Unavailable):
         if isinstance(fault, Unavailable):
             log.warning("%s failed with status 503, request %s: %s", x.operation.name, x.request_id, fault)
@@ -71,8 +71,6 @@ def s3_error(fault: Exception, x: Exchange) -> S3Error:
         return _encryption_refused(fault)
     if isinstance(fault, Unsupported):
         return S3Error("InvalidRequest", f"The storage backend cannot store this object: {fault}")
-    if isinstance(fault, Damaged):
-        DAMAGED_READS.add(1)
     text = f"{type(fault).__name__}: {fault}"  # a traceback would only show this server's code
     log.error("%s %s failed, request %s: %s", x.method, x.operation.name, x.request_id, text)
     return S3Error("InternalError")

@@ -10,9 +10,9 @@ from bleepstore.metadata import ObjectRecord
 from bleepstore.metadata.commands import ANNOTATION_LEVEL
 from bleepstore.metadata.object_annotations import MAX_ANNOTATIONS, Annotation, AnnotationReads
 from bleepstore.sqlite.apply.annotation_rows import COLUMNS, OF_VERSION
+from bleepstore.sqlite.integrity import DamagedInline
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.rows import load_attributes
-from bleepstore.storage import Damaged
 
 _VALUE = (
     f"SELECT {COLUMNS}, crc, data FROM annotations LEFT JOIN inline USING (blob) "
@@ -35,7 +35,8 @@ class SqliteAnnotationReads(AnnotationReads):
         *columns, crc, data = rows[0]
         annotation = _annotation(columns)
         if data is None or zlib.crc32(data) != crc:
-            raise Damaged(f"blob {annotation.blob} in the metadata database is damaged: its checksum differs")
+            text = f"blob {annotation.blob} in the metadata database is damaged: its checksum differs"
+            raise DamagedInline(text)
         return annotation, data
 
     async def page(

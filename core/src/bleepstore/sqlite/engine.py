@@ -89,7 +89,7 @@ class SqliteEngine(SqliteReads):
         self._watch: asyncio.Task[None] | None = None
         self._shrinking: asyncio.Task[None] | None = None
         self._counting: asyncio.Task[None] | None = None
-        self._scan = Scan(path)
+        self._scan = Scan(path, records_damage=True)
         self._stopped = False
         self._place = Place(path)
         self._reopen_at, self._reopen_pause = 0.0, REOPEN_FIRST
@@ -120,7 +120,7 @@ class SqliteEngine(SqliteReads):
             self.holder = f"{os.getpid()}-{secrets.token_hex(8)}"
             self._horizon = ReadHorizon(self._beside("readers"), self.holder)
             await self._writer_or_client()
-            self._reader = Reader(self._path, self._horizon)
+            self._reader = Reader(self._path, self._horizon, records_damage=True)
             self._place.remember()
             self.store_id, seq = await self._reader.long(
                 lambda db: db.execute("SELECT store_id, seq FROM state").fetchone()

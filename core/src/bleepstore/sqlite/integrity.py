@@ -8,12 +8,24 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Sequence
+from pathlib import Path
 
-from bleepstore.problems import Problem
+from bleepstore.problems import Problem, Problems
+from bleepstore.storage import Damaged
 
 MAX_FINDINGS = 10
 DAMAGED_METADATA = "damaged-metadata"
 """The kind of the problem."""
+
+
+class DamagedInline(Damaged):
+    """The checksum of an object that is stored in the database differs."""
+
+
+def record_damage(database: Path, error: BaseException) -> None:
+    """Record the problem if an error of SQLite means that the database is damaged."""
+    if is_damage(error) and not (problems := Problems(database.parent)).recorded(DAMAGED_METADATA):
+        problems.record(damaged_metadata(str(error)))
 
 
 def damaged_metadata(finding: str) -> Problem:
@@ -32,6 +44,8 @@ def damaged_metadata(finding: str) -> Problem:
 
 def is_damage(error: BaseException) -> bool:
     """Whether an error of SQLite means a damaged file, and not a busy file or a failing disk."""
+    if isinstance(error, sqlite3.OperationalError) and str(error).startswith("Could not decode to UTF-8"):
+        return True
     code = getattr(error, "sqlite_errorcode", 0) & 0xFF
     return isinstance(error, sqlite3.Error) and code in (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
 

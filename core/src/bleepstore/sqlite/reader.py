@@ -28,6 +28,7 @@ from bleepstore.metadata import (
 from bleepstore.metadata.commands import REPLICATION_LEVEL
 from bleepstore.metadata.version_ids import NULL_VERSION, version_seq
 from bleepstore.shares import SharedThreads
+from bleepstore.sqlite.integrity import DamagedInline, record_damage
 from bleepstore.sqlite.page_cache import NOTICEABLE, PagePrefetcher
 from bleepstore.sqlite.read_horizon import ReadHorizon
 from bleepstore.sqlite.rows import (
@@ -46,7 +47,6 @@ from bleepstore.sqlite.rows import (
     upload_record,
 )
 from bleepstore.sqlite.schema import connect
-from bleepstore.storage import Damaged
 
 T = TypeVar("T")
 
@@ -94,7 +94,9 @@ MOST_BUCKETS = 1024
 class Reader:
     """The connections with which one process reads."""
 
-    def __init__(self, path: Path, horizon: ReadHorizon) -> None:
+    def __init__(self, path: Path, horizon: ReadHorizon, *, records_damage: bool = False) -> None:
+        self._path = path
+        self._records_damage = records_damage
         self._horizon = horizon
         self._buckets: dict[str, BucketRecord] = {}
         self._buckets_of = 0
@@ -117,7 +119,12 @@ class Reader:
         try:
             return await loop.run_in_executor(self._thread, read, self._long)
         except sqlite3.Error as error:
-            raise _unavailable(error) from error
+            raise self._unavailable(error) from error
+
+    def _unavailable(self, error: sqlite3.Error) -> MetadataUnavailable:
+        if self._records_damage:
+            record_damage(self._path, error)
+        return MetadataUnavailable(f"the metadata cannot be read: {error}")
 
     async def rows(self, sql: str, values: Any = ()) -> list[Any]:
         """All rows of a query, read in the thread."""
@@ -128,7 +135,7 @@ class Reader:
         try:
             row = self._connection.execute(sql, values).fetchone()
         except sqlite3.Error as error:
-            raise _unavailable(error) from error
+            raise self._unavailable(error) from error
         took = monotonic() - begun
         if took > NOTICEABLE:
             self.prefetcher.took(took)
@@ -139,7 +146,7 @@ class Reader:
         try:
             return self._connection.execute(sql, values).fetchall()
         except sqlite3.Error as error:
-            raise _unavailable(error) from error
+            raise self._unavailable(error) from error
 
     # --- point reads ------------------------------------------------------------------------------------
 
@@ -280,9 +287,5 @@ class Reader:
 
 def _checked(crc: int | None, data: bytes | None, name: str) -> bytes:
     if data is None or zlib.crc32(data) != crc:
-        raise Damaged(f"blob {name} in the metadata database is damaged: its checksum differs")
+        raise DamagedInline(f"blob {name} in the metadata database is damaged: its checksum differs")
     return data
-
-
-def _unavailable(error: sqlite3.Error) -> MetadataUnavailable:
-    return MetadataUnavailable(f"the metadata cannot be read: {error}")

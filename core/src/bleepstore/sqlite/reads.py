@@ -142,6 +142,9 @@ class SqliteReads(MetadataEngine):
                 found.append(used)
         return found
 
+    async def find_damage(self) -> Sequence[str]:
+        return await self._scan.find_damage()
+
     async def is_counted(self, bucket: BucketRecord) -> bool:
         return await self._scan.is_counted(bucket)
 

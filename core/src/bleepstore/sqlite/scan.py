@@ -16,7 +16,7 @@ import sys
 import zlib
 from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -35,9 +35,11 @@ from bleepstore.metadata.search import FoundObject, search_slices
 from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD, LIMITED, without_annotations
 from bleepstore.sqlite.apply.usage_counters import COUNT
+from bleepstore.sqlite.integrity import find_damage, is_damage, record_damage
 from bleepstore.sqlite.key_search import search_slice
 from bleepstore.sqlite.rows import IS_ENCRYPTED, OVERHEAD, UPLOAD_COLUMNS, USAGE, upload_record, usage_values
 from bleepstore.sqlite.schema import connect
+from bleepstore.sqlite.statement_threads import in_thread
 from bleepstore.sqlite.version_copy_file import copy_versions
 from bleepstore.storage import ENDINGS, Blob
 
@@ -123,8 +125,9 @@ _MISSING_OVERHEAD = f"""
 class Scan:
     """The scans of one process."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, *, records_damage: bool = False) -> None:
         self._path = path
+        self._records_damage = records_damage
         self._connections: set[aiosqlite.Connection] = set()
         self._ending = asyncio.Lock()
         self._searches = defaultdict[str, asyncio.Lock](asyncio.Lock)
@@ -152,6 +155,18 @@ class Scan:
             finally:
                 await self._end(connection)
         except (sqlite3.Error, ValueError) as error:  # ValueError: the engine has been stopped
+            if self._records_damage:
+                record_damage(self._path, error)
+            raise MetadataUnavailable(f"the metadata cannot be read: {error}") from error
+
+    async def find_damage(self) -> Sequence[str]:
+        """The findings of a check of the whole database. Raises MetadataUnavailable."""
+        try:
+            with closing(self._connect()) as connection:
+                return await in_thread(connection, find_damage, connection)
+        except sqlite3.Error as error:
+            if is_damage(error):
+                return [str(error)]
             raise MetadataUnavailable(f"the metadata cannot be read: {error}") from error
 
     async def _open(self, connect: Callable[[], sqlite3.Connection]) -> aiosqlite.Connection:

@@ -18,6 +18,7 @@ import sqlite3
 import threading
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 from bleepstore.metadata import (
     MetadataBusy,
@@ -30,6 +31,7 @@ from bleepstore.sqlite.apply.machine import State
 from bleepstore.sqlite.command_queue import QUEUE_BYTES, CommandQueue, Job
 from bleepstore.sqlite.disk_reserve import DiskReserve, spends
 from bleepstore.sqlite.feature_levels import log_level
+from bleepstore.sqlite.integrity import record_damage
 from bleepstore.sqlite.moved_database import identity
 from bleepstore.sqlite.shrinking import SPARE_PAGES, free_pages
 
@@ -239,6 +241,7 @@ class Writer(CommandQueue):
             if getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_FULL:
                 self._full = error  # for the thread
             elif len(jobs) == 1:
+                record_damage(Path(self._file), error)
                 jobs[0].fault = _translated(error)
             return False
         if identity(self._file) != self._identity:

@@ -1,7 +1,7 @@
 """Checks all data once in ``upkeep.scrub_days``, one slice at a time, while the server handles requests.
 
 The clock determines which slice is next. So nothing has to be stored, and a server that restarts every day
-still checks everything. This task only logs problems and moves no files, because requests in progress may
+still checks everything. This task only reports problems and moves no files, because requests in progress may
 need them. To move files, run ``bleepstore scrub``.
 """
 
@@ -38,7 +38,8 @@ def periodic_scrub(days: int) -> Callable[[Services], Awaitable[None]]:
             services.report("scrub", summary(scrub.totals), ending / SLICES)
             await scrub.slice(range(ending, ending + 1))
             if ending == ENDINGS[-1]:
-                await scrub.check_counts()
+                if await scrub.check_metadata():
+                    await scrub.check_counts()
                 await services.storage.scrubbed()
                 log.info("%s", summary(scrub.totals))
                 scrub.totals = Totals()

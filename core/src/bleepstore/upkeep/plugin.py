@@ -8,7 +8,8 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import TYPE_CHECKING, Literal
 
 from bleepstore.exchange import ReplyObserver, Services
-from bleepstore.plugin import API_VERSION, BackgroundTask, CommandSpec, Context, hookimpl
+from bleepstore.plugin import API_VERSION, BackgroundTask, CommandSpec, Context, ProblemCheck, hookimpl
+from bleepstore.problems import Problem
 
 if TYPE_CHECKING:
     from bleepstore.upkeep.reports.access_log_collector import AccessLog
@@ -78,9 +79,22 @@ class UpkeepPlugin:
         return tasks
 
     @hookimpl
+    def bleepstore_problems(self) -> Iterable[ProblemCheck]:
+        return (ProblemCheck(name="damaged-objects", run=_check_damaged_objects),)
+
+    @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:
         text = "read and check all stored data, also while the server runs"
         return (CommandSpec(name="scrub", help=text, module="bleepstore.upkeep.scrub_command", store=True),)
+
+
+async def _check_damaged_objects(services: Services) -> Iterable[Problem]:
+    """Reads and scrubs record these problems. This only ends them."""
+    if recorded := services.problems.recorded("damaged-object"):
+        from bleepstore.upkeep.damaged_objects import resolve_replaced
+
+        await resolve_replaced(services, recorded)
+    return ()
 
 
 def every(

@@ -26,7 +26,14 @@ from itertools import groupby
 from bleepstore.exchange import Services
 from bleepstore.metadata import Holder, Refused
 from bleepstore.metadata.commands import CountUsage
-from bleepstore.storage import ENDINGS, Aside, Blob, BlobMissing, Damaged, StorageFault
+from bleepstore.sqlite.integrity import DAMAGED_METADATA, damaged_metadata
+from bleepstore.storage import ENDINGS, Aside, Blob, BlobMissing, Damaged, StorageFault, Unavailable
+from bleepstore.upkeep.damaged_objects import (
+    has_ending,
+    record_damaged_replica,
+    record_holders,
+    resolve_scrubbed,
+)
 from bleepstore.upkeep.store_listing import all_buckets
 from bleepstore.values import dataclass
 
@@ -40,7 +47,7 @@ AT_ONCE = 4
 
 class Kind(enum.Enum):
     DAMAGED = "damaged"
-    """The bytes of a blob do not match their checksum."""
+    """The bytes of a blob do not match their checksum, or the structure of the metadata is broken."""
     MISSING = "missing"
     """An object refers to a blob that does not exist."""
     UNREADABLE = "unreadable"
@@ -108,12 +115,16 @@ class Scrub:
         self._seen: set[str] = set()
         """Blobs of the current slice that were checked. Used only with ``elsewhere``."""
         self._suspects: dict[str, Blob] = {}
+        self._damaged: set[str] = set()
+        """Blobs with a finding. Each is kept until its slice is checked again."""
         self.totals = Totals()
         self.progress = 0.0
         """The completed part of :meth:`run`, 0 to 1."""
 
     async def run(self) -> None:
         """Check everything. Raises MetadataUnavailable, and StorageFault if the storage backend is down."""
+        if not await self.check_metadata():
+            return  # files of hidden rows would look like strangers
         first, names = 0, set[str]()
         for ending in ENDINGS:
             names.update(await self._storage.names(range(ending, ending + 1)))
@@ -121,6 +132,17 @@ class Scrub:
                 await self._slice(range(first, ending + 1), names)
                 first, names = ending + 1, set()
         await self.check_counts()
+
+    async def check_metadata(self) -> bool:
+        """Check the structure of the metadata. Returns whether it is whole."""
+        findings, problems = await self._metadata.find_damage(), self._services.problems
+        if not findings:
+            problems.resolve(DAMAGED_METADATA)
+            return True
+        problems.record(problem := damaged_metadata(findings[0]))
+        detail = f"{'; '.join(findings)}. The objects were not checked. {problem.remedy}"
+        self._add_finding(Finding(kind=Kind.DAMAGED, blob="metadata", detail=detail))
+        return False
 
     async def check_counts(self) -> None:
         """Count the objects of each bucket, and correct the recorded numbers if they are wrong."""
@@ -143,7 +165,8 @@ class Scrub:
 
     async def _slice(self, endings: range, names: set[str]) -> None:
         done, share = endings.start / len(ENDINGS), len(endings) / len(ENDINGS)
-        total = len(names) or 1
+        total, begun = len(names) or 1, self._services.clock()
+        self._damaged = {name for name in self._damaged if not has_ending(name, endings)}
         blobs, turn = self._metadata.blobs(endings), asyncio.Lock()
 
         async def work() -> None:
@@ -169,6 +192,7 @@ class Scrub:
         await self._find_strangers(endings, names)
         if self._read:
             await self._check_inline(endings)
+            resolve_scrubbed(self._services, endings, begun, self._damaged)
         self.progress = done + share
 
     async def _check(self, blob: Blob, names: set[str]) -> None:
@@ -226,6 +250,9 @@ class Scrub:
                 moved = await self._storage.set_aside(name, Aside.QUARANTINE)
         detail = "the file is missing" if kind is Kind.MISSING else str(fault)
         self._add_finding(Finding(kind=kind, blob=name, detail=detail, holders=holders, moved=moved))
+        self._damaged.add(name)
+        if not isinstance(fault, Unavailable):
+            await record_holders(self._services, holders, detail)
 
     async def _find_strangers(self, endings: range, names: set[str]) -> None:
         """Check the stored files without a row, and report those that belong to no write in progress."""
@@ -255,6 +282,9 @@ class Scrub:
             for name, holders in _by_blob(await self._metadata.holders(batch)):
                 detail = "the data in the metadata database is damaged"
                 self._add_finding(Finding(kind=Kind.DAMAGED, blob=name, detail=detail, holders=holders))
+                self._damaged.add(name)
+                await record_holders(self._services, holders, detail)
+                record_damaged_replica(self._services, detail)
 
     def _add_finding(self, finding: Finding) -> None:
         self.totals.found[finding.kind] += 1

@@ -1,0 +1,148 @@
+"""Keeps the objects in which a read or a scrub has found damage on the list of problems.
+
+A problem ends when its object is replaced or deleted, or when a later scrub reads the file without an error.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Collection, Sequence
+from typing import Literal, NamedTuple
+
+from bleepstore.exchange import Exchange, Services
+from bleepstore.metadata import Holder, ObjectRecord
+from bleepstore.problems import MAX_RECORDS, MORE, Problem
+from bleepstore.sqlite.integrity import DamagedInline, damaged_metadata
+from bleepstore.storage import ENDINGS, Damaged, StorageFault
+
+KIND = "damaged-object"
+REMEDY = (
+    "Upload the object again, or delete it; with versioning, delete this version. Or copy its file from a "
+    "backup and run `bleepstore scrub`, which also finds all other damaged objects."
+)
+_BLOB = re.compile(r"\b[0-9a-f]{32}\b")
+
+
+class _Found(NamedTuple):
+    """``Problem.state``: where the damage is."""
+
+    blob: str
+    """Empty if it is not known."""
+    bucket: str
+    key: str
+    version: str | None
+    upload: str | None
+    content: str | None
+    """The :func:`_content` of the object. ``None``: its row could not be loaded with the data."""
+
+    @property
+    def subject(self) -> str:
+        version = "" if self.version in (None, "null") else f" (version {self.version})"
+        return f"{self.bucket}/{self.key}{version}{f' (upload {self.upload})' if self.upload else ''}"
+
+
+def record_failed_read(x: Exchange, fault: StorageFault) -> None:
+    """Record the object that a request could not read."""
+    source = getattr(x, "source", None)
+    record: ObjectRecord | None = getattr(x, "object", None) if source is None else source.object
+    bucket = x.bucket_name if source is None else source.bucket.name
+    key = x.key if record is None else record.key
+    if bucket is None or key is None:
+        return
+    blob = match[0] if (match := _BLOB.search(str(fault))) else ""
+    if record is None:
+        found = _Found(blob, bucket, key, x.query.get("versionId"), None, None)
+    else:
+        blob = "" if x.services.storage.capabilities.shared else blob or record.blob or ""
+        found = _Found(blob, bucket, key, record.version or "null", None, _content(record))
+    _record(x.services, found, "its data is damaged" if isinstance(fault, Damaged) else "its file is missing")
+    if isinstance(fault, DamagedInline):
+        record_damaged_replica(x.services, str(fault))
+
+
+def record_damaged_replica(services: Services, detail: str) -> None:
+    """If an object in the database of a node is damaged, the other nodes have it whole."""
+    if services.metadata.replicated:
+        services.problems.record(damaged_metadata(detail))
+
+
+async def record_holders(services: Services, holders: Sequence[Holder], detail: str) -> None:
+    """Record all objects and parts that a damaged blob belongs to."""
+    for holder in holders[: MAX_RECORDS + 1]:
+        found = _Found(holder.blob, holder.bucket, holder.key, holder.version or "null", holder.upload, "")
+        if holder.upload is None:
+            _, record = await services.metadata.object(holder.bucket, holder.key, found.version)
+            if record is None:
+                continue
+            found = found._replace(content=_content(record))
+        _record(services, found, detail)
+
+
+def resolve_scrubbed(services: Services, endings: range, begun: int, damaged: Collection[str]) -> None:
+    """End the problems of blobs that a scrub has read without an error since ``begun``.
+
+    ``damaged``: the blobs in which it has found damage, in this slice or an earlier one.
+    """
+    for problem in services.problems.recorded(KIND):
+        blob = _Found(*json.loads(problem.state)).blob
+        if problem.subject == MORE or not _BLOB.fullmatch(blob):
+            is_whole = endings[-1] == ENDINGS[-1] and not damaged
+        else:
+            is_whole = has_ending(blob, endings) and blob not in damaged
+        if is_whole and problem.since <= begun:
+            services.problems.resolve(KIND, problem.subject)
+
+
+def has_ending(blob: str, endings: range) -> bool:
+    """Whether a blob belongs to a slice of a scrub."""
+    return any(blob.endswith(f"{ending:02x}") for ending in endings)
+
+
+async def resolve_replaced(services: Services, problems: Sequence[Problem]) -> None:
+    """End the problems of objects that no longer exist. A copy or a renamed object may have the blob."""
+    mended, replaced = [], set()
+    for problem in problems:
+        found = _Found(*json.loads(problem.state))
+        result = "damaged" if problem.subject == MORE else await _check(services, found)
+        if result != "damaged":
+            mended.append(problem.subject)
+        if result == "replaced" and found.blob:
+            replaced.add(found.blob)
+    holders = await services.metadata.holders(sorted(replaced)) if replaced else ()
+    for subject in mended:
+        services.problems.resolve(KIND, subject)
+    await record_holders(services, holders, "it shares its data with an object that was found damaged")
+
+
+async def _check(services: Services, found: _Found) -> Literal["damaged", "replaced", "whole"]:
+    """The state of an object, as far as its row tells."""
+    metadata = services.metadata
+    if found.upload is not None:
+        _, upload = await metadata.upload(found.bucket, found.key, found.upload)
+        return "damaged" if upload is not None and upload.completed is None else "replaced"
+    try:
+        _, record = await metadata.object(found.bucket, found.key, found.version, data=True)
+    except Damaged:
+        return "damaged"
+    if found.content is None or (record is not None and record.inline and record.blob == found.blob):
+        return "whole"
+    return "damaged" if record is not None and _content(record) == found.content else "replaced"
+
+
+def _content(record: ObjectRecord) -> str:
+    """It changes when the object gets other data."""
+    return f"{record.blob}/{record.segments}/{record.etag}"
+
+
+def _record(services: Services, found: _Found, detail: str) -> None:
+    problem = Problem(
+        kind=KIND,
+        subject=found.subject,
+        severity="critical",
+        text=f"{found.subject} cannot be read: {detail}{f' (blob {found.blob})' if found.blob else ''}.",
+        remedy=REMEDY,
+        since=services.clock(),
+        state=json.dumps(found),
+    )
+    services.problems.record(problem)
