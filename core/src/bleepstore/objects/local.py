@@ -49,7 +49,7 @@ from bleepstore.objects.encryption.object_keys import ObjectKeys
 from bleepstore.objects.rekeying import rekey_version
 from bleepstore.objects.store import DEFAULT_ALGORITHM, NewObject, NewPart, ObjectStore, Received
 from bleepstore.objects.streams import open_object
-from bleepstore.storage import Blob, BlobMissing, StagedBlob, StorageBackend
+from bleepstore.storage import Blob, BlobMissing, StagedBlob, StorageBackend, Target
 from bleepstore.values import dataclass
 
 Copy = TypeVar("Copy", CopyObject, CopyPart)
@@ -145,7 +145,7 @@ class LocalObjects(ObjectStore):
         extra = checksummer(DEFAULT_ALGORITHM) if default else None
         key = await self._key_of_write(target)
         name, staged = self.storage.new_name(self._new_id()), None
-        if body.length is not None and body.length <= self._inline_limit and self._takes_inline():
+        if body.length is not None and body.length <= self._inline_limit and self._takes_inline(target):
             pieces = [piece async for piece in body]
             data = pieces[0] if len(pieces) == 1 else b"".join(pieces)
             if extra is not None:
@@ -154,10 +154,11 @@ class LocalObjects(ObjectStore):
             content = Content(size=len(data), blob=name, data=stored) if data else Content(size=0)
         else:
             await self.check_quota(target, body.length)
+            labelled = _labelled(target, key) if self.storage.keeps_labels else None
             if key is None:
-                staged = await self.storage.stage(name, size=body.length)
+                staged = await self.storage.stage(name, size=body.length, target=labelled)
             else:
-                staged = await EncryptingBlob.stage(self.storage, key, name, body.length)
+                staged = await EncryptingBlob.stage(self.storage, key, name, body.length, labelled)
             try:
                 blob = await self._store(body, staged, extra)
             except BaseException:
@@ -196,7 +197,9 @@ class LocalObjects(ObjectStore):
 
         return await staged.publish_whole(data, verify_all)
 
-    def _takes_inline(self) -> bool:
+    def _takes_inline(self, target: NewObject | NewPart) -> bool:
+        if isinstance(target, NewPart) and target.number > 1 and self.storage.keeps_labels:
+            return False  # otherwise the files of an upload would look complete without its short last part
         return self.metadata.inline and self.storage.capabilities.inline
 
     async def copy(self, source: ObjectRecord, bucket: BucketRecord, command: CopyObject) -> Committed:
@@ -301,7 +304,7 @@ class LocalObjects(ObjectStore):
             key = await self._unlock(encryption, None)
             # Annotations first: after a crash, the version still has the old key and is found again.
             await rekey_annotations(self, record, encryption, self._new_id)
-            await rekey_version(self, record, key, self._new_id)
+            await rekey_version(self, bucket.name, record, key, self._new_id)
             await rekey_annotations(self, record, encryption, self._new_id)  # those added in the meantime
 
     async def annotation_key(self, encryption: Encryption | None) -> ObjectKey | None:
@@ -345,6 +348,18 @@ class LocalObjects(ObjectStore):
         if encryption is None or not encryption.hides_md5:
             return command
         return replace(command, etag=(await self._unlock(encryption, None)).etag(command.etag))
+
+
+def _labelled(target: NewObject | NewPart, key: ObjectKey | None) -> Target:
+    import bleepstore.objects.labels as labels  # not needed in an idle server
+
+    encryption = None if key is None else key.encryption
+    if isinstance(target, NewObject):
+        return labels.labelled_target(target.bucket.name, target.key, target.attributes, encryption)
+    upload, part = target.upload, labels.Part(target.upload.id, target.number)
+    return labels.labelled_target(
+        target.bucket.name, upload.key, upload.properties.attributes, encryption, part
+    )
 
 
 def _if_encrypted(encryption: Encryption | None) -> Encryption | None:

@@ -15,14 +15,14 @@ from bleepstore.metadata.write_times import TIME_DIGITS, time_in_name
 from bleepstore.objects.encryption.ciphers import ObjectKey
 from bleepstore.objects.encryption.encrypted_blobs import EncryptingBlob
 from bleepstore.objects.store import ObjectStore
-from bleepstore.storage import StagedBlob
+from bleepstore.storage import StagedBlob, Target
 
 MAX_BLOB_BYTES = 1024**3
 """Larger objects get several blobs, as a read of a range loads the checksums of its whole blob."""
 
 
 async def rekey_version(
-    objects: ObjectStore, record: ObjectRecord, key: ObjectKey, new_id: Callable[[], str]
+    objects: ObjectStore, bucket: str, record: ObjectRecord, key: ObjectKey, new_id: Callable[[], str]
 ) -> None:
     """Raises Refused OBJECT_CHANGED, StorageFault, and the errors of the metadata engine."""
     storage = objects.storage
@@ -38,7 +38,8 @@ async def rekey_version(
                     if record.inline:
                         data = key.cipher(name).encrypt_all(b"".join([piece async for piece in pieces]))
                         continue
-                    written.append(staged := await EncryptingBlob.stage(storage, key, name, length))
+                    target = _labelled(bucket, record, key, blobs) if storage.keeps_labels else None
+                    written.append(staged := await EncryptingBlob.stage(storage, key, name, length, target))
                     async for piece in pieces:
                         await staged.write(piece)
                     await staged.publish()
@@ -63,6 +64,15 @@ async def rekey_version(
         raise
     for one in written:
         await one.settle()
+
+
+def _labelled(bucket: str, record: ObjectRecord, key: ObjectKey, blobs: list[tuple[str, int]]) -> Target:
+    """For the last one of ``blobs``."""
+    from bleepstore.objects.labels import Part, labelled_target
+
+    total = -(-record.size // MAX_BLOB_BYTES)
+    part = Part(blobs[0][0], len(blobs), total) if total > 1 else None
+    return labelled_target(bucket, record.key, record.properties.attributes, key.encryption, part)
 
 
 def _new_name(objects: ObjectStore, record: ObjectRecord, new_id: str) -> str:

@@ -5,6 +5,7 @@
 
 from bleepstore.storage.backend import (
     ENDINGS,
+    MAX_LABEL,
     AccessRefused,
     Aside,
     BackendFailed,
@@ -34,6 +35,7 @@ from bleepstore.storage.measures import Measure, disk_measures
 
 __all__ = [
     "ENDINGS",
+    "MAX_LABEL",
     "AccessRefused",
     "Aside",
     "BackendFailed",

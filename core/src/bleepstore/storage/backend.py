@@ -42,6 +42,8 @@ Buffer: TypeAlias = bytes | bytearray | memoryview
 ENDINGS = range(256)
 """All values of the last two hex digits of a blob's name. They are random: a part of this range selects the
 same share of all blobs."""
+MAX_LABEL = 4000
+"""Maximum size of :attr:`Target.label` in bytes."""
 
 
 class Layout(enum.Enum):
@@ -181,7 +183,7 @@ class UpstreamEncryption:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Target:
-    """Native layout: the object that a staged blob becomes when it is published."""
+    """The object that a staged blob is written for. In opaque layout, only ``label`` has a meaning."""
 
     bucket: str
     key: str
@@ -192,6 +194,9 @@ class Target:
     encryption: UpstreamEncryption | None = None
     """The requested encryption. Its algorithm is in
     :attr:`~bleepstore.storage.native.NativeBackend.encryption_algorithms`."""
+    label: bytes | None = None
+    """Opaque layout: bytes to keep with the blob, if :attr:`StorageBackend.keeps_labels`. They name its
+    object, so that it can be found after the metadata was lost."""
 
 
 class StagedBlob(ABC):
@@ -274,6 +279,8 @@ class StorageBackend(ABC):
     """
 
     capabilities: Capabilities
+    keeps_labels: bool = False
+    """Opaque layout: the backend stores :attr:`Target.label`. A write must not fail because of its label."""
 
     @abstractmethod
     async def start(self, store_id: str, *, fresh: bool) -> None:
@@ -308,7 +315,12 @@ class StorageBackend(ABC):
         """Begin a write. ``size`` is the number of bytes, if it is known.
 
         ``name`` is new and has 32 lower-case hex digits. In native layout, ``target`` is the object.
+        In opaque layout, it is ``None`` unless the backend :attr:`keeps_labels`.
         """
+
+    async def read_label(self, name: str) -> bytes | None:
+        """The :attr:`Target.label` of a blob; ``None`` if it is missing or cannot be read."""
+        return None
 
     @abstractmethod
     async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> BlobReader:

@@ -27,6 +27,11 @@ class ForwardingBackend(StorageBackend):
         """The capabilities of the backend."""
         return self.backend.capabilities
 
+    @property
+    def keeps_labels(self) -> bool:  # type: ignore[override]
+        """Whether the backend stores labels."""
+        return self.backend.keeps_labels
+
     async def start(self, store_id: str, *, fresh: bool) -> None:
         """Start the backend."""
         await self.backend.start(store_id, fresh=fresh)
@@ -46,6 +51,10 @@ class ForwardingBackend(StorageBackend):
     async def stage(self, name: str, *, size: int | None = None, target: Target | None = None) -> StagedBlob:
         """Begin a write."""
         return await self.backend.stage(name, size=size, target=target)
+
+    async def read_label(self, name: str) -> bytes | None:
+        """The label of a blob."""
+        return await self.backend.read_label(name)
 
     async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> BlobReader:
         """Open a span."""

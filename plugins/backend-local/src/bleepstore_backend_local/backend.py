@@ -82,9 +82,12 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     capabilities = Capabilities(layout=Layout.OPAQUE, inline=True, scrub=True)
 
-    def __init__(self, root: Path, *, durable: bool = True, token: str | None = None) -> None:
+    def __init__(
+        self, root: Path, *, durable: bool = True, token: str | None = None, labels: bool = True
+    ) -> None:
         """``durable``: sync published blobs. ``token``: processes with the same token share the folder."""
         super().__init__(root, durable=durable)
+        self.keeps_labels = labels
         self._token = token or os.environ.get(TOKEN) or secrets.token_hex(16)
         self._lock: IO[bytes] | None = None
         self._threads_until = 0.0
@@ -234,7 +237,13 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     async def stage(self, name: str, *, size: int | None = None, target: Target | None = None) -> StagedBlob:
         """Begin a write. The file is created with the first piece."""
-        return LocalStaged(self, name, size)
+        return LocalStaged(self, name, size, target.label if target and self.keeps_labels else None)
+
+    async def read_label(self, name: str) -> bytes | None:
+        """The label in the extended attribute of a blob's file."""
+        from bleepstore_backend_local.label_attribute import read_label
+
+        return await asyncio.to_thread(read_label, self.path(name), name)
 
     async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> BlobReader:
         """Open a span of a blob. Its first piece is already read and checked."""
@@ -283,14 +292,27 @@ class LocalBackend(BlobFolder, StorageBackend):
         self.temporary(name).unlink(missing_ok=True)
 
     async def measures(self) -> Sequence[Measure]:
-        """Disk space, and the times of the last scrub and backup."""
-        found = [*disk_measures(self._root)]
+        """Disk space, whether files get labels, and the times of the last scrub and backup."""
+        text = "1 if new files record their bucket and key for `bleepstore salvage`, otherwise 0."
+        found = [*disk_measures(self._root), Measure(name="labels", value=self._can_label(), help=text)]
         for file, (name, text) in TIMES.items():
             with contextlib.suppress(FileNotFoundError):
                 at = (self._root / file).stat().st_mtime
                 text = f"{text}, in seconds since 1970."
                 found.append(Measure(name=f"{name}_timestamp_seconds", value=at, help=text))
         return found
+
+    def _can_label(self) -> int:
+        """Try it with the lock file: the process that answers may not have written a blob yet."""
+        from bleepstore_backend_local.label_attribute import write_label
+
+        if not self.keeps_labels or self._lock is None:
+            return 0
+        try:
+            write_label(self._lock.fileno(), "lock", b"test")
+        except OSError:
+            return 0
+        return 1
 
     async def scrubbed(self) -> None:
         """Store the time of the scrub, which has read the whole store."""

@@ -16,6 +16,9 @@ class LocalSettings:
     """Section ``storage.local``."""
 
     root_dir: Path = setting(Path("bleepstore-data/objects"), "Folder for object data, created if missing.")
+    labels: bool = setting(
+        True, "Record bucket and key in an extended attribute of each new file, for `bleepstore salvage`."
+    )
 
 
 def build(context: Context) -> StorageBackend:
@@ -23,7 +26,8 @@ def build(context: Context) -> StorageBackend:
     from bleepstore_backend_local.backend import LocalBackend
 
     section: LocalSettings = context.section
-    return LocalBackend(section.root_dir, durable=context.settings.metadata.durability == "full")
+    durable = context.settings.metadata.durability == "full"
+    return LocalBackend(section.root_dir, durable=durable, labels=section.labels)
 
 
 class LocalPlugin:

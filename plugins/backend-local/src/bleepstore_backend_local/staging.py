@@ -62,6 +62,8 @@ class BlobFolder:
         """Whether folders in ``blobs/`` are created only when they are needed."""
         self.unwritten = 0
         """Number of bytes that :meth:`LocalStaged.write` has received and that are not in a file yet."""
+        self.label_failed = False
+        """Whether a label of this process could not be written."""
         self._root = root
         self._syncing = threading.Lock()
         """Held while a blob between SMALL and LARGE is synced."""
@@ -84,6 +86,22 @@ class BlobFolder:
         with self._syncing if SMALL < size < LARGE else contextlib.nullcontext():
             sync_file(file)
 
+    def label(self, file: int, name: str, label: bytes) -> None:
+        """Label the file of a blob. The first failure is logged, and the write continues."""
+        import bleepstore_backend_local.label_attribute as attribute  # not needed in an idle server
+
+        try:
+            attribute.write_label(file, name, label)
+        except OSError as error:
+            if not self.label_failed:
+                self.label_failed = True
+                log.warning(
+                    "%s: a file cannot get an extended attribute (%s): objects are not affected, but if "
+                    "metadata.db is damaged, `bleepstore salvage` cannot tell the key of such a file",
+                    self._root,
+                    error.strerror or error,
+                )
+
     def in_thread(self, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> asyncio.Future[T]:
         """Run file operations of a write in a thread. Raises Unavailable if the backend is stopped."""
         try:
@@ -95,9 +113,12 @@ class BlobFolder:
 class LocalStaged(StagedBlob):
     """A blob that is being written to the local disk."""
 
-    def __init__(self, backend: BlobFolder, name: str, size: int | None = None) -> None:
+    def __init__(
+        self, backend: BlobFolder, name: str, size: int | None = None, label: bytes | None = None
+    ) -> None:
         """``size``: the expected size, if it is known."""
         self.name = name
+        self._label = label
         self._writes_behind = backend.durable and (size is None or size >= LARGE)
         self._backend = backend
         self._temporary = backend.temporary(name)
@@ -177,6 +198,8 @@ class LocalStaged(StagedBlob):
             if self._file < 0:
                 self._create()
             write_all(self._file, self._sums.trailer(self.name))
+            if self._label is not None:  # after the data, which needs the last free block more
+                self._backend.label(self._file, self.name, self._label)
             durable = self._backend.durable
             if durable:
                 self._backend.sync(self._file, self._sums.size)

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from bleepstore.metadata.encryption import BLOCK, encrypted_size
 from bleepstore.objects.encryption.ciphers import STORED_BLOCK, BlobCipher, ObjectKey, split
-from bleepstore.storage import Blob, BlobReader, Buffer, Damaged, StagedBlob, StorageBackend
+from bleepstore.storage import Blob, BlobReader, Buffer, Damaged, StagedBlob, StorageBackend, Target
 
 
 class EncryptingBlob(StagedBlob):
@@ -27,11 +27,16 @@ class EncryptingBlob(StagedBlob):
 
     @classmethod
     async def stage(
-        cls, storage: StorageBackend, key: ObjectKey, name: str, size: int | None
+        cls,
+        storage: StorageBackend,
+        key: ObjectKey,
+        name: str,
+        size: int | None,
+        target: Target | None = None,
     ) -> EncryptingBlob:
         """Begin a write of ``size`` plain bytes. Raises StorageFault."""
         cipher = key.cipher(name)
-        return cls(await storage.stage(name, size=size and encrypted_size(size)), cipher)
+        return cls(await storage.stage(name, size=size and encrypted_size(size), target=target), cipher)
 
     async def write(self, data: Buffer) -> None:
         view, missing = memoryview(data), BLOCK - len(self._rest)

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from bleepstore.sqlite.scan import Scan
-from bleepstore.storage import ENDINGS, Blob, BlobMissing, StorageBackend, StorageFault
+from bleepstore.storage import ENDINGS, Blob, BlobMissing, StorageBackend, StorageFault, Target
 from bleepstore.terminal import DONE, FOUND, Line, format_bytes
 
 from bleepstore_backend_local.backend import LocalBackend
@@ -130,7 +130,8 @@ class BlobCopy:
         """Copy a blob from another node of the cluster."""
         if self._elsewhere is None:
             return
-        staged = await self._target.stage(blob.name)
+        label = await self._elsewhere.read_label(blob.name)
+        staged = await self._target.stage(blob.name, target=Target(bucket="", key="", label=label))
         try:
             reader = await self._elsewhere.open(blob)
             try:

@@ -18,6 +18,7 @@ from bleepstore.storage import StorageFault
 from bleepstore.terminal import CommandFailed, format_bytes
 
 from bleepstore_backend_local.backend import STORE_ID
+from bleepstore_backend_local.label_attribute import copy_label
 from bleepstore_backend_local.staging import sync_file
 
 DATABASE, OBJECTS = "metadata.db", "objects"
@@ -124,10 +125,11 @@ def check_names(database: Path) -> None:
 
 
 def copy_file(source: Path, target: Path) -> None:
-    """Copy a file and sync the copy. Only its owner can read it."""
+    """Copy a file with its label, and sync the copy. Only its owner can read it."""
     target.touch(mode=0o600)
     shutil.copyfile(source, target)
     with target.open("r+b") as file:
+        copy_label(source, file.fileno())
         sync_file(file.fileno())
 
 

@@ -2,7 +2,8 @@
 
 | request | effect |
 |---|---|
-| `PUT /blobs/NAME` | store a copy. It is durable when the reply is sent |
+| `PUT /blobs/NAME?label=` | store a copy, with an optional label in hex. It is durable at the reply |
+| `GET /labels/NAME` | return the label of a copy in hex, or nothing |
 | `GET /blobs/NAME?size=&start=&length=` | return a range, after checking all of its blocks |
 | `DELETE /blobs/NAME` | delete a copy that belongs to no object |
 | `POST /held` | return which of these blobs this node has, and keeps while the members do not change |
@@ -38,14 +39,19 @@ class BlobRequests:
             ("PUT", "/blobs"): self._put,
             ("GET", "/blobs"): self._get,
             ("DELETE", "/blobs"): self._delete,
+            ("GET", "/labels"): self._label,
             ("POST", "/held"): self._held,
             ("GET", "/in-flight"): self._in_flight,
             ("GET", "/at-work"): self._at_work,
         }
 
     async def _put(self, incoming: Incoming) -> Answer:
-        await self._backend.store_copy(_name(incoming.name), incoming.body)
+        label = bytes.fromhex(incoming.query.get("label", ""))
+        await self._backend.store_copy(_name(incoming.name), incoming.body, label)
         return b""
+
+    async def _label(self, incoming: Incoming) -> Answer:
+        return as_json((await self._disk.read_label(_name(incoming.name)) or b"").hex())
 
     async def _get(self, incoming: Incoming) -> Answer:
         size, start, length = (int(incoming.query[name]) for name in ("size", "start", "length"))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 from collections.abc import Coroutine, Iterable, Iterator
 from typing import Any, TypeVar
@@ -24,10 +25,10 @@ class Copy:
     A failure is stored in :attr:`fault` and not raised, because the write can still succeed.
     """
 
-    def __init__(self, client: Client, member: Member, name: str) -> None:
+    def __init__(self, client: Client, member: Member, name: str, label: bytes | None = None) -> None:
         self.member = member
         self._client = client
-        self._name = name
+        self._path = f"/blobs/{name}?label={label.hex()}" if label else f"/blobs/{name}"
         self._call: Call | None = None
         self.fault: StorageFault | None = None
 
@@ -37,7 +38,7 @@ class Copy:
             return
         try:
             if self._call is None:
-                self._call = await self._client.call(self.member, "PUT", f"/blobs/{self._name}", body=True)
+                self._call = await self._client.call(self.member, "PUT", self._path, body=True)
             await self._call.write(data)
         except StorageFault as fault:
             self.fault = fault
@@ -102,13 +103,22 @@ class Copies:
         """Whether this node is a holder of a blob."""
         return self.membership.me.id in self.placement.holders(name)
 
-    def begin(self, name: str, others: list[Member]) -> list[Copy]:
+    def begin(self, name: str, others: list[Member], label: bytes | None = None) -> list[Copy]:
         """Start copies for a write to the first ones of ``others``."""
-        return [Copy(self._client, member, name) for member in others[: max(self._replicas, self.needed) - 1]]
+        members = others[: max(self._replicas, self.needed) - 1]
+        return [Copy(self._client, member, name, label) for member in members]
+
+    async def label_elsewhere(self, name: str) -> bytes | None:
+        """The label of another node's copy. Nodes of earlier releases have none, and answer with a fault."""
+        for member in self.in_service(name):
+            with contextlib.suppress(StorageFault):
+                if label := await self._client.ask(member, "GET", f"/labels/{name}"):
+                    return bytes.fromhex(label)
+        return None
 
     async def send(self, blob: Blob, member: Member) -> Copy:
         """Send this node's copy to another node. After a failure the result has a ``fault``."""
-        copy = Copy(self._client, member, blob.name)
+        copy = Copy(self._client, member, blob.name, await self._disk.read_label(blob.name))
         reader = await self._disk.open(blob)
         try:
             async for piece in reader:

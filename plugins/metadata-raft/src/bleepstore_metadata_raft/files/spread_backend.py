@@ -64,8 +64,13 @@ class SpreadBackend(ForwardingBackend):
             raise Unavailable(
                 f"storage.sync: needs {needed} copies, and only {len(others) + 1} nodes are in service"
             )
-        staged = await self.backend.stage(name, size=size)
-        return SpreadBlob(staged, self.copies, self.copies.begin(name, others))
+        staged = await self.backend.stage(name, size=size, target=target)
+        begun = self.copies.begin(name, others, None if target is None else target.label)
+        return SpreadBlob(staged, self.copies, begun)
+
+    async def read_label(self, name: str) -> bytes | None:
+        """The label of this node's copy, or else that of another one."""
+        return await self.backend.read_label(name) or await self.copies.label_elsewhere(name)
 
     async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> BlobReader:
         """Open a range of a blob on this node, or else on another one."""
@@ -148,17 +153,19 @@ class SpreadBackend(ForwardingBackend):
         """
         reader = self._resumable(blob, 0, blob.size, await self.open_elsewhere(blob, 0, blob.size, fault))
         try:
+            label = await self.read_label(blob.name) if self.keeps_labels else None
             if isinstance(fault, Damaged):
                 await self.backend.set_aside(blob.name, Aside.QUARANTINE)
                 log.warning("%s; it is replaced by a copy from another node", fault)
-            await self.store_copy(blob.name, reader)
+            await self.store_copy(blob.name, reader, label)
         finally:
             await reader.close()
 
-    async def store_copy(self, name: str, pieces: AsyncIterable[bytes]) -> None:
+    async def store_copy(self, name: str, pieces: AsyncIterable[bytes], label: bytes | None = None) -> None:
         """Store a copy of a blob from another node. Only the node that writes the blob has it in flight."""
+        target = Target(bucket="", key="", label=label) if label and self.keeps_labels else None
         async with self.locked(name):
-            staged = await self.backend.stage(name)
+            staged = await self.backend.stage(name, target=target)
             try:
                 async for piece in pieces:
                     await staged.write(piece)
