@@ -87,6 +87,7 @@ class RaftEngine(SqliteEngine):
         self._garbage: GarbageProgress | None = None
         self._log_bytes = cluster.log_bytes
         self._retention: Retention | None = None
+        self._reserve: DiskReserve | None = None
         self._next_sync = 0.0
         self._polling: asyncio.Task[None] | None = None
         secret, tls = cluster.secret.reveal().encode(), client_context(cluster.tls)
@@ -142,6 +143,28 @@ class RaftEngine(SqliteEngine):
     def is_cut_off(self) -> bool:
         """Whether this node has lost contact with the others, and must refuse answers for that reason."""
         return self._cluster.cut_off == "refuse" and not is_recent(self._horizon.current_at)
+
+    @property
+    def has_contact(self) -> bool:
+        """Whether this node had all writes of the others a short time ago."""
+        return is_recent(self._horizon.current_at)
+
+    @property
+    def log_writer(self) -> LogWriter | None:
+        """The writer, in the process with the writer role."""
+        return self._writer if isinstance(self._writer, LogWriter) else None
+
+    @property
+    def log(self) -> Log | None:
+        """The log, in the process with the writer role."""
+        return self._log
+
+    @property
+    def disk_fault(self) -> str:
+        """The reason why this node cannot write its database or its copy of the log, if there is one."""
+        if self._reserve is not None and not self._reserve.keep():
+            return "the disk is full"
+        return "" if self._log is None else self._log.fault
 
     async def _read_note(self, name: str) -> str:
         return await self._reader.long(
@@ -286,7 +309,7 @@ class RaftEngine(SqliteEngine):
                 removal_path(self._path).touch(mode=0o600)
             self._writer_failed()
 
-        self._roster = replica.roster
+        self._roster, self._reserve = replica.roster, reserve
         self._retention = Retention(self._log, replica, self._path, self._log_bytes)
 
         writer = LogWriter(

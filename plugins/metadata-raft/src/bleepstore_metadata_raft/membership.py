@@ -37,6 +37,11 @@ class Membership:
         """Configured members, with their addresses as ids. ``peers`` may contain this node."""
         return cls(Member(bind_addr, bind_addr), (Member(peer, peer) for peer in peers))
 
+    @property
+    def others(self) -> list[Member]:
+        """All members except this node."""
+        return [member for member in self.members if member.id != self.me.id]
+
     def in_service(self, member: str) -> bool:
         """Whether a node is a member and was not taken out of service."""
         return member not in self._out and any(known.id == member for known in self.members)

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataEngine
 from bleepstore.plugin import (
     BackgroundTask,
     CommandSpec,
     Context,
     MetadataSpec,
+    ProblemCheck,
     SectionSpec,
     StorageWrapper,
     hookimpl,
@@ -20,7 +22,7 @@ from bleepstore_metadata_raft.settings import ClusterSettings, RaftSettings
 
 ACTIONS = {
     "dev": "run a cluster on this machine until Ctrl-C",
-    "status": "show the state of the nodes and of their log",
+    "status": "show the state and the problems of the nodes and of their log",
     "join": "prepare this machine to join the cluster or to replace a dead node",
     "remove": "remove a node that will not return",
     "export": "copy everything into the data directory of a single server",
@@ -56,7 +58,7 @@ class RaftPlugin:
     """Clusters of several nodes."""
 
     name = "raft"
-    requires_api = (2, 0)
+    requires_api = (2, 5)
 
     @hookimpl
     def bleepstore_metadata_engines(self) -> Iterable[MetadataSpec]:
@@ -82,6 +84,29 @@ class RaftPlugin:
             BackgroundTask(name="internal HTTP", run=serve, per="node"),
             BackgroundTask(name="repair", run=repair, per="node"),
         )
+
+    @hookimpl
+    def bleepstore_problems(self, context: Context) -> Iterable[ProblemCheck]:
+        """The checks of this node's place in the cluster."""
+        if context.settings.metadata.engine != self.name:
+            return ()
+        from bleepstore_metadata_raft.node_problems import LogCopies, service_problems
+
+        return (
+            ProblemCheck(name="service of the node", run=service_problems),
+            ProblemCheck(name="copies of the log", run=LogCopies().problems),
+        )
+
+    @hookimpl
+    def bleepstore_start(self, services: Services) -> None:
+        """Add the problems of the other nodes to the status."""
+        if services.settings.metadata.engine != self.name:
+            return
+        from bleepstore_metadata_raft.engine import RaftEngine
+        from bleepstore_metadata_raft.other_nodes import OtherMembers
+
+        if isinstance(services.metadata, RaftEngine):
+            services.problems.other_nodes = OtherMembers(services.metadata.client)
 
     @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:

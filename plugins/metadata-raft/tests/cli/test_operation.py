@@ -6,8 +6,6 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import redirect_stderr, redirect_stdout
-from io import StringIO
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +15,7 @@ from bleepstore.terminal import CommandFailed
 from bleepstore_metadata_raft.cli import cluster_client, remove
 from bleepstore_metadata_raft.cli.status import describe
 from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus
+from cluster_commands import cluster
 from cluster_nodes import Node, client, running, until
 from faults import are_whole
 from server_process import PATIENCE, ServerProcess, free_port
@@ -48,15 +47,6 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Node]]:
 def read_all(server: ServerProcess) -> dict[str, bytes]:
     s3 = client(server)
     return {key: s3.get_object(Bucket="bucket", Key=key)["Body"].read() for key in BODIES}
-
-
-def cluster(node: Node, *arguments: str) -> tuple[int, str]:
-    """Run an action with the configuration of a node, and return its exit code and output."""
-    action, *others = arguments
-    text = StringIO()
-    with redirect_stdout(text), redirect_stderr(text):
-        code = main(["cluster", action, "--config", str(node.configure()), *others])
-    return code, text.getvalue()
 
 
 @pytest.mark.system

@@ -503,7 +503,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using cluster dev' -s h -l help -d 
 complete -c bleepstore -n '_shtab_bleepstore_using cluster dev' -s n -l nodes -x -d 'number of nodes (3)'
 complete -c bleepstore -n '_shtab_bleepstore_using cluster dev' -l port -x -d 'S3 port of the first node (9000); if it is in use, the next free ports are used'
 complete -c bleepstore -n '_shtab_bleepstore_using cluster dev; and test $_shtab_bleepstore_npos -eq 0' -ka "(__fish_complete_directories)" -d 'directory for the data of the nodes'
-complete -c bleepstore -n '_shtab_bleepstore_using cluster; and test $_shtab_bleepstore_npos -eq 0' -a status -d 'Ask the nodes in the configuration for the state of all nodes. Exit code 1: a node is out of service, or the log has no majority. Exit code 2: no node answers.'
+complete -c bleepstore -n '_shtab_bleepstore_using cluster; and test $_shtab_bleepstore_npos -eq 0' -a status -d 'Ask the nodes in the configuration for the state of all nodes. Exit code 1: a node has a problem or is out of service, or the log has no majority. Exit code 2: no node answers.'
 complete -c bleepstore -n '_shtab_bleepstore_using cluster status' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using cluster status' -l config -xka "(__fish_complete_path (commandline -ct))" -d 'configuration file (default: $BLEEPSTORE_CONFIG, else ./bleepstore.yaml or ./bleepstore.toml)'
 complete -c bleepstore -n '_shtab_bleepstore_using cluster status' -l json -d 'as JSON'

@@ -104,7 +104,7 @@ _shtab_bleepstore_cluster_commands() {
     join:'Run this on the new machine, with its configuration. It checks that the cluster answers and accepts the node, and creates the node'"'"'s id. Then run `bleepstore serve` with the same arguments to join. A node that was removed can return in the same way, and keeps its data.'
     leave:'Use this if most nodes are lost permanently, and the others refuse writes. It changes the data of a stopped node, so that a single server can use it with `metadata.engine: sqlite`, or a new cluster can start with it. The data consists of all metadata that this node has applied, all small objects, and the files on this node. While most nodes work, use `bleepstore cluster export`.'
     remove:'Remove a node that is stopped and whose disk will not return. The other nodes create new copies of its files, and no longer keep records of deleted files for it. To add the node again, run `bleepstore cluster join` on its machine.'
-    status:'Ask the nodes in the configuration for the state of all nodes. Exit code 1: a node is out of service, or the log has no majority. Exit code 2: no node answers.'
+    status:'Ask the nodes in the configuration for the state of all nodes. Exit code 1: a node has a problem or is out of service, or the log has no majority. Exit code 2: no node answers.'
   )
   _describe 'bleepstore cluster commands' _commands
 }

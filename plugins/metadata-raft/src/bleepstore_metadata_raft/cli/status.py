@@ -1,39 +1,60 @@
-"""``bleepstore cluster status``: shows the state of the nodes and of their log."""
+"""``bleepstore cluster status``: shows the state and the problems of the nodes and of their log."""
 
 from __future__ import annotations
 
 import asyncio
 from argparse import ArgumentParser, Namespace
+from collections.abc import Iterator, Sequence
 from dataclasses import asdict
 
+from bleepstore.problems import Problem
 from bleepstore.settings import Settings
 from bleepstore.terminal import DONE, FOUND, print_json, print_result, table
 
 from bleepstore_metadata_raft.cli.cluster_client import client_of, status_of, warnings
 from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus
+from bleepstore_metadata_raft.other_nodes import ask_problems, silent
 
 
 def configure(parser: ArgumentParser) -> None:
     parser.description = (
-        "Ask the nodes in the configuration for the state of all nodes. Exit code 1: a node is out of "
-        "service, or the log has no majority. Exit code 2: no node answers."
+        "Ask the nodes in the configuration for the state of all nodes. Exit code 1: a node has a "
+        "problem or is out of service, or the log has no majority. Exit code 2: no node answers."
     )
     parser.add_argument("--json", action="store_true", help="as JSON")
 
 
 def run(options: Namespace) -> int:
     """Raises CommandFailed."""
-    status = asyncio.run(_ask(options.settings))
+    status, problems = asyncio.run(_ask(options.settings))
     if options.json:
-        print_json(asdict(status), indent=2)
+        listed = [{"id": problem.id, **asdict(problem), "node": node} for node, problem in problems]
+        print_json({**asdict(status), "problems": listed}, indent=2)
     else:
-        print_result(*describe(status), *warnings(status, options.settings))
-    return DONE if status.log and all(node.in_service and node.version for node in status.nodes) else FOUND
+        print_result(*describe(status), *warnings(status, options.settings), *_problem_lines(problems))
+    is_whole = status.log and all(node.in_service and node.version for node in status.nodes)
+    return DONE if is_whole and not problems else FOUND
 
 
-async def _ask(settings: Settings) -> ClusterStatus:
+async def _ask(settings: Settings) -> tuple[ClusterStatus, list[tuple[str, Problem]]]:
+    """The status, and the problems with the ids of their nodes, the critical ones first."""
     with client_of(settings) as (client, known):
-        return await status_of(client, known)
+        status = await status_of(client, known)
+        answering = [node.member for node in status.nodes if node.version]
+        nodes = await asyncio.gather(*(ask_problems(client, member) for member in answering))
+    nodes += [silent(node.member) for node in status.nodes if not node.version]
+    problems = [(node.node, problem) for node in nodes for problem in node.problems]
+    return status, sorted(problems, key=lambda pair: pair[1].severity != "critical")
+
+
+def _problem_lines(problems: Sequence[tuple[str, Problem]]) -> Iterator[str]:
+    for node, problem in problems:
+        yield from (
+            "",
+            f"{problem.severity}: {problem.id} on {node}",
+            f"  {problem.text}",
+            f"  {problem.remedy}",
+        )
 
 
 def describe(status: ClusterStatus) -> list[str]:

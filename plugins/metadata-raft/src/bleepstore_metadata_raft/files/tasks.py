@@ -16,6 +16,7 @@ from bleepstore_metadata_raft.files.repair import Repair
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.internal_http.server import Answer, Incoming, InternalServer, Routes, as_json
 from bleepstore_metadata_raft.internal_http.tls import server_context
+from bleepstore_metadata_raft.other_nodes import problem_routes
 from bleepstore_metadata_raft.settings import ClusterSettings
 
 
@@ -64,6 +65,7 @@ async def serve(services: Services) -> None:
         ("GET", "/status"): status,
         ("DELETE", "/members"): remove,
         ("GET", "/copy"): copy,
+        **problem_routes(services.problems),
     }
     if backend is not None:
         routes = {**routes, **BlobRequests(backend).routes}

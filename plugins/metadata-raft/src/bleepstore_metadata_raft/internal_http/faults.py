@@ -12,6 +12,10 @@ class OtherSecret(Unavailable):
     """The other node has a different ``cluster.secret``."""
 
 
+class OtherRelease(BackendFailed):
+    """The other node has a release that does not know the request."""
+
+
 _STATUSES: dict[type[StorageFault], int] = {
     BlobMissing: 404,
     Damaged: 422,
@@ -25,5 +29,5 @@ def status_of(fault: StorageFault) -> int:
 
 
 def fault_of(status: int, text: str) -> StorageFault:
-    kinds = {number: kind for kind, number in _STATUSES.items()}
+    kinds = {number: kind for kind, number in _STATUSES.items()} | {501: OtherRelease}
     return kinds.get(status, BackendFailed)(text)

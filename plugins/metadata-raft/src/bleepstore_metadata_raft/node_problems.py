@@ -1,0 +1,127 @@
+"""The checks of a node's place in the cluster: its service, its contact with the others, and the log."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import math
+from collections.abc import Iterable, Iterator
+from time import monotonic
+
+from bleepstore.exchange import Services
+from bleepstore.problems import Problem
+
+from bleepstore_metadata_raft.clock_check import clock
+from bleepstore_metadata_raft.engine import RaftEngine
+from bleepstore_metadata_raft.log import Log, LogUnavailable
+from bleepstore_metadata_raft.membership import Membership
+from bleepstore_metadata_raft.node_messages import NO_QUORUM
+from bleepstore_metadata_raft.writer import LogWriter
+
+KEEPER_SILENCE = 30.0
+"""Seconds for which a node in service may be behind the leader of the log. Under load it often is."""
+SAMPLES, SAMPLE_INTERVAL = 8, 0.25
+"""How often the leader is asked before a copy of the log counts as missing, and the seconds in between."""
+
+
+async def service_problems(services: Services) -> Iterable[Problem]:
+    """The reasons why this node is out of service or refuses writes."""
+    engine = services.metadata
+    if not isinstance(engine, RaftEngine) or (writer := engine.log_writer) is None:
+        return ()
+    if writer.has_failed:
+        text = f"The node has stopped and answers no requests: {writer.refusal}."
+        remedy = "Follow the message in its server log, then restart the node."
+        return (Problem(kind="node-stopped", severity="critical", text=text, remedy=remedy),)
+    problems = [*_refusals(engine, writer), *_outage(engine, writer)]
+    if not problems and writer.service.is_out:
+        text = "The node is out of service: it refuses writes, and its metadata may be old."
+        remedy = "It returns when it has caught up. If it does not, check its load, disk and network."
+        problems.append(Problem(kind="node-out-of-service", severity="warning", text=text, remedy=remedy))
+    return problems
+
+
+def _refusals(engine: RaftEngine, writer: LogWriter) -> Iterator[Problem]:
+    if writer.clocks.fault:
+        yield Problem(
+            kind="node-refuses-writes",
+            subject="clock",
+            severity="critical",
+            text=f"The node is out of service and refuses writes: {writer.clocks.fault}.",
+            remedy="Synchronize its clock with NTP. It then returns automatically.",
+        )
+    if fault := engine.disk_fault:
+        yield Problem(
+            kind="node-refuses-writes",
+            subject="disk",
+            severity="critical",
+            text=f"The node cannot write to its disk: {fault}.",
+            remedy="Free space on the disk, or enlarge it. The node then continues automatically.",
+        )
+
+
+def _outage(engine: RaftEngine, writer: LogWriter) -> Iterator[Problem]:
+    if not engine.has_contact and writer.service.is_cut_off(clock()):
+        yield Problem(
+            kind="node-cut-off",
+            severity="critical",
+            text="The node has no contact with most other nodes. It refuses writes, and may lack theirs.",
+            remedy="Start the nodes that are down, and check the network between the nodes.",
+        )
+    if writer.service.is_cut_off(clock()):
+        remedy = (
+            "Start the nodes that are down, and check the network. With `cluster.log: postgres`, check the "
+            "database. If most nodes are lost permanently, see `bleepstore cluster leave --help`."
+        )
+        yield Problem(
+            kind="log-unavailable",
+            severity="critical",
+            text=f"The cluster's log does not answer, so the node refuses writes: {writer.standstill}.",
+            remedy=remedy if writer.standstill == NO_QUORUM else "Free or repair the disks of these nodes.",
+        )
+
+
+class LogCopies:
+    """Checks that enough nodes keep the log. Only the node that runs the tasks of the store reports it."""
+
+    def __init__(self) -> None:
+        self._number = 0
+        self._seen: dict[str, float] = {}
+        """The last time at which each node had the whole log, since the members have changed."""
+
+    async def problems(self, services: Services) -> Iterable[Problem]:
+        """A problem if the log has fewer current copies than it should."""
+        engine = services.metadata
+        if not isinstance(engine, RaftEngine) or not engine.runs_store_tasks or engine.log is None:
+            return ()
+        # An election is not a problem, and ``service_problems`` reports a longer outage.
+        with contextlib.suppress(LogUnavailable):
+            return await self.check(engine.log, engine.membership)
+        return ()
+
+    async def check(self, log: Log, membership: Membership) -> Iterable[Problem]:
+        """Raises LogUnavailable."""
+        if self._number != membership.number:
+            self._number, self._seen = membership.number, {}
+        for sample in range(SAMPLES):
+            await asyncio.sleep(SAMPLE_INTERVAL if sample else 0)
+            status = await log.status()
+            self._seen |= dict.fromkeys(status.members, monotonic())
+            keepers = [
+                member.id
+                for member in membership.members
+                if membership.in_service(member.id)
+                and monotonic() - self._seen.get(member.id, -math.inf) < KEEPER_SILENCE
+            ]
+            wanted = min(status.copies, len(membership.members))
+            if wanted <= 1 or len(keepers) >= wanted:
+                return ()
+        problem = Problem(
+            kind="log-copies",
+            severity="warning",
+            text=f"Only {len(keepers)} of {wanted} nodes have a current copy of the cluster's log: "
+            f"{', '.join(keepers) or 'none'}. Writes stop if most copies fail.",
+            remedy="Start or remove the nodes that are down. After a change of the members, wait a minute "
+            "before you stop another node.",
+        )
+        return (problem,)
