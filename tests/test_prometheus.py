@@ -14,6 +14,7 @@ from typing import Any
 import boto3
 import httpx
 import pytest
+from bleepstore.problems import Problem, Problems
 from server_process import FIRST, PATIENCE, free_port
 from warm_server import WarmServer
 
@@ -105,13 +106,17 @@ def test_prometheus_reads_the_page_the_alerts_and_what_the_dashboard_shows(tmp_p
 
             until(lambda: not silent(), "a value of everything that the dashboard shows")
             (group,) = ask("rules")["groups"]
-            assert [(rule["health"], rule["state"]) for rule in group["rules"]] == [("ok", "inactive")] * 7
+            assert [(rule["health"], rule["state"]) for rule in group["rules"]] == [("ok", "inactive")] * 8
 
             def alerts() -> list[str]:
                 return [alert["labels"]["alertname"] for alert in ask("alerts")["alerts"]]
 
             break_replication(server)
-            until(lambda: alerts() == ["BleepStoreReplicationBehind"], "the alert of replication")
+            Problems(server.directory / "data").record(
+                Problem(kind="broken-shelf", severity="critical", text="It is broken.", remedy="Mend it.")
+            )
+            expected = {"BleepStoreProblem", "BleepStoreReplicationBehind"}
+            until(lambda: set(alerts()) == expected, "the alerts of a problem and of replication")
             server.kill()
             until(lambda: alerts() == ["BleepStoreDown"], "the alert of a stopped server")
     finally:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from bleepstore.admin.processes import Processes
 from bleepstore.exchange import ReplyObserver, Services
+from bleepstore.monitoring.problem_monitor import ProblemMonitor
 from bleepstore.plugin import API_VERSION, Context, hookimpl
 
 if TYPE_CHECKING:
@@ -48,7 +49,7 @@ class AdminPlugin:
         from bleepstore.admin.minio_routes import minio_routes
         from bleepstore.admin.routes import admin_api, routes
 
-        own = routes(services)
+        own = routes(services, services.shared[ProblemMonitor])
         return (*own, *minio_routes(own), admin_api(services, self._processes[id(services.settings)]))
 
 

@@ -49,9 +49,9 @@ log = logging.getLogger("bleepstore.admin")
 class Readiness:
     """The readiness of one process."""
 
-    def __init__(self, services: Services) -> None:
+    def __init__(self, services: Services, monitor: ProblemMonitor | None = None) -> None:
         self._metadata = services.metadata
-        self._shared = services.shared
+        self._monitor = monitor
         self._storage = StorageProbe(services.storage)
 
     async def fault(self) -> str | None:
@@ -60,7 +60,7 @@ class Readiness:
             await self._metadata.check()
         except MetadataUnavailable as error:
             return str(error)
-        fault, monitor = await self._storage.fault(), self._shared.get(ProblemMonitor)
+        fault, monitor = await self._storage.fault(), self._monitor
         if monitor is None:
             return fault
         if fault is not None:

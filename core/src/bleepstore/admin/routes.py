@@ -17,12 +17,13 @@ from bleepstore.admin.processes import Processes
 from bleepstore.admin.readiness import Readiness
 from bleepstore.errors import RETRY_AFTER
 from bleepstore.exchange import Services
+from bleepstore.monitoring.problem_monitor import ProblemMonitor
 
 YAML_TYPE = "application/yaml"
 
 
-def routes(services: Services) -> list[Route]:
-    readiness = Readiness(services)
+def routes(services: Services, monitor: ProblemMonitor | None = None) -> list[Route]:
+    readiness = Readiness(services, monitor)
 
     async def live(request: Request) -> Response:
         """The process answers. Disks are checked only by ``ready``, as a restart would not repair them."""

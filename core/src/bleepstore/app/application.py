@@ -151,6 +151,7 @@ class App:
             for name, start in self._hooks("start"):
                 with _named(name):
                     call(start, services=services)
+            problems = self._problems_task(context)
             resolvers = self._all("address_resolvers", AddressResolver, context=context)
             wrappers = self._all("exchange_wrappers", callable, context=context)
             addressing, answer = request_handling(services, table, resolvers, wrappers)
@@ -168,7 +169,7 @@ class App:
                 tasks = (*tasks, *self._console_tasks())
             if services.metadata.replicated:  # a node must start even if the others do not answer
                 tasks = (BackgroundTask(name="provisioning", run=provision), *tasks)
-            tasks = (*tasks, delivery(self._sinks(context)), self._problems_task(context))
+            tasks = (*tasks, delivery(self._sinks(context)), problems)
             background = BackgroundRunner(tasks, services)
             background.start()
             self._running.push_async_callback(background.stop)

@@ -31,7 +31,7 @@ from bleepstore.storage import StorageBackend
 
 PUBLISHED = {
     *("plugin", "hookspecs", "settings", "secret", "access", "exchange", "errors", "events", "terminal"),
-    *("notifications", "kms", "shares"),
+    *("notifications", "kms", "shares", "problems"),
     *("client", "storage", "metadata", "objects", "sqlite", "testing", "pytest_plugin"),
     *RENAMED,
 }

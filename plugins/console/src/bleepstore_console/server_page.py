@@ -24,6 +24,7 @@ PURPOSES = {
     "internal HTTP": "Exchange files with other nodes",
     "inventory": "Write inventory reports",
     "lifecycle": "Apply lifecycle rules",
+    "problems": "Check whether the store is safe",
     "quotas": "Report exceeded quotas",
     "repair": "Copy missing files from other nodes",
     "replication": "Copy buckets to their targets",
