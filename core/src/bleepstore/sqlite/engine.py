@@ -37,6 +37,7 @@ from bleepstore.sqlite.command_forwarding import CommandClient, CommandServer
 from bleepstore.sqlite.command_queue import CommandQueue
 from bleepstore.sqlite.database_measures import measures
 from bleepstore.sqlite.disk_reserve import DiskReserve
+from bleepstore.sqlite.integrity import with_remedy
 from bleepstore.sqlite.moved_database import Place, make_folder
 from bleepstore.sqlite.overhead_counting import count_overhead
 from bleepstore.sqlite.read_horizon import ReadHorizon
@@ -131,7 +132,7 @@ class SqliteEngine(SqliteReads):
             if isinstance(error, OSError):
                 raise MetadataFailed(f"{self._path.parent}: {error.strerror}") from error
             if isinstance(error, MetadataBusy | MetadataUnavailable | sqlite3.Error):
-                raise MetadataFailed(f"{self._path}: {error}") from error
+                raise MetadataFailed(f"{self._path}: {with_remedy(error)}") from error
             raise
         if self.fresh and self.is_writer:
             # Logged because a volume may not be mounted, or the path may be wrong.

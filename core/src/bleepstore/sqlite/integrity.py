@@ -16,6 +16,7 @@ from bleepstore.storage import Damaged
 MAX_FINDINGS = 10
 DAMAGED_METADATA = "damaged-metadata"
 """The kind of the problem."""
+SALVAGE = "`bleepstore salvage DIR NEW` builds a new store from the rows that can be read"
 
 
 class DamagedInline(Damaged):
@@ -40,6 +41,11 @@ def damaged_metadata(finding: str) -> Problem:
         ),
         fails_requests=True,
     )
+
+
+def with_remedy(error: BaseException) -> str:
+    """The message of an error, and the command that helps if it means damage."""
+    return f"{error}; {SALVAGE}" if is_damage(error) else str(error)
 
 
 def is_damage(error: BaseException) -> bool:

@@ -28,7 +28,7 @@ from bleepstore.metadata import (
 from bleepstore.metadata.commands import REPLICATION_LEVEL
 from bleepstore.metadata.version_ids import NULL_VERSION, version_seq
 from bleepstore.shares import SharedThreads
-from bleepstore.sqlite.integrity import DamagedInline, record_damage
+from bleepstore.sqlite.integrity import DamagedInline, record_damage, with_remedy
 from bleepstore.sqlite.page_cache import NOTICEABLE, PagePrefetcher
 from bleepstore.sqlite.read_horizon import ReadHorizon
 from bleepstore.sqlite.rows import (
@@ -124,7 +124,7 @@ class Reader:
     def _unavailable(self, error: sqlite3.Error) -> MetadataUnavailable:
         if self._records_damage:
             record_damage(self._path, error)
-        return MetadataUnavailable(f"the metadata cannot be read: {error}")
+        return MetadataUnavailable(f"the metadata cannot be read: {with_remedy(error)}")
 
     async def rows(self, sql: str, values: Any = ()) -> list[Any]:
         """All rows of a query, read in the thread."""

@@ -35,7 +35,7 @@ from bleepstore.metadata.search import FoundObject, search_slices
 from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD, LIMITED, without_annotations
 from bleepstore.sqlite.apply.usage_counters import COUNT
-from bleepstore.sqlite.integrity import find_damage, is_damage, record_damage
+from bleepstore.sqlite.integrity import find_damage, is_damage, record_damage, with_remedy
 from bleepstore.sqlite.key_search import search_slice
 from bleepstore.sqlite.rows import IS_ENCRYPTED, OVERHEAD, UPLOAD_COLUMNS, USAGE, upload_record, usage_values
 from bleepstore.sqlite.schema import connect
@@ -157,7 +157,7 @@ class Scan:
         except (sqlite3.Error, ValueError) as error:  # ValueError: the engine has been stopped
             if self._records_damage:
                 record_damage(self._path, error)
-            raise MetadataUnavailable(f"the metadata cannot be read: {error}") from error
+            raise MetadataUnavailable(f"the metadata cannot be read: {with_remedy(error)}") from error
 
     async def find_damage(self) -> Sequence[str]:
         """The findings of a check of the whole database. Raises MetadataUnavailable."""

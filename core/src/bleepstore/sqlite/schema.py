@@ -44,6 +44,7 @@ from pathlib import Path
 from bleepstore.metadata import MetadataFailed
 from bleepstore.sqlite.apply.usage_counters import count_all
 from bleepstore.sqlite.file_modes import keep_private
+from bleepstore.sqlite.integrity import SALVAGE, with_remedy
 from bleepstore.sqlite.wal_mismatch import FoldedNote
 
 SCHEMA_VERSION = 2
@@ -521,7 +522,7 @@ def open_writer(path: Path, *, durable: bool, new_store_id: Callable[[], str]) -
     except sqlite3.Error as error:
         if connection is not None:
             connection.close()
-        raise MetadataFailed(f"{path}: {error}") from error
+        raise MetadataFailed(f"{path}: {with_remedy(error)}") from error
     except BaseException:
         if connection is not None:
             connection.close()
@@ -554,7 +555,7 @@ def _check(connection: sqlite3.Connection, path: Path) -> bool:
         )
     row = connection.execute("SELECT feature_level FROM state").fetchone()
     if row is None:
-        raise MetadataFailed(f"{path}: is damaged: its table 'state' is empty")
+        raise MetadataFailed(f"{path}: is damaged: its table 'state' is empty; {SALVAGE}")
     level = row[0]
     if level > FEATURE_LEVEL:
         raise MetadataFailed(

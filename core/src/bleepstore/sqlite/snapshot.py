@@ -18,6 +18,7 @@ from typing import Any, NoReturn
 
 from bleepstore.metadata import MetadataFailed, MetadataUnavailable
 from bleepstore.metadata.commands import Command
+from bleepstore.sqlite.integrity import with_remedy
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.sqlite.read_horizon import ReadHorizon
 from bleepstore.sqlite.reader import Reader
@@ -71,7 +72,7 @@ class SnapshotEngine(SqliteReads):
         except OSError as error:
             raise MetadataFailed(f"{error.filename or self._path}: {error.strerror}") from error
         except (sqlite3.Error, MetadataUnavailable) as error:
-            raise MetadataFailed(f"{self._path}: {error}") from error
+            raise MetadataFailed(f"{self._path}: {with_remedy(error)}") from error
         self.attached = True
         return True
 

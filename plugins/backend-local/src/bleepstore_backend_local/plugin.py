@@ -1,4 +1,4 @@
-"""The plugin with ``storage.backend: local`` and the commands ``backup`` and ``restore``."""
+"""The plugin with ``storage.backend: local`` and the commands ``backup``, ``restore`` and ``salvage``."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class LocalPlugin:
 
     @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:
-        """``backup`` and ``restore``."""
+        """``backup``, ``restore`` and ``salvage``."""
         return (
             CommandSpec(
                 name="backup",
@@ -55,6 +55,12 @@ class LocalPlugin:
                 name="restore",
                 help="create a store from a backup",
                 module="bleepstore_backend_local.backup.restore",
+                store=True,
+            ),
+            CommandSpec(
+                name="salvage",
+                help="build a new store from one whose database is damaged",
+                module="bleepstore_backend_local.salvage.salvage_command",
                 store=True,
             ),
         )

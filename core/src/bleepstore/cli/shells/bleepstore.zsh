@@ -34,6 +34,7 @@ _shtab_bleepstore_commands() {
     replication:'Copy buckets to other buckets and servers.'
     rescan:'Compare the metadata of a gateway with the cloud, while no server runs.'
     restore:'Create a store from a backup.'
+    salvage:'Build a new store from one whose database is damaged.'
     scrub:'Read and check all stored data, also while the server runs.'
     serve:'Run the server.'
     sql:'Query a CSV, JSON or Parquet object with SQL.'
@@ -1058,6 +1059,19 @@ _shtab_bleepstore_restore_options=(
 # guard to ensure default positional specs are added only once per session
 _shtab_bleepstore_restore_defaults_added=0
 
+_shtab_bleepstore_salvage_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  "--backup[take from this backup what the damaged ranges contained]:FOLDER:_files -/"
+  "*--node[also take files from the data directory of another node of the cluster (repeatable)]:FOLDER:_files -/"
+  "--json[print a JSON object for each finding, and a summary]"
+  ":data directory (default\: .\/bleepstore-data):_files -/"
+  ":a new or empty directory for the new store:"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_salvage_defaults_added=0
+
 _shtab_bleepstore_scrub_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
@@ -1226,6 +1240,7 @@ _shtab_bleepstore() {
         replication) _shtab_bleepstore_replication ;;
         rescan) _arguments -C -s $_shtab_bleepstore_rescan_options ;;
         restore) _arguments -C -s $_shtab_bleepstore_restore_options ;;
+        salvage) _arguments -C -s $_shtab_bleepstore_salvage_options ;;
         scrub) _arguments -C -s $_shtab_bleepstore_scrub_options ;;
         serve) _arguments -C -s $_shtab_bleepstore_serve_options ;;
         sql) _arguments -C -s $_shtab_bleepstore_sql_options ;;

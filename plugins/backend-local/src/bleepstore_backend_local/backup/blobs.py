@@ -116,7 +116,7 @@ class BlobCopy:
             if not stat.S_ISREG(source.lstat().st_mode):  # a server would block on a pipe, and follow a link
                 self._faults[blob.name] = f"blob {blob.name} is not a regular file"
                 return 0
-            _link_or_copy(source, target)
+            link_or_copy(source, target)
         except OSError as error:
             if error.errno not in (errno.ENOENT, errno.EIO):
                 raise
@@ -201,7 +201,7 @@ async def remove_others(database: Path, objects: Path) -> None:
     await judge(paths)
 
 
-def _link_or_copy(source: Path, target: Path) -> None:
+def link_or_copy(source: Path, target: Path) -> None:
     """Create ``target`` atomically as a hard link to ``source``, or as a copy. Raises OSError."""
     new = target.with_name(f"{target.name}.new")
     new.unlink(missing_ok=True)

@@ -1,0 +1,123 @@
+"""The rows of a table that can be read, and the ranges of keys in which rows may be missing."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import deque
+from collections.abc import Iterator
+from functools import lru_cache, partial
+from itertools import chain
+from typing import NamedTuple
+
+from bleepstore.sqlite.salvaging.page_trees import MAX_DEPTH, PageTrees, Piece
+from bleepstore.sqlite.salvaging.table_shapes import Key, Row
+from bleepstore.sqlite.salvaging.tree_pages import tree_page
+
+FIRST: Key = ()
+LAST = None
+
+
+class Gap(NamedTuple):
+    """The keys between two readable rows."""
+
+    after: Key
+    """:data:`FIRST` at the beginning of the table."""
+    before: Key | None
+    """:data:`LAST` at its end."""
+
+
+class Entry(NamedTuple):
+    key: Key
+    row: Row
+
+
+class TableRows:
+    def __init__(self, trees: PageTrees, table: str) -> None:
+        self._tree = trees.trees[table]
+        self._page = lru_cache(MAX_DEPTH)(partial(tree_page, trees.file))
+        self.shape = self._tree.shape
+        self.gaps: list[Gap] = []
+        """Sorted. Complete when :meth:`rows` has ended."""
+        self.misplaced: list[Row] = []
+        """Rows that are out of order, so that their key may be damaged. Each lies in a gap."""
+
+    def rows(self) -> Iterator[Row]:
+        """The rows that are certainly in use, in the order of their keys."""
+        last, is_open = FIRST, False
+        for entry in self._ordered():
+            if entry is None:
+                is_open = True
+                continue
+            if is_open:
+                self._add_gap(last, entry.key)
+            last, is_open = entry.key, False
+            yield entry.row
+        if is_open:
+            self._add_gap(last, LAST)
+
+    def _add_gap(self, after: Key, before: Key | None) -> None:
+        if self.shape.name == "state" and after:
+            return
+        if self.shape.key_columns or not after or before != (after[0] + 1,):
+            self.gaps.append(Gap(after, before))
+
+    def strays(self) -> Iterator[Row]:
+        """Rows in the gaps from pages that may be free."""
+        for piece in self._tree.strays:
+            yield from (entry.row for entry in self._entries(piece) if entry and self.is_in_gap(entry.key))
+
+    def is_in_gap(self, key: Key) -> bool:
+        index = bisect_left(self.gaps, key, key=lambda gap: gap.after)
+        before = self.gaps[index - 1].before if index else FIRST
+        return before is LAST or key < before
+
+    def _entries(self, piece: Piece) -> Iterator[Entry | None]:
+        page = self._page(piece.page)
+        if page is None:  # the disk has failed since the page was read first
+            yield None
+        elif page.is_leaf or not page.has_rowids:
+            for cell in page.cells if piece.cell is None else [page.cells[piece.cell]]:
+                rowid = 0 if cell is None else cell.rowid
+                row = self.shape.row(page.record(cell), rowid)
+                yield Entry(self.shape.key(row, rowid), row) if row and self.shape.is_usable(row) else None
+
+    def _stored(self) -> Iterator[Entry | None]:
+        """All entries, and ``None`` where some are missing."""
+        for index, piece in enumerate(self._tree.pieces):
+            if self._tree.is_open(index):
+                yield None
+            yield from self._entries(piece)
+        if self._tree.is_open(len(self._tree.pieces)):
+            yield None
+
+    def _ordered(self) -> Iterator[Entry | None]:
+        """Like :meth:`_stored`, but with ``None`` for entries that are out of order.
+
+        Of two entries in the wrong order, the one without which the order is right is misplaced. Often this
+        is true for both.
+        """
+        last, is_next_suspect = FIRST, False
+        window: deque[Entry | None] = deque()
+        for newest in chain(self._stored(), (None, None)):
+            window.append(newest)
+            if len(window) < 3:
+                continue
+            entry, (following, third) = window.popleft(), window
+            if entry is None:
+                yield None
+                continue
+            is_suspect, is_next_suspect = is_next_suspect or entry.key <= last, False
+            if not is_suspect and following is not None and following.key <= entry.key:
+                is_suspect = last < following.key
+                is_next_suspect = third is None or entry.key < third.key
+            if is_suspect:
+                self._note_misplaced(entry, last, following)
+            else:
+                last = entry.key
+            yield None if is_suspect else entry
+
+    def _note_misplaced(self, entry: Entry, last: Key, following: Entry | None) -> None:
+        """A row with a damaged id of its bucket is dropped: it could be read with the rights of another."""
+        neighbours = [key[0] for key in (last, following and following.key) if key]
+        if "bucket_id" not in self.shape.key_columns[:1] or entry.key[0] in neighbours:
+            self.misplaced.append(entry.row)

@@ -1,0 +1,149 @@
+"""Writes the new store of a salvage."""
+
+from __future__ import annotations
+
+import contextlib
+import shutil
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+from bleepstore.problems import Problem, Problems
+from bleepstore.sqlite.after_restore import Precautions, after_restore
+from bleepstore.sqlite.copying import leave_cluster
+from bleepstore.sqlite.moved_database import make_folder
+from bleepstore.sqlite.salvaging import finishing, version_repair
+from bleepstore.sqlite.salvaging.bucket_repair import repair_buckets
+from bleepstore.sqlite.salvaging.findings import DAMAGE, LOST, Finding
+from bleepstore.sqlite.salvaging.row_import import Import
+from bleepstore.sqlite.salvaging.user_repair import repair_users
+from bleepstore.terminal import CommandFailed
+
+from bleepstore_backend_local.backend import FOLDERS, STORE_ID, VERSION
+from bleepstore_backend_local.backup.folder import DATABASE, OBJECTS
+from bleepstore_backend_local.salvage.data_checks import DataChecks
+from bleepstore_backend_local.salvage.old_store import OldStore
+from bleepstore_backend_local.salvage.salvage_report import REPORT, SalvageReport
+from bleepstore_backend_local.salvage.source_files import SourceFiles
+from bleepstore_backend_local.staging import sync_file, sync_folder
+
+UNFINISHED, WORK = f"unfinished-{DATABASE}", "unfinished-salvage.db"
+SALVAGE_LOSS = "salvage-loss"
+"""The kind of the problem."""
+
+
+class Outcome(NamedTuple):
+    report: SalvageReport
+    precautions: Precautions
+
+
+def build(old: OldStore, new: Path, *, as_json: bool) -> Outcome:
+    """Create the store in ``new``, which is empty or missing. After a failure it is empty.
+
+    Raises CommandFailed, OSError, sqlite3.Error, MetadataFailed.
+    """
+    make_folder(new)
+    (new / OBJECTS).mkdir(mode=0o700)  # fails if another salvage has begun here
+    with _emptied_on_failure(new):
+        _make_objects(new / OBJECTS, old.id)
+        (new / REPORT).touch(mode=0o600)
+        with (
+            (new / REPORT).open("w") as file,
+            contextlib.closing(finishing.create_database(new / UNFINISHED, new / WORK, old.id)) as database,
+        ):
+            report = SalvageReport(file, as_json=as_json)
+            files = SourceFiles(old.objects, old.backup_objects, new / OBJECTS, is_partial=old.is_node)
+            _fill(Import(database, report.add), old, files)
+            precautions = after_restore(database)
+            leave_cluster(database)  # this commits
+        (new / WORK).unlink()
+        if report.has_loss:
+            _record_loss(new)
+        _publish(new)
+    return Outcome(report, precautions)
+
+
+def _fill(rows: Import, old: OldStore, files: SourceFiles) -> None:
+    for fault in old.trees.file.faults:
+        rows.report(Finding(DAMAGE, fault))
+    if old.trees.file.has_lost_commits:
+        rows.report(
+            Finding(LOST, "some of the latest changes may be missing, also deletions and new policies")
+        )
+    rows.copy(old.trees, old.backup)
+    recorded = finishing.recorded_counts(rows)
+    finishing.restore_state(rows)
+    repair_buckets(rows, old.trees)
+    rows.report_gaps()
+    repair_users(rows)
+    version_repair.OlderVersions(rows, files.was_removed).add(old.backup)
+    finishing.raise_seq(rows)
+    checks = DataChecks(rows, files)
+    checks.run()
+    version_repair.repair_keys(rows, time.time_ns() // 1_000_000)
+    version_repair.hold_versions(rows)
+    version_repair.drop_dependent_rows(rows)
+    checks.remove_unused_files()
+    # All rows are in place and checked. The step for files that no row names belongs here.
+    finishing.finish_database(rows, recorded)
+
+
+def _make_objects(objects: Path, store: str) -> None:
+    """The id comes first: with it, a server refuses to start until the database exists."""
+    (objects / STORE_ID).touch(mode=0o600)
+    (objects / STORE_ID).write_text(f"{store} {VERSION}\n")
+    _sync(objects / STORE_ID)
+    for folder in (objects, objects.parent):
+        sync_folder(folder)
+    for name in ("journal", "tmp", "blobs", *(f"blobs/{number:02x}" for number in range(FOLDERS))):
+        (objects / name).mkdir(mode=0o700)
+
+
+def _record_loss(new: Path) -> None:
+    Problems(new).record(
+        Problem(
+            kind=SALVAGE_LOSS,
+            severity="critical",
+            text="This store was salvaged. Some data or settings are lost or may be outdated.",
+            remedy=f"Read {REPORT} in the data directory, write again what is missing, and run "
+            f"`bleepstore status --acknowledge {SALVAGE_LOSS}`.",
+            is_loss=True,
+        )
+    )
+    if not Problems(new).recorded(SALVAGE_LOSS):
+        raise CommandFailed(f"{new}: the list of problems cannot be written: is the disk full?")
+
+
+def _publish(new: Path) -> None:
+    blobs = new / OBJECTS / "blobs"
+    for file in (new / REPORT, new / UNFINISHED):
+        _sync(file)
+    for folder in (*(path for path in blobs.iterdir() if any(path.iterdir())), blobs, new / OBJECTS):
+        sync_folder(folder)
+    if (new / "status").exists():
+        sync_folder(new / "status")
+    sync_folder(new)
+    (new / UNFINISHED).replace(new / DATABASE)
+    sync_folder(new)
+
+
+def _sync(path: Path) -> None:
+    with path.open("r+b") as file:
+        sync_file(file.fileno())
+
+
+@contextlib.contextmanager
+def _emptied_on_failure(new: Path) -> Iterator[None]:
+    try:
+        yield
+    except BaseException:
+        # The database is removed first and the id last, so that no state in between passes as a store.
+        for path in sorted(new.iterdir(), key=Path.is_dir):
+            with contextlib.suppress(OSError):
+                if path.is_dir():
+                    shutil.rmtree(path / "blobs", ignore_errors=True)
+                    shutil.rmtree(path)
+                else:
+                    path.unlink()
+        raise

@@ -1,0 +1,92 @@
+"""Opens the damaged store and its backup, without changing or creating any file."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from bleepstore.sqlite.moved_database import BACKUP_MARKER
+from bleepstore.sqlite.salvaging.page_file import PageFile
+from bleepstore.sqlite.salvaging.page_trees import PageTrees
+from bleepstore.sqlite.salvaging.readable_rows import TableRows
+from bleepstore.terminal import CommandFailed
+
+from bleepstore_backend_local.backend import STORE_ID
+from bleepstore_backend_local.backup.folder import DATABASE, OBJECTS, locked
+from bleepstore_backend_local.journal import is_name
+
+
+class OldStore(NamedTuple):
+    id: str
+    trees: PageTrees
+    objects: Sequence[Path]
+    """Its folder of objects, and those of other nodes."""
+    is_node: bool
+    backup: PageTrees | None
+    backup_objects: Path | None
+
+
+@contextlib.contextmanager
+def opened(database: Path, objects: Path, nodes: Sequence[Path], backup: Path | None) -> Iterator[OldStore]:
+    """No server can start with the store while the block runs. Raises CommandFailed, OSError."""
+    store = _id_of(objects)
+    roots = [objects, *(node / OBJECTS if (node / OBJECTS).is_dir() else node for node in nodes)]
+    with contextlib.ExitStack() as stack:
+        for lock in (database.with_name(f"{database.name}-server"), *(root / "lock" for root in roots)):
+            stack.enter_context(_unused(lock))
+        saved = None
+        if backup is not None:
+            if not (backup / BACKUP_MARKER).exists() or not (backup / DATABASE).exists():
+                raise CommandFailed(f"{backup}: holds no finished backup")
+            stack.enter_context(locked(backup, shared=True))
+            saved = PageTrees(stack.enter_context(contextlib.closing(PageFile(backup / DATABASE))))
+        for other in (*roots[1:], *([] if backup is None else [backup / OBJECTS])):
+            if _id_of(other) != store:
+                raise CommandFailed(f"{other}: belongs to another store")
+        trees = PageTrees(stack.enter_context(contextlib.closing(PageFile(database))))
+        _check_database(database, trees, store)
+        is_node = any(row["name"].startswith("cluster") for row in TableRows(trees, "notes").rows())
+        yield OldStore(store, trees, roots, is_node, saved, backup and backup / OBJECTS)
+
+
+def _id_of(objects: Path) -> str:
+    with contextlib.suppress(FileNotFoundError):
+        if is_name(store := (objects / STORE_ID).read_bytes().partition(b" ")[0]):
+            return store.decode()
+    raise CommandFailed(
+        f"{objects}: holds no objects of a store: mount its disk, or give the configuration that names their "
+        "directory with --config"
+    )
+
+
+def _check_database(database: Path, trees: PageTrees, store: str) -> None:
+    """Raises CommandFailed if the database is that of another store. Damage changes only a few digits."""
+    for state in TableRows(trees, "state").rows():
+        other = state["store_id"]
+        if (
+            is_name(other.encode())
+            and sum(map(str.__eq__, other, store)) < len(store) // 2
+            and state["seq"] > 1
+        ):
+            raise CommandFailed(f"{database}: belongs to another store than the objects: move it away")
+
+
+@contextlib.contextmanager
+def _unused(lock: Path) -> Iterator[None]:
+    """Hold the lock of a server, if the file exists. Raises CommandFailed if a server has it."""
+    if not lock.exists():
+        yield
+        return
+    with lock.open("rb") as file:
+        try:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise CommandFailed(f"{lock.parent}: is in use by a BleepStore server: stop it first") from None
+        except OSError:  # NFS has exclusive locks only for writers, and some snapshots have none
+            pass
+        else:
+            fcntl.flock(file, fcntl.LOCK_SH)  # with it, a server refuses to start instead of blocking
+        yield

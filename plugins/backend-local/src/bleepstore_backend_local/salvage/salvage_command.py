@@ -1,0 +1,71 @@
+"""``bleepstore salvage``: builds a new store from one whose database is damaged or missing."""
+
+from __future__ import annotations
+
+from argparse import ArgumentParser, Namespace
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from bleepstore.sqlite.stored_keys import active_keys
+from bleepstore.terminal import DONE, FOUND, CommandFailed, print_error, print_json, print_result
+
+from bleepstore_backend_local.backup.folder import DATABASE, failures, places_of, summary
+from bleepstore_backend_local.salvage.new_store import Outcome, build
+from bleepstore_backend_local.salvage.old_store import opened
+from bleepstore_backend_local.salvage.salvage_report import REPORT
+
+
+def configure(parser: ArgumentParser) -> None:
+    """The options."""
+    parser.add_argument("new", metavar="NEW", type=Path, help="a new or empty directory for the new store")
+    text = "take from this backup what the damaged ranges contained"
+    parser.add_argument("--backup", metavar="FOLDER", type=Path, help=text)
+    text = "also take files from the data directory of another node of the cluster (repeatable)"
+    parser.add_argument("--node", metavar="FOLDER", type=Path, action="append", default=[], help=text)
+    parser.add_argument(
+        "--json", action="store_true", help="print a JSON object for each finding, and a summary"
+    )
+
+
+def run(options: Namespace) -> int:
+    """Salvage, print, and return the exit code. Raises CommandFailed."""
+    if options.settings.storage.backend != "local":
+        raise CommandFailed(
+            "salvage works only for the storage backend local: for a gateway, use a copy of metadata.db and "
+            "`bleepstore rescan --fix`, or `bleepstore import --claim`"
+        )
+    database, objects = places_of(options.settings)
+    new: Path = options.new
+    with failures(new):
+        _check_new(new, [objects, *options.node, *filter(None, (options.backup, options.directory))])
+        with opened(database, objects, options.node, options.backup) as old:
+            is_node = old.is_node or options.settings.metadata.engine != "sqlite" or bool(options.node)
+            outcome = build(old._replace(is_node=is_node), new, as_json=options.json)
+        if options.json:
+            print_json({"kind": "summary", **outcome.report.counts})
+            for line in _next_steps(new, outcome):
+                print_error(line)
+        else:
+            print_result(f"{new}: {summary(new / DATABASE)}", *_next_steps(new, outcome))
+    return FOUND if outcome.report.has_loss else DONE
+
+
+def _check_new(new: Path, sources: Sequence[Path | str]) -> None:
+    """Raises CommandFailed."""
+    if new.exists() and any(new.iterdir()):
+        raise CommandFailed(f"{new}: is not empty: name a new or an empty directory")
+    for source in sources:
+        if new.resolve().is_relative_to(Path(source).resolve()):
+            raise CommandFailed(
+                f"{new}: is inside {source}, which salvage does not change: name another directory"
+            )
+
+
+def _next_steps(new: Path, outcome: Outcome) -> Iterator[str]:
+    if outcome.report.has_loss:
+        yield f"Some data or settings are lost or may be outdated. All findings are in {new / REPORT}."
+    else:
+        yield "No loss was found."
+    if active_keys(new / DATABASE):
+        yield f"The store has users: copy its key file to {new.resolve()}.key, unless auth.key_file names it."
+    yield from outcome.precautions.lines()

@@ -1,0 +1,75 @@
+"""Finds an intact copy of a blob among the old files, and puts it into the new store."""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from bleepstore.storage import Aside, Damaged
+
+from bleepstore_backend_local.backup.blobs import link_or_copy
+from bleepstore_backend_local.format import BLOCK, check_blocks, read_trailer, trailer_size
+from bleepstore_backend_local.journal import is_name
+from bleepstore_backend_local.reading import PIECE
+
+
+class SourceFiles:
+    def __init__(self, own: Sequence[Path], backup: Path | None, target: Path, *, is_partial: bool) -> None:
+        """All paths are folders of objects. ``is_partial``: ``own`` lacks files that other nodes have."""
+        self.own = own
+        self._backup, self._target, self._is_partial = backup, target, is_partial
+        self.checked_bytes = 0
+
+    def _places(self, name: str, roots: Sequence[Path]) -> Iterator[Path]:
+        for root in roots if is_name(name.encode()) else ():
+            for folder in (Path("blobs", name[-2:]), Path(Aside.TRASH.value)):
+                if os.path.lexists(path := root / folder / name):
+                    yield path
+
+    def was_removed(self, name: str) -> bool:
+        """Whether the server has removed a blob, because its object was deleted or replaced."""
+        return not self._is_partial and next(self._places(name, self.own), None) is None
+
+    def path(self, name: str) -> Path:
+        """The place of a blob in the new store."""
+        return self._target / "blobs" / name[-2:] / name
+
+    def bring(self, name: str, size: int) -> Path | None:
+        """Link or copy a blob that matches its checksums. ``None`` if there is none. Raises OSError."""
+        if not is_name(name.encode()) or size < 0:
+            return None
+        target = self.path(name)
+        if target.exists():
+            return target if target.stat().st_size == size + trailer_size(size) else None
+        for source in self._places(name, [*self.own, *filter(None, [self._backup])]):
+            if self._is_intact(source, name, size):
+                link_or_copy(source, target)
+                return target
+        return None
+
+    def fault(self, name: str) -> str:
+        """The reason why :meth:`bring` has failed."""
+        if next(self._places(name, self.own), None) is not None:
+            return "its file is damaged, or does not have the recorded size"
+        return "its file is missing" + (": another node may have it (--node)" if self._is_partial else "")
+
+    def _is_intact(self, path: Path, name: str, size: int) -> bool:
+        try:
+            status = path.lstat()
+            if not stat.S_ISREG(status.st_mode) or status.st_size != size + trailer_size(size):
+                return False
+            with path.open("rb") as file:
+                sums = read_trailer(os.pread(file.fileno(), trailer_size(size), size), size, name)
+                for at in range(0, size, PIECE):
+                    check_blocks(piece := file.read(min(PIECE, size - at)), at // BLOCK, sums, name)
+                    self.checked_bytes += len(piece)
+        except Damaged:
+            return False
+        except OSError as error:
+            if error.errno not in (errno.EIO, errno.EBADMSG):
+                raise
+            return False
+        return True
