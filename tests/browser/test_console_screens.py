@@ -6,13 +6,17 @@ To look at the screens: ``CONSOLE_PICTURES=build/screens pytest tests/browser/te
 import json
 import os
 import time
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
 import boto3
 import pytest
+from bleepstore.problems import Problem, Problems
 from console_picture import landscape
+from console_sign_in import sign_in
 from server_process import FIRST, PATIENCE, Account
+from status_client import problems
 from warm_server import WarmServer
 
 pytestmark = pytest.mark.system
@@ -230,6 +234,32 @@ def test_screen_has_no_fault_of_accessibility_and_fits(browser, store, name):
     browser.wait(
         "return document.readyState === 'complete' && !!document.querySelector(arguments[0])", screen.shown
     )
+    assert faults_of_screen(browser, name) == []
+
+
+def test_problems_have_no_fault_of_accessibility_and_a_loss_is_acknowledged(browser, tmp_path):
+    server = WarmServer(tmp_path)
+    try:
+        records = Problems(server.start().directory / "data")
+        damage = Problem(kind="damage", severity="critical", text=f"{LONG} is damaged.", remedy="Run `mend`.")
+        records.record(replace(damage, kind="loss", subject="a\nb", severity="warning", is_loss=True))
+        for number in range(12):
+            records.record(replace(damage, subject=str(number)))
+        assert len(problems(server)) == 13
+        browser.look()
+        sign_in(browser, server.console)
+        assert faults_of_screen(browser, "folded problems") == []
+        browser.run("document.querySelector('#problems summary').click()")
+        assert faults_of_screen(browser, "problems") == []
+        browser.run("setTimeout(() => document.querySelector('#problems button').click())")
+        browser.wait(
+            "return document.querySelector('#problems summary')?.textContent.includes('12 problems')"
+        )
+    finally:
+        server.kill()
+
+
+def faults_of_screen(browser, name):
     browser.run(AXE.read_text())
     faults = []
     for look, (width, dark) in LOOKS.items():
@@ -241,4 +271,4 @@ def test_screen_has_no_fault_of_accessibility_and_fits(browser, store, name):
             height = browser.run(HEIGHT)
             browser.picture(Path(PICTURES, f"{name}, {look}.png"), width, height, dark=dark)
     browser.look()
-    assert faults == []
+    return faults

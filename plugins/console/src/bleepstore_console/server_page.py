@@ -6,11 +6,13 @@ from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from typing import NamedTuple
 
-from starlette.responses import Response
+from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.allowance import gather
+from bleepstore_console.problem_banner import acknowledge
 from bleepstore_console.rendering import duration
 from bleepstore_console.sections import replication_rules
+from bleepstore_console.sign_in import following
 from bleepstore_console.visitor import Visitor, screen
 
 PURPOSES = {
@@ -80,4 +82,11 @@ def moment(seconds: float | None) -> datetime | None:
     return None if seconds is None else datetime.fromtimestamp(seconds, UTC)
 
 
-routes = [screen("/server", show)]
+async def acknowledge_loss(visitor: Visitor) -> Response:
+    """The button in the list of problems."""
+    form = await visitor.form()
+    await acknowledge(visitor.client, form.get("name", ""))
+    return RedirectResponse(following(visitor.request, form.get("next", "/")), 303)
+
+
+routes = [screen("/server", show), screen("/problems/acknowledge", acknowledge_loss, ["POST"])]

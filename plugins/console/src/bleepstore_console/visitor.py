@@ -21,10 +21,11 @@ from bleepstore_console.console_server import ConsoleServer
 from bleepstore_console.disconnects import while_connected
 from bleepstore_console.forms import KIB, SMALL_FORM, FormLimits, read_form
 from bleepstore_console.guards import READS
+from bleepstore_console.problem_banner import Banner, banner
 from bleepstore_console.rendering import page_response
 from bleepstore_console.session_cookie import tokens
 from bleepstore_console.sessions import Session
-from bleepstore_console.sidebar import frame, places
+from bleepstore_console.sidebar import MAY_ADMINISTER, frame, places
 
 MAX_LARGE_FORM = 64 * 1024 * 1024
 """Bytes of a form with many names."""
@@ -64,10 +65,17 @@ class Visitor:
         """The query of the URL."""
         return self.request.query_params
 
+    @property
+    def page_address(self) -> str:
+        """Path and query of the page to return to after a form."""
+        return _page_address(self.request)
+
     async def page(self, template: str, status: int = 200, **values: Any) -> Response:
         """A page with the frame that all have."""
         links = await places(self.client, self.session.notes) if self.server.is_bleepstore else ()
         values = {**await frame(self.client, self.query.get("bucket", ""), links), **values}
+        notes = self.session.notes
+        values["banner"] = await banner(self.client, notes) if notes.get(MAY_ADMINISTER) else Banner()
         return await page_response(template, status, visitor=self, server=self.server, **values)
 
     async def form(self) -> dict[str, str]:
@@ -169,11 +177,16 @@ def sign_in_first(request: Request) -> Response:
     if wants_data(request):
         return JSONResponse({"message": "You are signed out."}, 401)
     # A form is not sent again. The visitor comes back to the page that has it.
-    here = "/"
-    with suppress(ValueError):
+    return RedirectResponse(f"/sign-in?{urlencode({'next': _page_address(request)})}", 303)
+
+
+def _page_address(request: Request) -> str:
+    """Path and query of the requested page; for a form, of the page that has it."""
+    try:
         page = urlsplit(str(request.url) if request.method == "GET" else request.headers.get("referer", ""))
-        here = (page.path or "/") + (f"?{page.query}" if page.query else "")
-    return RedirectResponse(f"/sign-in?{urlencode({'next': here})}", 303)
+    except ValueError:
+        return "/"
+    return (page.path or "/") + (f"?{page.query}" if page.query else "")
 
 
 async def error_page(visitor: Visitor, error: ClientError) -> Response:

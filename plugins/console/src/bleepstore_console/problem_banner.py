@@ -1,0 +1,70 @@
+"""The problems of the store, which administrators see at the top of every page."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from datetime import datetime
+from typing import Any, NamedTuple
+from urllib.parse import quote, unquote
+
+from bleepstore.client import Client, ClientError
+
+MAX_OPEN = 3
+"""Up to this many problems are shown at once. More are folded into one line."""
+MAX_SHOWN = 50
+MAY_SEE_PROBLEMS = "may see problems"
+"""The note of a session whether the server answers GetStatus for this person."""
+
+
+class Banner(NamedTuple):
+    """What the template shows."""
+
+    problems: Sequence[Mapping[str, Any]] = ()
+    """The first of them, critical ones before warnings."""
+    total: int = 0
+    critical: int = 0
+    fault: str = ""
+    """Why the server cannot list them."""
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the list is unfolded."""
+        return self.total <= MAX_OPEN
+
+
+async def banner(client: Client, notes: dict[str, object]) -> Banner:
+    """The result of the last checks. ``notes``: of the session, so that a refused call is not repeated."""
+    if not notes.get(MAY_SEE_PROBLEMS, True):
+        return Banner()
+    try:
+        problems = (await client.admin("GET", "status", cached="true"))["problems"]
+    except ClientError as error:
+        if error.status not in (403, 404):  # 404: an earlier release
+            return Banner(fault=error.message)
+        notes[MAY_SEE_PROBLEMS] = False
+        return Banner()
+    shown = sorted(problems, key=lambda problem: problem["severity"] != "critical")[:MAX_SHOWN]
+    return Banner(
+        problems=[_for_template(problem) for problem in shown],
+        total=len(problems),
+        critical=sum(problem["severity"] == "critical" for problem in problems),
+    )
+
+
+async def acknowledge(client: Client, quoted_id: str) -> None:
+    """Remove a loss from the list. Raises ClientError."""
+    name = quoted_id
+    with suppress(UnicodeError):
+        name = unquote(quoted_id, errors="surrogatepass")
+    try:
+        await client.admin("POST", "status", "acknowledgements", content={"name": name})
+    except ClientError as error:
+        if error.code != "NoSuchProblem":  # another administrator was faster
+            raise
+
+
+def _for_template(problem: Mapping[str, Any]) -> Mapping[str, Any]:
+    """The id is quoted: it can contain the key of an object, and browsers change line ends in forms."""
+    quoted_id = quote(problem["id"], errors="surrogatepass")
+    return {**problem, "id": quoted_id, "since": datetime.fromisoformat(problem["since"])}
