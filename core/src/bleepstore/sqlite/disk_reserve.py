@@ -87,6 +87,16 @@ def _room_for_jobs(db: sqlite3.Connection) -> int:
     return room - _reserve_size(disk) // LEFT_BY_JOBS
 
 
+def full_below(disk_bytes: int) -> int:
+    """The free bytes below which a disk counts as full: a reserve that was given up cannot be made again."""
+    return min(MOST, disk_bytes // SHARE) + SLACK
+
+
+def nearly_full_below(disk_bytes: int) -> int:
+    """The free bytes below which a disk counts as nearly full. The larger the disk, the smaller the share."""
+    return max(min(disk_bytes // 4, 256 * 1024**2), min(disk_bytes // 10, 5 * 1024**3), disk_bytes // 50)
+
+
 def _reserve_size(disk: os.statvfs_result) -> int:
     return min(MOST, disk.f_blocks * disk.f_frsize // SHARE)
 

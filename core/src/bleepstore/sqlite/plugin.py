@@ -1,12 +1,14 @@
-"""The built-in plugin that offers ``metadata.engine: sqlite``, and the command ``compact``."""
+"""The built-in plugin that offers ``metadata.engine: sqlite``, ``compact`` and the check for full disks."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from pathlib import Path
 
+from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataEngine
-from bleepstore.plugin import API_VERSION, CommandSpec, Context, MetadataSpec, hookimpl
+from bleepstore.plugin import API_VERSION, CommandSpec, Context, MetadataSpec, ProblemCheck, hookimpl
+from bleepstore.problems import Problem
 from bleepstore.settings import setting
 from bleepstore.values import dataclass
 
@@ -32,6 +34,25 @@ def build(context: Context) -> MetadataEngine:
     return SqliteEngine(section.path, durable=context.settings.metadata.durability == "full")
 
 
+async def find_full_disks(services: Services) -> Iterable[Problem]:
+    """Checks the disks of all engines and backends that have the measures of a disk."""
+    from bleepstore.sqlite.disk_reserve import nearly_full_below
+
+    if services.metadata.read_only:
+        return ()
+    short = {}
+    for content, engine in (("metadata", services.metadata), ("objects", services.storage)):
+        measures = {m.name: int(m.value) for m in await engine.measures() if m.name.startswith("disk_")}
+        size, free = measures.get("disk_bytes", 0), measures.get("disk_free_bytes")
+        if free is not None and free < nearly_full_below(size):
+            short[content] = size, free
+    if not short:
+        return ()
+    from bleepstore.sqlite.disk_problems import disk_problems
+
+    return disk_problems(short)
+
+
 class SqlitePlugin:
     """Metadata in one SQLite file."""
 
@@ -41,6 +62,10 @@ class SqlitePlugin:
     @hookimpl
     def bleepstore_metadata_engines(self) -> Iterable[MetadataSpec]:
         return (MetadataSpec(name="sqlite", build=build, section=SqliteSettings),)
+
+    @hookimpl
+    def bleepstore_problems(self) -> Iterable[ProblemCheck]:
+        return (ProblemCheck(name="disk space", run=find_full_disks),)
 
     @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:
