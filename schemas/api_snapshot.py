@@ -30,7 +30,7 @@ PUBLISHED = (
     *("plugin", "hookspecs", "settings", "secret", "access", "exchange", "errors", "events", "terminal"),
     *("notifications", "kms", "metadata.encryption", "shares", "problems"),
     *("storage.backend", "storage.native", "storage.threads", "storage.staging", "storage.reading"),
-    "storage.cloud_backend",
+    *("storage.cloud_backend", "certificate_expiry"),
     *("storage.names", "metadata.records", "metadata.errors", "metadata.engine", "metadata.commands"),
     *("objects.store", "objects.body"),
     *("client.signed_client", "client.s3", "client.transport", "client.asgi_transport"),

@@ -42,7 +42,7 @@ async def test_token_is_renewed_again_and_each_fault_is_logged_once(vault, tmp_p
     monkeypatch.setattr(transit_token, "PAUSES", (0.01, 0.01))
     file, states = tmp_path / "token", asyncio.Queue()
     settings = TransitSettings(url=vault.url, token_file=file, timeout=Duration(60_000))
-    services = SimpleNamespace(report=lambda _, state: states.put_nowait(state))
+    services = SimpleNamespace(report=lambda _, state: states.put_nowait(state), shared={})
 
     async def reported(token, text):
         (tmp_path / "next").write_text(token)

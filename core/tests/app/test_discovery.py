@@ -53,7 +53,7 @@ def test_built_in_plugins_use_entry_points():
     assert {inventory[name].distribution for name in BUILT_INS} == {"bleepstore-core"}
     assert inventory["local"].distribution == "bleepstore-backend-local"
     assert inventory["local"].registers == ("commands", "storage_backends")
-    assert inventory["auth"].registers == ("authenticators", "authorizers")
+    assert inventory["auth"].registers == ("authenticators", "authorizers", "problems")
     assert all(plugin.active and plugin.version for plugin in inventory.values())
 
 
@@ -357,7 +357,10 @@ def test_error_of_plugin_with_built_in_name_says_how_to_disable_only_it(distribu
     with pytest.raises(DiscoveryError, match=r"set plugins.disabled: \[a-shop:auth\]"):
         discover(found=points)
     for plugins in (discover(found=points, lenient=True), discover(["a-shop:auth"], found=points)):
-        assert [plugin.registers for plugin in plugins.inventory] == [("authenticators", "authorizers"), ()]
+        assert [plugin.registers for plugin in plugins.inventory] == [
+            ("authenticators", "authorizers", "problems"),
+            (),
+        ]
 
 
 # --- order ------------------------------------------------------------------------------------------

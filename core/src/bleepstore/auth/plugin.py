@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from bleepstore.exchange import Authenticator, Authorizer
-from bleepstore.plugin import API_VERSION, Context, hookimpl
+from bleepstore.exchange import Authenticator, Authorizer, Services
+from bleepstore.plugin import API_VERSION, Context, ProblemCheck, hookimpl
+from bleepstore.problems import Problem
 
 
 class AuthPlugin:
@@ -41,6 +42,17 @@ class AuthPlugin:
         settings = context.settings.auth
         acls = settings.acls == "enabled"
         return AclAuthorizer(acls=acls), PolicyAuthorizer(ConfiguredAccounts(settings), acls=acls)
+
+    @hookimpl
+    def bleepstore_problems(self) -> Iterable[ProblemCheck]:
+        """Users who cannot sign."""
+        return (ProblemCheck(name="key file of users", run=find_key_file_problems),)
+
+
+async def find_key_file_problems(services: Services) -> Iterable[Problem]:
+    from bleepstore.auth.stored_users import StoredUsers
+
+    return await services.users.problems() if isinstance(services.users, StoredUsers) else ()
 
 
 plugin = AuthPlugin()

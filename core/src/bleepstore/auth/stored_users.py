@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from bleepstore.access import Account, PolicyText, User
@@ -11,6 +11,7 @@ from bleepstore.auth.key_file import KeyFile
 from bleepstore.http.dates import iso_time
 from bleepstore.metadata import MetadataBusy, MetadataEngine, MetadataFull, MetadataUnavailable, Refused
 from bleepstore.metadata.commands import PutIamDocuments
+from bleepstore.problems import Problem
 from bleepstore.secret import Secret
 
 if TYPE_CHECKING:
@@ -41,6 +42,8 @@ class StoredUsers:
         self._used: dict[str, int] = {}
         """Day of the last use of each access key, as far as this process knows."""
         self._writes: set[asyncio.Task[None]] = set()
+        self._checked: tuple[tuple[int | None, frozenset[str]], Sequence[str]] | None = None
+        """An ``iam_seq`` with the names of the keys in the file, and the users who could not sign then."""
 
     async def credentials(self, access_key: str) -> tuple[User, Secret] | None:
         # Imported here: most servers have no users.
@@ -101,23 +104,49 @@ class StoredUsers:
 
     async def unable_to_sign(self) -> str | None:
         """A log line with the users who cannot sign, because the key file lacks their key."""
-        if not (await self._metadata.iam_documents("user/", limit=1)).entries:
-            return None
-        from bleepstore.auth.iam_records import UserRecord, all_of
+        fault = await self._key_file_fault()
+        return fault and f"{fault}. Restore the file, or create new access keys for them"
 
-        known = self._key_file.names()
-        names = [
-            user.name
-            async for user in all_of(UserRecord, self._metadata)
-            if any(key.active and key.made_from not in known for key in user.keys)
-        ]
+    async def problems(self) -> Sequence[Problem]:
+        """The same for ``bleepstore status``."""
+        fault = await self._key_file_fault()
+        if fault is None:
+            return ()
+        source = "from another node or " if self._metadata.replicated else ""
+        remedy = (
+            f"Restore the file {source}from your copy; the server needs no restart. If it is lost, remove "
+            "the access keys of these users with `bleepstore user key NAME --remove ACCESS_KEY`, and create "
+            "new ones with `bleepstore user key NAME`."
+        )
+        text = f"{fault}."
+        return (
+            Problem(kind="user-key-file", severity="critical", text=text, remedy=remedy, fails_requests=True),
+        )
+
+    async def _key_file_fault(self) -> str | None:
+        """Reads all users only if they or the file have changed."""
+        state = self._metadata.iam_seq, self._key_file.names()
+        if self._checked is None or self._checked[0] != state:
+            self._checked = state, await self._names_without_key(state[1])
+        names = self._checked[1]
         if not names:
             return None
         more = f" and {len(names) - MAX_NAMES} more" if len(names) > MAX_NAMES else ""
         return (
             f"auth.key_file: {self._key_file.path} does not have the key of these users, who cannot sign: "
-            f"{', '.join(names[:MAX_NAMES])}{more}. Restore the file, or create new access keys for them"
+            f"{', '.join(names[:MAX_NAMES])}{more}"
         )
+
+    async def _names_without_key(self, known: frozenset[str]) -> Sequence[str]:
+        if not (await self._metadata.iam_documents("user/", limit=1)).entries:
+            return ()
+        from bleepstore.auth.iam_records import UserRecord, all_of
+
+        return [
+            user.name
+            async for user in all_of(UserRecord, self._metadata)
+            if any(key.active and key.made_from not in known for key in user.keys)
+        ]
 
     def note_use(self, access_key: str, service: str, now: int) -> None:
         """Record the day of the last use of a key, with one write for each key and day."""

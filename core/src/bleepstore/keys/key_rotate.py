@@ -9,8 +9,8 @@ from contextlib import suppress
 
 from bleepstore.exchange import Services
 from bleepstore.metadata import DataKey, MetadataBusy
-from bleepstore.objects.encryption.keyring import Keyring
-from bleepstore.terminal import DONE, FOUND, CommandFailed, print_result
+from bleepstore.objects.encryption.keyring import Keyring, root_key_of
+from bleepstore.terminal import DONE, FOUND, CommandFailed, print_error, print_result
 
 MAX_ATTEMPTS = 4
 
@@ -18,6 +18,8 @@ MAX_ATTEMPTS = 4
 def configure(parser: ArgumentParser) -> None:
     text = "continue although the root key is lost: new objects can be written, old ones stay unreadable"
     parser.add_argument("--force", action="store_true", help=text)
+    text = "in a cluster: continue although nodes do not answer; give them the root key before they start"
+    parser.add_argument("--skip-silent-nodes", action="store_true", help=text)
 
 
 def run(options: Namespace) -> int:
@@ -28,6 +30,7 @@ def run(options: Namespace) -> int:
 async def _run(options: Namespace) -> int:
     async with options.open_store(shared=True) as services:
         keyring = keyring_of(services)
+        await _check_nodes(services, keyring, skip_silent=options.skip_silent_nodes)
         count, failed = await _rotate(keyring, force=options.force)
     for key, reason in failed:
         print_result(f"generation {key.generation} of {key.kms_key or 'SSE-S3'} {reason}")
@@ -40,6 +43,36 @@ async def _run(options: Namespace) -> int:
         if keyring.settings.has_root_key:
             print_result(f"All {count} data keys are wrapped with the present keys.")
     return DONE
+
+
+async def _check_nodes(services: Services, keyring: Keyring, *, skip_silent: bool) -> None:
+    """Raises CommandFailed if a node may be unable to read objects after the rotation."""
+    metadata = services.metadata
+    if not (metadata.replicated and keyring.settings.has_root_key):
+        return
+    await metadata.current()
+    sample = await keyring.sample_key()
+    in_use = {root_key_of(key) for key in await metadata.data_keys() if root_key_of(key) or not key.provider}
+    is_new = bool(in_use - {root_key_of(sample)})  # otherwise a silent node needs no other key than before
+    answers = await metadata.ask_nodes_to_unwrap(sample)
+
+    def nodes(result: str) -> str:
+        named = (one for one in answers if one.result == result)
+        return ", ".join(f"{one.node} ({one.reason})" if one.reason else one.node for one in named)
+
+    refusals = []
+    if lacking := nodes("no"):
+        refusals.append(f"these nodes do not have the root key: {lacking}; copy it to them")
+    if (silent := nodes("silent")) and is_new and not skip_silent:
+        refusals.append(f"these nodes do not answer: {silent}; start them, or add --skip-silent-nodes")
+    if refusals:
+        raise CommandFailed(f"nothing is rotated: {'; '.join(refusals)}")
+    if is_new and silent:
+        print_error(f"these nodes do not answer, and need the new root key before they start: {silent}")
+    if is_new and (unknown := nodes("unknown")):  # the command worked with these releases, so it goes on
+        print_error(
+            f"these nodes run an earlier release and cannot be asked; they need the new root key: {unknown}"
+        )
 
 
 async def _rotate(keyring: Keyring, *, force: bool) -> tuple[int, Sequence[tuple[DataKey, str]]]:

@@ -1,4 +1,4 @@
-"""The built-in plugin that checks the root key at the start, with the commands for keys and ``transit``."""
+"""The built-in plugin that checks keys and the certificate, with the commands for keys and ``transit``."""
 
 from __future__ import annotations
 
@@ -10,7 +10,16 @@ from functools import partial
 from bleepstore.exchange import Services
 from bleepstore.keys.transit_settings import TransitSettings
 from bleepstore.kms import KeyProvider, KeyUnavailable
-from bleepstore.plugin import API_VERSION, BackgroundTask, CommandSpec, Context, KeyProviderSpec, hookimpl
+from bleepstore.plugin import (
+    API_VERSION,
+    BackgroundTask,
+    CommandSpec,
+    Context,
+    KeyProviderSpec,
+    ProblemCheck,
+    hookimpl,
+)
+from bleepstore.problems import Problem
 
 RETRY_INTERVAL = 60.0
 """Seconds between two checks of a root key that is not usable."""
@@ -32,6 +41,17 @@ class KeysPlugin:
 
             tasks.append(BackgroundTask(name=TASK, run=partial(keep_token, transit), per="node"))
         return tasks
+
+    @hookimpl
+    def bleepstore_problems(self, context: Context) -> Iterable[ProblemCheck]:
+        checks = [ProblemCheck(name="encryption keys", run=find_key_problems)]
+        if isinstance(context.settings.sections.get("encryption.transit"), TransitSettings):
+            from bleepstore.keys.transit_token import TASK, find_token_problems
+
+            checks.append(ProblemCheck(name=TASK, run=find_token_problems))
+        if context.settings.server.tls.certificate is not None:
+            checks.append(ProblemCheck(name="certificate", run=find_certificate_problems))
+        return checks
 
     @hookimpl
     def bleepstore_key_providers(self) -> Iterable[KeyProviderSpec]:
@@ -83,6 +103,31 @@ async def protect_keys(services: Services) -> None:
         except KeyUnavailable as fault:  # the keyring has logged it
             services.report("keys", f"waits for the root key: {fault}")
             await asyncio.sleep(RETRY_INTERVAL)
+
+
+async def find_key_problems(services: Services) -> Iterable[Problem]:
+    keyring, settings = services.objects.keyring, services.settings.encryption
+    if keyring is None:
+        return ()
+    keys = await services.metadata.data_keys()
+    if not (settings.has_root_key or settings.kms_key or any(key.provider for key in keys)):
+        return ()
+    from bleepstore.keys.key_problems import KeyCheck
+
+    if KeyCheck not in services.shared:
+        services.shared[KeyCheck] = KeyCheck(keyring, services.problems, services.directory)
+    check: KeyCheck = services.shared[KeyCheck]
+    return await check.find(keys)
+
+
+async def find_certificate_problems(services: Services) -> Iterable[Problem]:
+    from bleepstore.certificate_expiry import LoadedCertificates
+
+    loaded = services.shared.get(LoadedCertificates)  # another ASGI server does not use ``server.tls``
+    if loaded is None:
+        return ()
+    reload = "send SIGHUP to the server (`systemctl reload bleepstore`) or restart it"
+    return tuple(loaded.problems(services.clock(), "server.tls", reload, serves_clients=True))
 
 
 plugin = KeysPlugin()

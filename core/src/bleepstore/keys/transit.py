@@ -51,6 +51,9 @@ class TokenState(NamedTuple):
     """Whether it can be renewed without end."""
     is_orphan: bool
     """Whether it outlives the token that created it."""
+    is_renewable: bool
+    lifetime: int
+    """Seconds for which it was valid when it was created. A renewal grants as many, up to a maximum."""
 
 
 class TransitProvider(KeyProvider):
@@ -109,6 +112,8 @@ class TransitProvider(KeyProvider):
             seconds=seconds if token.get("expire_time") else None,
             is_periodic=bool(is_periodic),
             is_orphan=bool(token.get("orphan")),
+            is_renewable=bool(token.get("renewable")),
+            lifetime=lifetime if isinstance(lifetime := token.get("creation_ttl"), int) else seconds,
         )
 
     async def _token_call(

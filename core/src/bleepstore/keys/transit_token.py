@@ -7,35 +7,106 @@ start that its token has ended.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
+import math
+from collections.abc import Sequence
+from datetime import UTC, datetime, timedelta
 
 from bleepstore.exchange import Services
 from bleepstore.keys.transit import TokenState, TransitProvider
 from bleepstore.keys.transit_settings import TransitSettings
 from bleepstore.kms import KeyUnavailable
+from bleepstore.problems import Problem
 
 TASK = "transit token"
 PAUSES = 0.5, 300.0
 """Seconds between two renewals: a third of the token's remaining time, within these bounds."""
 RETRY_INTERVAL = 30.0
 """Maximum number of seconds before the next attempt after a failure."""
+MIN_NOTICE, MAX_NOTICE = 120.0, 7 * 86_400.0
+"""Seconds before its end at which a token becomes a problem: see :func:`_notice`."""
 REMEDY = "create one with `vault token create -orphan -period=768h`"
 
 log = logging.getLogger("bleepstore.encryption")
 
 
+class TokenWatch:
+    """The result of the last renewals, for ``bleepstore status``."""
+
+    def __init__(self, settings: TransitSettings) -> None:
+        self._settings = settings
+        self._problem: Problem | None = None
+        self._failures = 0
+        self._file_state = self._read_file_state()
+        self.replaced = asyncio.Event()
+        """Set when the file of the token has changed."""
+
+    def renewed(self, token: TokenState) -> float:
+        """Returns the seconds until the token is near its end; infinity if it is, or never will be."""
+        self._problem, self._failures = None, 0
+        if token.seconds is None or token.is_periodic:
+            return math.inf
+        margin = token.seconds - _notice(token, is_in_file=self._settings.token_file is not None)
+        if margin >= 0:
+            return margin + 1
+        end = datetime.now(UTC) + timedelta(seconds=token.seconds)
+        self._problem = self._warning(
+            f"The token of encryption.transit expires on {end:%Y-%m-%d at %H:%M} UTC, and cannot be renewed "
+            "beyond that. Then requests that need Vault fail with 500.",
+            "Create",
+        )
+        return math.inf
+
+    def failed(self, error: KeyUnavailable) -> bool:
+        """Returns whether it is the first failure in a row, which is not a problem yet."""
+        self._failures += 1
+        if self._failures > 1:
+            text = f"The token cannot be renewed ({error}). Without it, requests that need Vault fail."
+            self._problem = self._warning(text, "If Vault is down, start or unseal it. Otherwise create")
+        return self._failures == 1
+
+    def problems(self) -> Sequence[Problem]:
+        """Also notices a new token in the file."""
+        if (state := self._read_file_state()) != self._file_state:
+            self._file_state = state
+            self.replaced.set()
+        return () if self._problem is None else (self._problem,)
+
+    def _warning(self, text: str, create: str) -> Problem:
+        file = self._settings.token_file
+        use = "set encryption.transit.token and restart the server" if file is None else f"write it to {file}"
+        remedy = f"{create} a token with `vault token create -orphan -period=768h -policy=POLICY`, and {use}."
+        return Problem(kind="vault-token", severity="warning", text=text, remedy=remedy)
+
+    def _read_file_state(self) -> tuple[int, int] | None:
+        with contextlib.suppress(OSError):
+            if self._settings.token_file is not None:
+                status = self._settings.token_file.stat()
+                return status.st_ino, status.st_ctime_ns
+        return None
+
+
+async def find_token_problems(services: Services) -> Sequence[Problem]:
+    watch: TokenWatch | None = services.shared.get(TokenWatch)
+    return () if watch is None else watch.problems()
+
+
 async def keep_token(settings: TransitSettings, services: Services) -> None:
     """Renew the token until cancelled. Each fault is logged once."""
-    pause, logged = RETRY_INTERVAL, ""
+    services.shared[TokenWatch] = watch = TokenWatch(settings)
+    interval, logged = RETRY_INTERVAL, ""
     while True:
+        shortest, longest = PAUSES
+        watch.replaced.clear()
         try:
             token = await _renew(settings)
         except KeyUnavailable as error:
-            pause = min(pause, RETRY_INTERVAL)
+            pause = shortest if watch.failed(error) else min(interval, RETRY_INTERVAL)
             state = fault = f"the token cannot be renewed: {error}"
         else:
-            shortest, longest = PAUSES
-            pause = longest if token.seconds is None else max(shortest, min(token.seconds / 3, longest))
+            interval = longest if token.seconds is None else max(shortest, min(token.seconds / 3, longest))
+            pause = min(interval, watch.renewed(token))
             fault = _weakness(token)
             state = "does not expire" if token.seconds is None else f"is valid for {token.seconds} s"
             state = f"{state}; {fault}" if fault else state
@@ -43,7 +114,19 @@ async def keep_token(settings: TransitSettings, services: Services) -> None:
             log.warning("%s", fault)
         logged = fault
         services.report(TASK, state)
-        await asyncio.sleep(pause)
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(pause):
+                await watch.replaced.wait()
+
+
+def _notice(token: TokenState, *, is_in_file: bool) -> float:
+    """The remaining seconds below which a token that is not periodic is near its end."""
+    seconds = MAX_NOTICE
+    if is_in_file:  # an agent may be about to replace it
+        seconds = min(seconds, max(token.lifetime / 10, MIN_NOTICE))
+    if token.is_renewable:  # while a renewal grants the whole lifetime, the maximum is not reached
+        seconds = min(seconds, token.lifetime * 0.9)
+    return seconds
 
 
 async def _renew(settings: TransitSettings) -> TokenState:

@@ -7,6 +7,7 @@ All blobs of a version have the same key. Sizes and offsets in the metadata coun
 from __future__ import annotations
 
 from dataclasses import field
+from typing import Literal
 
 from bleepstore.values import dataclass
 
@@ -67,6 +68,17 @@ class DataKey:
     provider_key: str
     """ARN of the provider's key; ``""`` for the root key of the configuration."""
     wrapped: bytes = field(repr=False)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class KeyAnswer:
+    """Whether a node of a cluster can unwrap a data key."""
+
+    node: str
+    result: Literal["yes", "no", "silent", "unknown"]
+    """``silent``: it does not answer. ``unknown``: its release does not have this request."""
+    reason: str = ""
+    """For ``no`` and ``silent``."""
 
 
 def blob_key(encryption: Encryption | None) -> tuple[int, str | None, str | None, str | None] | None:

@@ -15,7 +15,7 @@ from typing import Any, overload
 from bleepstore.events import Event
 from bleepstore.metadata import commands as c
 from bleepstore.metadata.commands import Command, CommitObject, CompleteUpload, DeleteObject, ForgetGarbage
-from bleepstore.metadata.encryption import DataKey
+from bleepstore.metadata.encryption import DataKey, KeyAnswer
 from bleepstore.metadata.errors import MetadataUnavailable
 from bleepstore.metadata.job_records import JobReads
 from bleepstore.metadata.object_annotations import AnnotationReads
@@ -526,6 +526,10 @@ class MetadataEngine(ABC):
 
     async def data_keys(self) -> Sequence[DataKey]:
         """All data keys, in the order of their creation. ``iam_seq`` changes with them."""
+        return ()
+
+    async def ask_nodes_to_unwrap(self, key: DataKey) -> Sequence[KeyAnswer]:
+        """The answers of the servers of a cluster, for ``key rotate``. A single server has none."""
         return ()
 
     # scrub, rescan, export

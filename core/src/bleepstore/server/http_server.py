@@ -15,7 +15,7 @@ import threading
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeAlias, cast
+from typing import TYPE_CHECKING, Any, TypeAlias, cast
 
 import uvicorn
 
@@ -29,6 +29,9 @@ from bleepstore.server.heap_trimmer import HeapTrimmer
 from bleepstore.server.worker_limits import WORKER_EXIT_TIMEOUT
 from bleepstore.settings import Settings
 from bleepstore.shares import SharedThreads
+
+if TYPE_CHECKING:
+    from bleepstore.certificate_expiry import LoadedCertificates
 
 log = logging.getLogger("bleepstore.server")
 
@@ -114,6 +117,7 @@ async def serve(
             return  # a signal stopped the server during its start
         starting.result()
         server.protocol.entry = app.entry
+        server.share_certificate()
         if companion is not None:
             accompanying = asyncio.create_task(companion(server), name="companion")
         await server.serve(list(sockets))
@@ -140,6 +144,11 @@ class HttpServer(uvicorn.Server):
         self._acceptor: Acceptor | None = None
         self._interrupted = False
         self._drains = asyncio.Event()
+        self._certificates: LoadedCertificates | None = None
+        if (file := settings.server.tls.certificate) is not None:
+            from bleepstore import certificate_expiry
+
+            self._certificates = certificate_expiry.LoadedCertificates(file)
         self.starting: asyncio.Task[None] | None = None
         """Opens the engines. This can take long; :meth:`drain` cancels it."""
 
@@ -175,10 +184,15 @@ class HttpServer(uvicorn.Server):
         self._interrupted = True
         self.drain()
 
+    def share_certificate(self) -> None:
+        """Let the started application check the end of the certificate that this process uses."""
+        if self._certificates is not None:
+            self._app.services.shared[type(self._certificates)] = self._certificates
+
     def reload_certificate(self) -> None:
         """Read certificate and key again. New connections use them."""
         context, file = self.config.ssl, self._settings.server.tls.certificate
-        if context is None:
+        if context is None or self._certificates is None:
             return
         try:
             current = _configure(self._app, self._settings).ssl
@@ -191,6 +205,7 @@ class HttpServer(uvicorn.Server):
 
         # A new context: if the files change during the load, the old context would have a mixed pair.
         context.sni_callback = use_current
+        self._certificates.reload()
         log.info("%s: process %d has reloaded the certificate", file, os.getpid())
 
     # --- what uvicorn calls -------------------------------------------------------------------------------

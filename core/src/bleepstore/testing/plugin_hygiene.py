@@ -31,7 +31,7 @@ from bleepstore.storage import StorageBackend
 
 PUBLISHED = {
     *("plugin", "hookspecs", "settings", "secret", "access", "exchange", "errors", "events", "terminal"),
-    *("notifications", "kms", "shares", "problems"),
+    *("notifications", "kms", "shares", "problems", "certificate_expiry"),
     *("client", "storage", "metadata", "objects", "sqlite", "testing", "pytest_plugin"),
     *RENAMED,
 }

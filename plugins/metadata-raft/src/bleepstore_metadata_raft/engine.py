@@ -17,6 +17,7 @@ from typing import Any
 
 from bleepstore.metadata import Garbage, MetadataBusy, MetadataFailed, MetadataUnavailable
 from bleepstore.metadata.commands import Barrier, Command, ForgetGarbage
+from bleepstore.metadata.encryption import DataKey, KeyAnswer
 from bleepstore.objects.checksums import checksummer
 from bleepstore.sqlite.checkpoints import Checkpoints
 from bleepstore.sqlite.command_queue import CommandQueue
@@ -30,6 +31,7 @@ from bleepstore_metadata_raft.cluster_status import Answer, own_status
 from bleepstore_metadata_raft.garbage import GarbageProgress
 from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.internal_http.tls import client_context
+from bleepstore_metadata_raft.key_requests import ask_to_unwrap
 from bleepstore_metadata_raft.last_contact import Contact, is_recent
 from bleepstore_metadata_raft.log import Log, LogUnavailable
 from bleepstore_metadata_raft.log_entry import store_task_command
@@ -440,6 +442,11 @@ class RaftEngine(SqliteEngine):
             return now - self._silent.setdefault(address, now) < SILENCE
         self._silent.pop(address, None)
         return alive
+
+    async def ask_nodes_to_unwrap(self, key: DataKey) -> Sequence[KeyAnswer]:
+        """Asks all members. This node is left out if only a command runs on it."""
+        members = [one for one in self.membership.members if self.attached or one.id != self.membership.me.id]
+        return await ask_to_unwrap(self.client, members, key)
 
     async def is_alive_here(self, process: str) -> bool:
         """Whether a process of this node is alive. Raises ValueError if the name is invalid."""

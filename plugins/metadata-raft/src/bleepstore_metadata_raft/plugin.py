@@ -90,12 +90,16 @@ class RaftPlugin:
         """The checks of this node's place in the cluster."""
         if context.settings.metadata.engine != self.name:
             return ()
+        from bleepstore_metadata_raft.internal_http.tls import certificate_check
         from bleepstore_metadata_raft.node_problems import LogCopies, service_problems
 
-        return (
+        checks = [
             ProblemCheck(name="service of the node", run=service_problems),
             ProblemCheck(name="copies of the log", run=LogCopies().problems),
-        )
+        ]
+        if (certificate := context.settings.sections["cluster"].tls.certificate) is not None:
+            checks.append(certificate_check(certificate))
+        return checks
 
     @hookimpl
     def bleepstore_start(self, services: Services) -> None:

@@ -611,6 +611,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using key; and test $_shtab_bleepst
 complete -c bleepstore -n '_shtab_bleepstore_using key rotate' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using key rotate' -l config -xka "(__fish_complete_path (commandline -ct))" -d 'configuration file (default: $BLEEPSTORE_CONFIG, else ./bleepstore.yaml or ./bleepstore.toml)'
 complete -c bleepstore -n '_shtab_bleepstore_using key rotate' -l force -d 'continue although the root key is lost: new objects can be written, old ones stay unreadable'
+complete -c bleepstore -n '_shtab_bleepstore_using key rotate' -l skip-silent-nodes -d 'in a cluster: continue although nodes do not answer; give them the root key before they start'
 complete -c bleepstore -n '_shtab_bleepstore_using key rotate; and test $_shtab_bleepstore_npos -eq 0' -ka "(__fish_complete_directories)" -d 'data directory (default: ./bleepstore-data)'
 complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a rekey -d 'Encrypt existing objects with the newest keys, also while the server runs.'
 complete -c bleepstore -n '_shtab_bleepstore_using rekey' -s h -l help -d 'show this help message and exit'

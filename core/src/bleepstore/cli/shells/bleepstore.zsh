@@ -895,6 +895,7 @@ _shtab_bleepstore_key_rotate_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--force[continue although the root key is lost\: new objects can be written, old ones stay unreadable]"
+  "--skip-silent-nodes[in a cluster\: continue although nodes do not answer\; give them the root key before they start]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
 )
 

@@ -28,7 +28,7 @@ from bleepstore.metadata import DataKey, MetadataEngine
 from bleepstore.metadata.commands import PutDataKey
 from bleepstore.objects.encryption.ciphers import KEY_BYTES
 from bleepstore.objects.encryption.provider_cache import ProviderCache
-from bleepstore.objects.encryption.root_keys import ANY_KEY, LOCAL, MANAGED_KEY, LocalProvider
+from bleepstore.objects.encryption.root_keys import ANY_KEY, LOCAL, MANAGED_KEY, LocalProvider, fingerprint_in
 from bleepstore.settings import EncryptionSettings
 
 KMS_SECONDS = 300.0
@@ -75,6 +75,8 @@ class Keyring:
         self._providers: dict[str, KeyProvider] = {LOCAL: self._local}
         self._secrets = ProviderCache[bytes]()
         self._arns = ProviderCache[str]()
+        self.probes = ProviderCache[str]()
+        """For calls that only test a provider. They end with the keyring."""
         self._current: dict[str, str] = {}
         """Id of the data key for new objects, by KMS key."""
         self._current_of: int | None = None
@@ -85,6 +87,7 @@ class Keyring:
         """Idempotent."""
         await self._secrets.close()
         await self._arns.close()
+        await self.probes.close()
         for provider in self._providers.values():
             await provider.close()
 
@@ -148,6 +151,14 @@ class Keyring:
             self._local.keys()
         await self._wrapper("")
         await self._check_root(await self._metadata.data_keys())
+
+    async def check_key(self, key: DataKey) -> None:
+        """Raise KeyUnavailable unless a process that starts now could unwrap this data key."""
+        await self._unwrap(key)
+
+    async def sample_key(self) -> DataKey:
+        """A random data key that is not stored, wrapped with the present root key."""
+        return await self._wrapped(_new_key("", 1), await self._wrapper(""))
 
     async def protect(self) -> None:
         """At the start: wrap the data keys that were stored while there was no root key."""
@@ -226,15 +237,7 @@ class Keyring:
 
     async def _create(self, kms_key: str, generation: int, wrapper: Wrapper) -> None:
         """Add a generation, unless another process has added it in the meantime."""
-        key = DataKey(
-            id=secrets.token_hex(8),
-            kms_key=kms_key,
-            generation=generation,
-            provider="",
-            provider_key="",
-            wrapped=secrets.token_bytes(KEY_BYTES),
-        )
-        await self._put(key, wrapper)
+        await self._put(_new_key(kms_key, generation), wrapper)
         if wrapper == UNWRAPPED:
             self._log(logging.WARNING, UNPROTECTED)
 
@@ -244,15 +247,18 @@ class Keyring:
             await self._put(key, wrapper)
 
     async def _put(self, key: DataKey, wrapper: Wrapper) -> None:
+        key = await self._wrapped(key, wrapper)
+        await self._metadata.apply(PutDataKey(id=self._new_id(), at=self._clock(), key=key))
+
+    async def _wrapped(self, key: DataKey, wrapper: Wrapper) -> DataKey:
         wrapped = secret = await self._unwrap(key)
         if wrapper != UNWRAPPED:
-            provider = self._provider(wrapper.provider)
+            provider = self.provider(wrapper.provider)
             wrapped = await provider.wrap(wrapper.key, secret, _context(key))
             # A key that the server may wrap but not unwrap would lose all its objects at the next start.
             if await provider.unwrap(wrapper.key, wrapped, _context(key)) != secret:
                 raise KeyUnavailable(f"the key provider {wrapper.provider} returns a wrong data key")
-        key = replace(key, provider=wrapper.provider, provider_key=wrapper.key, wrapped=wrapped)
-        await self._metadata.apply(PutDataKey(id=self._new_id(), at=self._clock(), key=key))
+        return replace(key, provider=wrapper.provider, provider_key=wrapper.key, wrapped=wrapped)
 
     async def _remember(self, key: DataKey) -> bytes:
         seconds = math.inf if _is_under_root(key) else KMS_SECONDS
@@ -261,7 +267,7 @@ class Keyring:
     async def _unwrap(self, key: DataKey) -> bytes:
         if not key.provider:
             return key.wrapped
-        return await self._provider(key.provider).unwrap(key.provider_key, key.wrapped, _context(key))
+        return await self.provider(key.provider).unwrap(key.provider_key, key.wrapped, _context(key))
 
     # --- providers ------------------------------------------------------------------------------------
 
@@ -282,10 +288,11 @@ class Keyring:
         return Wrapper(LOCAL, "") if settings.has_root_key else UNWRAPPED
 
     async def _describe(self, name: str, seconds: float = KMS_SECONDS) -> str:
-        provider = self._provider(self.settings.kms)
+        provider = self.provider(self.settings.kms)
         return self._arns.get(name) or await self._arns.load(name, lambda: provider.describe(name), seconds)
 
-    def _provider(self, name: str) -> KeyProvider:
+    def provider(self, name: str) -> KeyProvider:
+        """The provider with this name. It is built at the first call."""
         if name not in self._providers:
             if name not in self._builders:
                 raise KeyUnavailable(f"the key provider {name} is needed, but no plugin provides it")
@@ -306,6 +313,24 @@ class Keyring:
         if text not in self._logged:
             self._logged[text] = now + LOG_INTERVAL
             log.log(level, "%s", text)
+
+
+def _new_key(kms_key: str, generation: int) -> DataKey:
+    return DataKey(
+        id=secrets.token_hex(8),
+        kms_key=kms_key,
+        generation=generation,
+        provider="",
+        provider_key="",
+        wrapped=secrets.token_bytes(KEY_BYTES),
+    )
+
+
+def root_key_of(key: DataKey) -> str:
+    """Identifies the root key that wraps a data key. Empty if a KMS key wraps it, or nothing."""
+    if not (key.provider and _is_under_root(key)):
+        return ""
+    return fingerprint_in(key.wrapped) if key.provider == LOCAL else key.provider_key
 
 
 def _is_under_root(key: DataKey) -> bool:

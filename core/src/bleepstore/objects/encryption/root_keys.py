@@ -138,6 +138,11 @@ class LocalProvider(KeyProvider):
             raise KeyUnavailable("a data key in the metadata is damaged: restore a backup") from None
 
 
+def fingerprint_in(wrapped: bytes) -> str:
+    """The fingerprint of the root key that has wrapped a data key, as hex digits. It is not secret."""
+    return wrapped[:_FINGERPRINT].hex()
+
+
 def _fingerprint(root: bytes) -> bytes:
     return primitives().derive(root, b"", b"fingerprint")[:_FINGERPRINT]
 

@@ -16,6 +16,7 @@ from bleepstore_metadata_raft.files.repair import Repair
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.internal_http.server import Answer, Incoming, InternalServer, Routes, as_json
 from bleepstore_metadata_raft.internal_http.tls import server_context
+from bleepstore_metadata_raft.key_requests import key_routes
 from bleepstore_metadata_raft.other_nodes import problem_routes
 from bleepstore_metadata_raft.settings import ClusterSettings
 
@@ -66,6 +67,7 @@ async def serve(services: Services) -> None:
         ("DELETE", "/members"): remove,
         ("GET", "/copy"): copy,
         **problem_routes(services.problems),
+        **key_routes(services),
     }
     if backend is not None:
         routes = {**routes, **BlobRequests(backend).routes}

@@ -8,6 +8,12 @@ is identified by a certificate of the cluster and by ``cluster.secret``.
 from __future__ import annotations
 
 import ssl
+from collections.abc import Iterable
+from pathlib import Path
+
+from bleepstore.exchange import Services
+from bleepstore.plugin import ProblemCheck
+from bleepstore.problems import Problem
 
 from bleepstore_metadata_raft.settings import TlsSettings
 
@@ -20,6 +26,20 @@ def server_context(tls: TlsSettings) -> ssl.SSLContext | None:
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.load_cert_chain(tls.certificate, tls.key)
     return context
+
+
+def certificate_check(certificate: Path) -> ProblemCheck:
+    """Reports the end of the certificates that the file has now. A node reads it only when it starts."""
+    from bleepstore.certificate_expiry import LoadedCertificates
+
+    loaded = LoadedCertificates(certificate)
+
+    async def run(services: Services) -> Iterable[Problem]:
+        return tuple(
+            loaded.problems(services.clock(), "cluster.tls", "restart the node", serves_clients=False)
+        )
+
+    return ProblemCheck(name="certificate of the cluster", run=run)
 
 
 def client_context(tls: TlsSettings) -> ssl.SSLContext | None:
