@@ -16,12 +16,13 @@ pytestmark = pytest.mark.anyio
 
 def services(*, writer: bool) -> Any:
     metadata = SimpleNamespace(is_writer=writer, runs_store_tasks=writer, for_store_tasks=nullcontext)
+    vars(metadata).update(replicated=False, is_cut_off=False, nodes={})
     reports: dict[str, str] = {}
 
     def report(task: str, text: str, progress: float | None = None) -> None:
         reports[task] = text
 
-    return SimpleNamespace(metadata=metadata, reports=reports, report=report)
+    return SimpleNamespace(metadata=metadata, reports=reports, report=report, shared={}, clock=int)
 
 
 async def wait_until(condition: Any) -> None:

@@ -3,6 +3,7 @@
 from collections.abc import AsyncIterator, Callable
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -71,14 +72,14 @@ def node(store) -> Node:
 
 @pytest.fixture
 def services(store, storage) -> Services:
-    nothing: Any = None
+    accounts: Any = SimpleNamespace(by_id=lambda id: None)
 
     def new_id() -> str:
         return store.stamp()["id"]
 
     return Services(
         settings=Settings(),
-        accounts=nothing,
+        accounts=accounts,
         metadata=store.engine,
         storage=storage,
         objects=LocalObjects(store.engine, storage, new_id, inline_limit=0),

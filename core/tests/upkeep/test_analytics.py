@@ -1,12 +1,15 @@
 """Storage class analyses, with a clock that the tests control."""
 
+import asyncio
 import csv
 from typing import Any
 
 import pytest
 from bleepstore.metadata import ObjectProperties
 from bleepstore.metadata.commands import PutBucketDocument
+from bleepstore.monitoring.failing_work import FailingWork
 from bleepstore.upkeep.lifecycle.rules import DAY
+from bleepstore.upkeep.reports import report_problems
 from bleepstore.upkeep.reports.analytics_export import (
     COLUMNS,
     GROUPS,
@@ -122,6 +125,30 @@ async def test_failed_destination_affects_no_other(services, store, bucket, conf
         )
         == 1
     )
+
+
+async def test_refused_exports_are_one_problem_until_corrected(
+    services, store, configure, monkeypatch
+) -> None:
+    monkeypatch.setattr(report_problems, "FAILING_POLL_INTERVAL", 0.01)
+    await configure(**{f"id-{n}": element(f"id-{n}", "", "missing") for n in range(5)})
+    failing, task = FailingWork.of(services), asyncio.create_task(AnalyticsSchedule().run(services))
+    try:
+        async with asyncio.timeout(50):
+            while not (problems := await failing.problems()):
+                await asyncio.sleep(0.01)
+            assert [problem.kind for problem in problems] == ["analytics-failing"]
+            assert (
+                "id-2 of bucket: the destination bucket missing does not exist; and 2 more"
+                in problems[0].text
+            )
+            await store.make_bucket("missing")
+            while await failing.problems():
+                await asyncio.sleep(0.01)
+    finally:
+        task.cancel()
+        await asyncio.gather(task, return_exceptions=True)
+    assert (await services.metadata.object("missing", KEY.format("id-4")))[1] is not None
 
 
 def row(date: str, group: str = "ALL") -> list[str]:

@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 from bleepstore.metadata.commands import DeleteBucket, PutBucketDocument
+from bleepstore.monitoring.failing_work import FailingWork
 from bleepstore.testing.metadata.kit_store import START
 from bleepstore.upkeep.reports import inventory_configuration
 from bleepstore.upkeep.reports import inventory_report as reports_module
@@ -133,6 +134,21 @@ async def test_failed_report_is_tried_again_and_logged_once(
     monkeypatch.undo()
     assert await schedule.round(services) == 1
     assert len(await manifests()) == 2
+
+
+async def test_refused_report_is_a_problem_until_its_destination_exists(services, store, configure, reports):
+    await configure(configuration())
+    schedule, failing = InventorySchedule(), FailingWork.of(services)
+    await schedule.round(services)
+    await store.apply(DeleteBucket, bucket=reports.id)
+    store.now = MIDNIGHT
+    await schedule.round(services)
+    (problem,) = await failing.problems()
+    assert problem.kind == "inventory-failing"
+    assert "daily of bucket: the destination bucket reports does not exist" in problem.text
+    await store.make_bucket("reports")
+    assert await schedule.round(services) == 1  # without the retry interval
+    assert await failing.problems() == []
 
 
 async def test_deleted_configuration_is_not_tried_again(services, store, configure, reports):

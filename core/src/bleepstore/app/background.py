@@ -10,9 +10,11 @@ import asyncio
 import contextlib
 import logging
 from collections.abc import Callable, Sequence
+from time import monotonic
 
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataBusy, MetadataOutage
+from bleepstore.monitoring.failing_work import report_crash
 from bleepstore.plugin import BackgroundTask
 from bleepstore.storage import StorageFault
 
@@ -83,6 +85,7 @@ class BackgroundRunner:
         report = self._services.report
         while True:
             report(task.name, "runs")
+            begun = monotonic()
             try:
                 await task.run(self._services)
             except (MetadataBusy, MetadataOutage) as busy:
@@ -94,11 +97,17 @@ class BackgroundRunner:
                     "background task %s failed and starts again in %g s: %s", task.name, self._pause, fault
                 )
                 state = f"failed and starts again: {fault}"
+                self._report_crash(task, fault, begun)
             except Exception as error:
                 log.exception("background task %s failed and starts again in %g s", task.name, self._pause)
                 state = f"failed and starts again: {type(error).__name__}: {error}"
+                self._report_crash(task, error, begun)
             else:
                 report(task.name, "done", 1)
                 return
             report(task.name, state)
             await asyncio.sleep(self._pause)
+
+    def _report_crash(self, task: BackgroundTask, error: Exception, begun: float) -> None:
+        ran = monotonic() - begun
+        report_crash(self._services, task.name, error, ran=ran, pause=self._pause, per=task.per)

@@ -19,11 +19,14 @@ from bleepstore.events import Event
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataFull
 from bleepstore.metadata.commands import MoveCursor
+from bleepstore.monitoring.failing_work import FailingWork
 from bleepstore.monitoring.target_counts import SINK_PREFIX, TargetCounts, TargetState
 from bleepstore.notifications import MessageRefused, Notification, NotificationTarget
+from bleepstore.notify import TARGET_FAILING
 from bleepstore.notify.account_progress import Progress, StoredProgress
 from bleepstore.notify.account_queue import AccountQueue
 from bleepstore.notify.bucket_rules import TargetRules
+from bleepstore.notify.target_problems import messages_skipped, target_failing
 from bleepstore.notify.targets import Targets, build_target, reason
 from bleepstore.settings import TargetSettings
 from bleepstore.shares import ACCOUNT, Slots
@@ -40,7 +43,7 @@ POLL_INTERVAL = 0.2
 """Seconds between two checks for new events."""
 SHORTEST_ROUND = 0.02
 """Seconds between two checks for new events while messages are delivered."""
-PAUSES = 1.0, 300.0
+PAUSES = 1.0, 30.0
 """Seconds before the next attempt while a target does not work: the first pause and the longest one. Each is
 twice as long as the one before."""
 REFUSED_PAUSES = 0.1, 5.0
@@ -107,6 +110,7 @@ class Delivery:
         self._state = self._counts.states().get(settings.name) or TargetState()
         self._shown = ""
         """The state that other processes can read."""
+        self._failing = FailingWork.of(services)
         self._owners = EventOwners(services.metadata)
         self._queues: dict[str, AccountQueue] = {}
         """By canonical id of the account."""
@@ -171,6 +175,8 @@ class Delivery:
             self._queue(group, account).add(own)
         if events:
             self._read = events[-1].seq
+        elif all(queue.position is None for queue in self._queues.values()):
+            self._failing.mended(TARGET_FAILING, self._settings.name)  # no message would show that it works
         with suppress(MetadataFull):  # the delivery continues, and a later round stores the progress
             await self._store_progress()
         self._show()
@@ -225,6 +231,7 @@ class Delivery:
             pauses = _pauses(PAUSES)
             await asyncio.sleep(pause)  # other messages are delivered in the meantime
         self._state.refused += 1
+        self._services.problems.record(messages_skipped(self._settings.name))
         log.error(
             "notification target %s refused a message %d times, and it was skipped: %s of %s/%s: %s",
             self._settings.name,
@@ -297,7 +304,9 @@ class Delivery:
         try:
             await self._send(self._accepted)
             self._successes += 1
-        except Exception:
+            self._failing.mended(TARGET_FAILING, self._settings.name)
+        except Exception as error:
+            self._failing.failed(target_failing(self._settings.name, reason(error, self._settings)))
             log.debug("notification target %s does not accept other messages either", self._settings.name)
         finally:
             self._probing = False
@@ -306,6 +315,7 @@ class Delivery:
         """The target works."""
         state, now = self._state, self._services.clock()
         state.answer, state.answered = answer, now
+        self._failing.mended(TARGET_FAILING, self._settings.name)
         if state.failing_since is not None:
             seconds = (now - state.failing_since) // 1000
             log.warning("notification target %s works again after %d s", self._settings.name, seconds)
@@ -319,6 +329,7 @@ class Delivery:
     def _note_failure(self, error: Exception) -> None:
         state, now = self._state, self._services.clock()
         state.answer, state.answered = reason(error, self._settings), now
+        self._failing.failed(target_failing(self._settings.name, state.answer))
         if state.failing_since is None:
             state.failing_since = now
             log.warning(

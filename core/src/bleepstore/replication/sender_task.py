@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from bleepstore.exchange import Services
 from bleepstore.metadata.replication import WORKING, ReplicationReads, TargetState
+from bleepstore.monitoring.failing_work import report_crash
 from bleepstore.shares import ACCOUNT
 from bleepstore.turns import in_turns
 
@@ -76,15 +77,19 @@ async def _start(
     owner = "" if bucket is None else bucket.owner
     sender = Sender(services, reads, target, shares.setdefault(owner, Share(services)))
     name = f"replication {(target.bucket, target.target)}"
-    return sender, asyncio.create_task(_run(sender, target, owner), name=name)
+    return sender, asyncio.create_task(_run(services, sender, target, owner), name=name)
 
 
-async def _run(sender: Sender, target: TargetState, owner: str) -> None:
+async def _run(services: Services, sender: Sender, target: TargetState, owner: str) -> None:
     """An error of one sender does not stop the others."""
     ACCOUNT.set(owner)
+    begun = monotonic()
     try:
         await sender.run()
-    except Exception:
+    except Exception as error:
+        report_crash(
+            services, "replication", error, ran=monotonic() - begun, pause=RESTART_PAUSE, per="store"
+        )
         text = "replication of bucket %s to %s failed and starts again in %g s"
         log.exception(text, target.bucket_name, target.target, RESTART_PAUSE)
         await asyncio.sleep(RESTART_PAUSE)

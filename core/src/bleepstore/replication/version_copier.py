@@ -35,6 +35,7 @@ from bleepstore.replication.annotation_sender import send_annotations
 from bleepstore.replication.destination import Destination
 from bleepstore.replication.failure_reasons import NOT_ELIGIBLE, failure_reason
 from bleepstore.replication.failures import is_refusal, is_temporary, message
+from bleepstore.replication.target_problems import record_unsupported
 from bleepstore.replication.version_changes import CHANGES, VersionChanges
 from bleepstore.replication.version_upload import Progress, VersionUpload
 
@@ -87,6 +88,8 @@ class VersionCopier:
                 encryption = record and record.properties.attributes.encryption
                 if encryption and encryption.algorithm == SSE_C:
                     await self._record_failure(queued, UNSUPPORTED, NEEDS_CUSTOMER_KEY, NOT_ELIGIBLE)
+                    if bucket := await metadata.bucket(self._target.bucket_name):
+                        record_unsupported(self._services, bucket.owner)
                     return False
                 copy = await self._create(destination, rule, queued, record)
                 await self.record(queued, copy=copy, keeps_order=bool(destination.identity))

@@ -18,12 +18,23 @@ from bleepstore.events import Event, EventSink
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataOutage
 from bleepstore.metadata.commands import Command, FollowEvents, MoveCursor
+from bleepstore.monitoring.failing_work import FailingWork, account_name
 from bleepstore.monitoring.target_counts import SINK_PREFIX
 from bleepstore.plugin import BackgroundTask
 from bleepstore.upkeep.cleanup import BATCH, DAY
+from bleepstore.upkeep.event_problems import (
+    REMOVED,
+    SINK_FAILING,
+    WAITED,
+    is_awaited,
+    record_dropped,
+    sink_failing,
+)
 
 INTERVAL = 1.0
 """Seconds between two checks for new events, and before a retry."""
+SLOW_DELIVERY = 60.0
+"""Seconds after which a delivery that has not ended counts as a failure."""
 NO_LIMIT = 1 << 62
 
 log = logging.getLogger("bleepstore.upkeep")
@@ -68,10 +79,13 @@ def delivery(sinks: Sequence[EventSink], *, interval: float = INTERVAL) -> Backg
                 await _drop_events(services, sinks, removed)
             await asyncio.sleep(services.settings.upkeep.interval)
             if removed and (kept := await _removed_sinks(services, sinks)) != removed:
+                await _report_abandoned(services, sinks, kept)
                 await _apply_with_room(services, _follow_events(services, sinks, removed := kept), interval)
 
     async def run(services: Services) -> None:
         removed = await _removed_sinks(services, sinks)
+        await _report_abandoned(services, sinks, removed)
+        await FailingWork.of(services).keep_only(SINK_FAILING, [sink.name for sink in sinks])
         command = _follow_events(services, sinks, removed)
         is_stored = await _apply_if_room(services, command)
         services.report("events", f"delivers to {', '.join(sink.name for sink in sinks) or 'nothing'}")
@@ -135,16 +149,37 @@ async def _removed_sinks(services: Services, sinks: Sequence[EventSink]) -> Coll
     }
 
 
+async def _report_abandoned(services: Services, sinks: Sequence[EventSink], removed: Collection[str]) -> None:
+    """Report the waiting events of all other sinks, which the next ``FollowEvents`` deletes."""
+    kept = {*removed, *(sink.name for sink in sinks)}
+    for backlog in await services.metadata.event_backlogs():
+        if backlog.sink not in kept and await is_awaited(services, backlog.sink):
+            log.error("dropped %d events for sink %s: it is not configured", backlog.events, backlog.sink)
+            record_dropped(services, backlog.sink, REMOVED)
+
+
 async def deliver_events(services: Services, sink: EventSink) -> int:
     """Deliver the next batch of events to a sink. Returns how many it accepted."""
     events = await services.metadata.events(sink.name, BATCH)
+    failing = FailingWork.of(services)
     if not events:
+        failing.mended(SINK_FAILING, sink.name)
         return 0
+
+    def report(error: Exception) -> None:
+        # A single server stores nothing, because the document could raise its feature level.
+        failing.failed(sink_failing(sink.name, error), is_of_store=services.metadata.replicated)
+
+    hanging = asyncio.get_running_loop().call_later(SLOW_DELIVERY, report, TimeoutError())
     try:
         await sink.deliver(events)
-    except Exception:
+    except Exception as error:
         log.exception("event sink %s failed, will deliver the events again", sink.name)
+        report(error)
         return 0
+    finally:
+        hanging.cancel()
+    failing.mended(SINK_FAILING, sink.name)
     command = MoveCursor(id=services.new_id(), at=services.clock(), sink=sink.name, seq=events[-1].seq)
     await _apply_with_room(services, command)
     return len(events)
@@ -154,16 +189,22 @@ async def _drop_events(services: Services, sinks: Sequence[EventSink], removed: 
     """Apply ``events.most`` and ``events.keep_days``."""
     following = {sink.name: sink for sink in sinks if isinstance(sink, FollowingSink)}
     names = [*(sink.name for sink in sinks), *removed]
-    most = not await _drop_by_shares(services, names, following)
+    unused = {name for name in removed if not await is_awaited(services, name)}
+    most = not await _drop_by_shares(services, names, following, unused)
     for name in names:
-        days = name not in removed
-        await drop_surplus_events(services, name, days=days, most=most, following=following.get(name))
+        days, is_loss = name not in removed, name not in unused
+        await drop_surplus_events(
+            services, name, days=days, most=most, following=following.get(name), is_loss=is_loss
+        )
 
 
 async def _drop_by_shares(
-    services: Services, sinks: Sequence[str], following: Mapping[str, FollowingSink]
+    services: Services, sinks: Sequence[str], following: Mapping[str, FollowingSink], unused: Collection[str]
 ) -> bool:
-    """Apply ``events.most`` to each account. ``False``: the oldest events must be dropped instead."""
+    """Apply ``events.most`` to each account. ``False``: the oldest events must be dropped instead.
+
+    ``unused``: removed sinks that lose nothing.
+    """
     metadata = services.metadata
     last = await metadata.last_surplus_event(before=0, most=services.settings.events.most)
     firsts = {
@@ -188,18 +229,19 @@ async def _drop_by_shares(
     finally:
         for (sink, account), events in (+dropped).items():
             _report_excess(services, sink, account, events)
+            if sink not in unused:
+                record_dropped(services, sink, WAITED)
             if sink in following:
                 following[sink].count_dropped(services, events)
     return True
 
 
 def _report_excess(services: Services, sink: str, owner: str, events: int) -> None:
-    account = services.accounts.by_id(owner)
     log.error(
         "dropped the %d oldest events of account %s for sink %s: more than %d were waiting (events.most), "
         "and the account had more than its share",
         events,
-        (owner or "unknown") if account is None else account.display_name,
+        account_name(services, owner),
         sink,
         services.settings.events.most,
     )
@@ -212,11 +254,12 @@ async def drop_surplus_events(
     days: bool = True,
     most: bool = True,
     following: FollowingSink | None = None,
+    is_loss: bool = True,
 ) -> int:
     """Drop events that have waited too long for a sink, and log their number. Returns it.
 
     ``days``, ``most``: whether ``events.keep_days`` and ``events.most`` apply. ``following``: the sink, if it
-    reads its events itself.
+    reads its events itself. ``is_loss``: whether the sink wanted the events.
     """
     settings, dropped = services.settings.events, 0
     before = services.clock() - settings.keep_days * DAY if days else 0
@@ -229,6 +272,8 @@ async def drop_surplus_events(
         command = MoveCursor(id=services.new_id(), at=services.clock(), sink=sink, seq=surplus[-1])
         await services.metadata.apply(command)
         dropped += len(surplus)
+        if is_loss:
+            record_dropped(services, sink, WAITED)
         if following is not None:
             following.forget(surplus[-1])
             following.count_dropped(services, len(surplus))

@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import TYPE_CHECKING, Literal
 
 from bleepstore.exchange import ReplyObserver, Services
+from bleepstore.monitoring.failing_work import FailingWork
 from bleepstore.plugin import API_VERSION, BackgroundTask, CommandSpec, Context, ProblemCheck, hookimpl
 from bleepstore.problems import Problem
 
@@ -59,6 +60,7 @@ class UpkeepPlugin:
 
         interval = context.settings.upkeep.interval
         tasks = [
+            BackgroundTask(name="failing-work", run=lambda services: FailingWork.of(services).keep_stored()),
             every(interval, "intents", lambda services: services.objects.recover()),
             every(interval, "garbage", remove_garbage, per="node"),
             every(interval, "abandoned", AbandonedWrites().round, per="node"),
@@ -80,7 +82,10 @@ class UpkeepPlugin:
 
     @hookimpl
     def bleepstore_problems(self) -> Iterable[ProblemCheck]:
-        return (ProblemCheck(name="damaged-objects", run=_check_damaged_objects),)
+        return (
+            ProblemCheck(name="damaged-objects", run=_check_damaged_objects),
+            ProblemCheck(name="failing-work", run=lambda services: FailingWork.of(services).problems()),
+        )
 
     @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:

@@ -22,6 +22,7 @@ from bleepstore.monitoring.shared_counter import DROPPED_LOG_LINES
 from bleepstore.upkeep.reports import LOGGING
 from bleepstore.upkeep.reports.access_log_files import Line, LogFiles
 from bleepstore.upkeep.reports.access_log_line import complete, lines
+from bleepstore.upkeep.reports.report_problems import lines_dropped
 
 INTERVAL = 0.5
 """Seconds between two writes."""
@@ -76,10 +77,11 @@ class AccessLog:
             await asyncio.sleep(INTERVAL)
             await self._find_targets()
             taken, targets, dropped = self._take()
-            if taken or dropped:
-                await asyncio.to_thread(self._write, taken, targets, dropped)
+            if (taken or dropped) and await asyncio.to_thread(self._write, taken, targets, dropped):
+                self._services.problems.record(lines_dropped())
         except Exception:
             log.exception("lines of access logs were not written")
+            self._services.problems.record(lines_dropped())
         finally:
             self._writing = None
         if self._waiting:
@@ -147,8 +149,8 @@ class AccessLog:
             taken.append(Line(at, digest, complete(of, text)))
         return taken, targets, dropped
 
-    def _write(self, taken: list[Line], targets: Mapping[str, Any], dropped: int) -> None:
-        """Append lines to the files. ``dropped``: the number of lines that were dropped before."""
+    def _write(self, taken: list[Line], targets: Mapping[str, Any], dropped: int) -> bool:
+        """Append lines to the files. Returns whether any are lost. ``dropped``: those lost before."""
         reason = "the disk or the metadata engine is too slow, or the bucket was deleted"
         try:
             if taken and self.files.append(taken, targets, self._services.clock()):
@@ -159,13 +161,14 @@ class AccessLog:
             reason = str(error)
         if dropped:
             note_dropped(dropped, reason)
+        return dropped > 0
 
     def close(self) -> None:
         """Write the remaining lines."""
         for task in filter(None, (self._finding, self._writing)):
             task.cancel()
-        if self._waiting:
-            self._write(*self._take())
+        if self._waiting and self._write(*self._take()):
+            self._services.problems.record(lines_dropped())
 
 
 def note_dropped(count: int, reason: str) -> None:

@@ -19,12 +19,14 @@ from bleepstore import xml
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable, Refused
+from bleepstore.monitoring.failing_work import report_crash
 from bleepstore.storage import StorageFault
 from bleepstore.turns import in_turns
 from bleepstore.upkeep.reports.access_log_collector import note_dropped
 from bleepstore.upkeep.reports.access_log_files import Line, LogFiles, read
 from bleepstore.upkeep.reports.access_log_target import Target
 from bleepstore.upkeep.reports.refused_logs import RefusedLogs, full_name
+from bleepstore.upkeep.reports.report_problems import lines_dropped, show_refused_logs
 from bleepstore.xml.shapes import BucketLoggingStatus
 
 POLL_INTERVAL = 1.0
@@ -47,7 +49,7 @@ def delivery(files: LogFiles, interval: float) -> Callable[[Services], Awaitable
             if due:
                 next_time = now + interval
             try:
-                if due or seq != retried_at:  # a policy may have changed
+                if due or seq != retried_at or await work.lacks_refused_files():  # a policy may have changed
                     await work.retry_refused()
                     retried_at = seq
                 for path in await asyncio.to_thread(files.full, services.clock(), all=due):
@@ -57,6 +59,9 @@ def delivery(files: LogFiles, interval: float) -> Callable[[Services], Awaitable
                 if not failed:
                     log.warning("access logs cannot be written into their buckets, will try again: %s", error)
                 failed = True
+                report_crash(
+                    services, "access-log", error, ran=time.monotonic() - now, pause=POLL_INTERVAL, per="node"
+                )
             await asyncio.sleep(min(POLL_INTERVAL, interval))
 
     return run
@@ -70,8 +75,8 @@ class Delivery:
         self._refused = refused
         self._written = set[tuple[str, str]]()
         """Target and key of the objects that were written from files that still exist."""
-        self._refusals: dict[str, str] = {}
-        """Why lines wait, by target."""
+        self._refusals: dict[str, tuple[str, str]] = {}
+        """The owner of the lines that wait, and the reason, by target."""
         self._count = 0
         """Lines in the last file."""
 
@@ -88,10 +93,18 @@ class Delivery:
                     note_dropped(
                         dropped, "refused lines have the maximum size (half of bucket_logging.backlog)"
                     )
+                    self._services.problems.record(lines_dropped())
         await asyncio.to_thread(path.unlink)
         self._written.clear()
         self._count = len(lines)
-        self._report()
+        await self._report()
+
+    async def lacks_refused_files(self) -> bool:
+        """Whether an operator has deleted the refused lines of a target."""
+        if not self._refusals:
+            return False
+        oldest = [paths[0] for paths in self._refused.by_target().values()]
+        return not await asyncio.to_thread(lambda: all(path.exists() for path in oldest))
 
     async def retry_refused(self) -> None:
         """Write the refused files of each target, until it refuses one."""
@@ -106,7 +119,7 @@ class Delivery:
                 await asyncio.to_thread(self._refused.remove, path)
                 self._written.clear()
         if waiting:
-            self._report()
+            await self._report()
 
     async def _write(self, name: str, lines: Iterable[Line], target: Target) -> bool:
         """Write the lines of one target from the full file ``name``. Returns ``False`` if they must wait."""
@@ -125,21 +138,25 @@ class Delivery:
                 raise
             except Exception as error:
                 if isinstance(error, S3Error) and error.code == "AccessDenied":
-                    self._note_refusal(digest, f"the access log of {target.source} waits: {_reason(error)}")
+                    text = f"the access log of {target.source} waits: {_reason(error)}"
+                    self._note_refusal(digest, target.owner, text)
                     return False
                 note_dropped(len(texts), f"bucket {target.bucket} does not accept them: {_reason(error)}")
+                if await self._services.metadata.bucket(target.source):  # a deleted bucket needs no log
+                    self._services.problems.record(lines_dropped())
             self._written.add((digest, key))
         return True
 
-    def _note_refusal(self, digest: str, text: str) -> None:
-        if self._refusals.get(digest) != text:
+    def _note_refusal(self, digest: str, owner: str, text: str) -> None:
+        if self._refusals.get(digest) != (owner, text):
             log.warning("%s", text)
-        self._refusals[digest] = text
+        self._refusals[digest] = owner, text
 
-    def _report(self) -> None:
+    async def _report(self) -> None:
         waiting = self._refused.by_target()
-        self._refusals = {digest: text for digest, text in self._refusals.items() if digest in waiting}
-        text = next(iter(self._refusals.values()), f"{self._count} lines in the last file")
+        self._refusals = {digest: case for digest, case in self._refusals.items() if digest in waiting}
+        await show_refused_logs(self._services, self._refusals.values())
+        _, text = next(iter(self._refusals.values()), ("", f"{self._count} lines in the last file"))
         others = len(self._refusals) - 1
         self._services.report("access-log", f"{text} (and {others} other logs)" if others > 0 else text)
 

@@ -7,7 +7,6 @@ of a new configuration is due at the next midnight, so that tests and Terraform 
 
 from __future__ import annotations
 
-import asyncio
 import json
 import logging
 from typing import TYPE_CHECKING
@@ -15,8 +14,10 @@ from typing import TYPE_CHECKING
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataFull, MetadataUnavailable, Reason, Refused
 from bleepstore.metadata.commands import PutBucketDocument
+from bleepstore.monitoring.failing_work import is_outage
 from bleepstore.shares import Slots
 from bleepstore.upkeep.reports.account_rounds import for_each_bucket
+from bleepstore.upkeep.reports.report_problems import FailedReport, settings_of, show_failed, wait_for_change
 from bleepstore.xml.configuration_set import INVENTORY
 
 if TYPE_CHECKING:
@@ -42,8 +43,8 @@ def period_start(now: int, *, weekly: bool) -> int:
 
 class InventorySchedule:
     def __init__(self) -> None:
-        self._failed: dict[tuple[int, str], tuple[int, str]] = {}
-        """Time and reason of the last failure, by the id of the bucket and that of the configuration."""
+        self._failed: dict[tuple[int, str], FailedReport] = {}
+        """The last failure, by the id of the bucket and that of the configuration."""
         self._turn = Slots(1)
 
     async def run(self, services: Services) -> None:
@@ -53,7 +54,7 @@ class InventorySchedule:
             if state != checked or state[0] is None or self._failed:
                 await self.round(services)
                 checked = state
-            await asyncio.sleep(POLL_INTERVAL)
+            await wait_for_change(services, INVENTORY, self._failed.values(), POLL_INTERVAL)
 
     async def round(self, services: Services) -> int:
         """Write the reports that are due. Returns how many were written."""
@@ -66,6 +67,7 @@ class InventorySchedule:
 
         written = await for_each_bucket(services, INVENTORY, check)
         self._failed = {place: failure for place, failure in self._failed.items() if place[0] in found}
+        await show_failed(services, "inventory", self._failed.items())
         return written
 
     async def _check(self, services: Services, bucket: BucketRecord) -> int:
@@ -86,7 +88,7 @@ class InventorySchedule:
                 place = bucket.id, inventory.id
                 if reported[inventory.id] >= period_start(now, weekly=inventory.weekly):
                     self._failed.pop(place, None)
-                elif now >= self._failed.get(place, (0, ""))[0] + RETRY_INTERVAL:
+                elif await self._may_try(services, place, now):
                     started = services.clock()
                     if await self._write(services, bucket, inventory):
                         reported[inventory.id] = started
@@ -97,20 +99,34 @@ class InventorySchedule:
                 raise
         return written
 
+    async def _may_try(self, services: Services, place: tuple[int, str], now: int) -> bool:
+        failure = self._failed.get(place)
+        if failure is None or now >= failure.at + RETRY_INTERVAL:
+            return True
+        return await failure.has_new_settings(services, INVENTORY)
+
     async def _write(self, services: Services, bucket: BucketRecord, inventory: Inventory) -> bool:
         """Write a report. A failure is logged once, until its reason changes."""
         from bleepstore.upkeep.reports.inventory_report import ReportFailed, write_report
 
         name, place = f"{inventory.id} of {bucket.name}", (bucket.id, inventory.id)
+        settings = await settings_of(services, bucket.id, INVENTORY, inventory.destination)
         try:
             async with self._turn:
                 services.report("inventory", f"writing report {name}")
                 report = await write_report(services, bucket, inventory, is_scheduled=True)
         except (ReportFailed, MetadataBusy, MetadataFull, MetadataUnavailable) as error:
             reason = str(error)
-            if self._failed.get(place, (0, ""))[1] != reason:
+            if place not in self._failed or self._failed[place].reason != reason:
                 log.warning("cannot write inventory report %s, will try again: %s", name, reason)
-            self._failed[place] = services.clock(), reason
+            self._failed[place] = FailedReport(
+                services.clock(),
+                reason,
+                bucket,
+                inventory.destination,
+                settings,
+                is_outage(services, error.__cause__ or error),
+            )
             services.report("inventory", f"report {name} failed: {reason}")
             return False
         self._failed.pop(place, None)

@@ -1,0 +1,162 @@
+"""When failing tasks and sinks become problems, and when they stop being problems."""
+
+import asyncio
+from contextlib import asynccontextmanager
+
+import pytest
+from bleepstore.app.background import BackgroundRunner
+from bleepstore.events import EventSink
+from bleepstore.metadata import MetadataBusy, MetadataOutage
+from bleepstore.metadata.commands import FollowEvents, PutBucketDocument
+from bleepstore.monitoring import failing_work
+from bleepstore.monitoring.failing_work import MAX_ACCOUNTS, FailingWork, by_account
+from bleepstore.plugin import BackgroundTask
+from bleepstore.problems import MORE, Problem
+from bleepstore.upkeep import event_delivery
+from bleepstore.upkeep.event_delivery import deliver_events, delivery
+
+pytestmark = pytest.mark.anyio
+PATIENCE = int(failing_work.PATIENCE * 1000)
+
+
+class Sink(EventSink):
+    name = "index"
+
+    def __init__(self):
+        self.error = ConnectionError("token=secret")
+        self.released = asyncio.Event()
+        self.released.set()
+
+    async def deliver(self, events):
+        await self.released.wait()
+        if self.error:
+            raise self.error
+
+
+async def ids(services):
+    return [problem.id for problem in await FailingWork.of(services).problems()]
+
+
+async def until(condition):
+    async with asyncio.timeout(60):
+        while not await condition():
+            await asyncio.sleep(0.002)
+
+
+@asynccontextmanager
+async def running(services, task):
+    runner = BackgroundRunner([task], services, pause=0.001)
+    runner.start()
+    try:
+        yield
+    finally:
+        await runner.stop()
+
+
+async def test_task_that_keeps_failing_is_a_problem_until_it_runs(services, store, monkeypatch):
+    attempts = asyncio.Queue()
+
+    async def run(services):
+        error = await attempts.get()
+        attempts.task_done()
+        raise error
+
+    async def fail(times):
+        for _ in range(times):
+            attempts.put_nowait(ValueError("token=secret"))
+        await attempts.join()
+
+    async def is_mended():
+        return not await ids(services)
+
+    async with running(services, BackgroundTask(name="indexer", run=run)):
+        await fail(5)
+        assert await ids(services) == []
+        store.now += PATIENCE
+        await fail(1)
+        (problem,) = await FailingWork.of(services).problems()
+        assert (problem.id, "ValueError" in problem.text) == ("task-failing:indexer", True)
+        assert "secret" not in problem.text
+        monkeypatch.setattr(failing_work, "MAX_HOLD", 0.01)
+        await fail(1)
+        await until(is_mended)
+
+
+@pytest.mark.parametrize("error", [MetadataBusy(), ExceptionGroup("tasks", [MetadataOutage()])])
+async def test_outage_of_a_cluster_is_not_a_problem_of_a_task(services, store, error):
+    attempts = asyncio.Queue()
+
+    async def run(services):
+        store.now += PATIENCE
+        attempts.put_nowait(None)
+        raise error
+
+    async with running(services, BackgroundTask(name="indexer", run=run)):
+        for _ in range(5):
+            await attempts.get()
+        assert await ids(services) == []
+
+
+@pytest.fixture
+async def sink(store, bucket):
+    await store.apply(FollowEvents, sinks=("index",))
+    await store.put(bucket, "key")
+    return Sink()
+
+
+async def test_sink_that_keeps_failing_is_a_problem_until_it_accepts(services, store, sink):
+    await deliver_events(services, sink)
+    assert await ids(services) == []
+    store.now += PATIENCE
+    await deliver_events(services, sink)
+    assert await ids(services) == ["event-sink-failing:index"]
+    sink.error = None
+    await deliver_events(services, sink)
+    assert await ids(services) == []
+
+
+async def test_sink_that_hangs_is_a_problem(services, sink, monkeypatch):
+    monkeypatch.setattr(event_delivery, "SLOW_DELIVERY", 0)
+    monkeypatch.setattr(failing_work, "PATIENCE", 0)
+    sink.error = None
+    sink.released.clear()
+    delivering = asyncio.create_task(deliver_events(services, sink))
+    await until(lambda: ids(services))
+    sink.released.set()
+    assert (await delivering, await ids(services)) == (1, [])
+
+
+async def test_waiting_events_of_a_removed_sink_are_a_loss(services, sink):
+    async def is_removed():
+        return not await services.metadata.event_backlogs()
+
+    async with running(services, delivery(())):
+        await until(is_removed)
+    assert [(one.id, one.is_loss) for one in services.problems.recorded()] == [("events-dropped:index", True)]
+
+
+@pytest.mark.parametrize(("name", "is_loss"), [("jobs", True), ("other", False)])
+async def test_expired_events_of_a_removed_target_are_a_loss_if_a_rule_named_it(
+    services, store, bucket, name, is_loss
+):
+    async def is_removed():
+        return not await services.metadata.event_backlogs()
+
+    await store.apply(FollowEvents, sinks=("notifications.jobs",), followers=("notifications.jobs",))
+    rules = f"<Queue>arn:bleepstore:sqs::{name}:webhook</Queue>".encode()
+    await store.apply(PutBucketDocument, bucket=bucket.id, name="notification", body=rules)
+    await store.put(bucket, "key")
+    store.now += 8 * 24 * 3600 * 1000
+    async with running(services, delivery(())):
+        await until(is_removed)
+    assert bool(services.problems.recorded("events-dropped")) == is_loss
+
+
+async def test_many_accounts_share_one_problem(services):
+    def problem(subject, text):
+        return Problem(kind="test", subject=subject, severity="warning", text=text, remedy="")
+
+    cases = [(f"{account:03}", f"case\n{n}") for account in range(100) for n in range(10)]
+    problems = by_account(services, cases, problem)
+    assert (len(problems), problems[-1].subject) == (MAX_ACCOUNTS + 1, MORE)
+    assert problems[0].text == "case 0; case 1; case 2; and 7 more"
