@@ -67,7 +67,7 @@ async def test_metrics_contain_requests_buckets_and_disks(tmp_path: Path) -> Non
     assert value(page, f"bleepstore_sent_bytes_total{put}") == pytest.approx(2 * len(refused.content), abs=9)
     assert value(page, f"bleepstore_request_duration_seconds_count{put}") == 2
     assert value(page, 'bleepstore_bucket_objects{bucket="images"}') == 0
-    assert value(page, 'bleepstore_bucket_max_objects{bucket="images"}') == 8
+    assert value(page, 'bleepstore_bucket_max_objects{bucket="images"}') == 7
     assert value(page, "bleepstore_storage_disk_free_bytes") > 0
     assert value(page, "bleepstore_metadata_queued_commands") >= 0  # the start may still write
 
@@ -170,7 +170,7 @@ async def test_dashboard_and_alerts_use_only_existing_metrics(tmp_path: Path) ->
     dashboard = json.loads((EXAMPLES / "grafana-dashboard.json").read_text())
     queries = [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
     (group,) = yaml.safe_load((EXAMPLES / "alerts.yaml").read_text())["groups"]
-    assert len({rule["alert"] for rule in group["rules"]}) == 7
+    assert len({rule["alert"] for rule in group["rules"]}) == 8
     rules = [rule["expr"] for rule in group["rules"]]
     for query in (*queries, *rules):
         assert set(NAME.findall(query)) <= known, query
