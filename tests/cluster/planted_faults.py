@@ -11,7 +11,7 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import Refused
 from bleepstore.metadata.commands import Command, CommitObject
 from bleepstore.plugin import hookimpl
-from bleepstore_metadata_raft.files.repair import Repair
+from bleepstore_metadata_raft.files import repair_schedule
 from bleepstore_metadata_raft.in_service import Service
 from bleepstore_metadata_raft.log_entry import Entry
 from bleepstore_metadata_raft.replica import Applied, Replica
@@ -50,8 +50,7 @@ def forgotten_writes() -> None:
 
 def quick_repair() -> None:
     """No fault: rounds of repair follow each other at once, so that a test need not wait for them."""
-    assert Repair.__init__.__kwdefaults__ is not None
-    Repair.__init__.__kwdefaults__["pause"] = 1.0
+    repair_schedule.PAUSES, repair_schedule.MAX_PAUSE = (1.0, 1.0), 1.0
 
 
 FAULTS: dict[str, Callable[[], None]] = {

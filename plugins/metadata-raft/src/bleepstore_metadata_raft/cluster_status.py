@@ -42,6 +42,8 @@ async def own_status(writer: LogWriter, log: Log, membership: Membership) -> Ans
             {"id": member.id, "address": member.address, "in_service": membership.in_service(member.id)}
             for member in membership.members
         ],
+        # Not in ``members``: older releases fail on an unknown value there.
+        "draining": sorted(membership.draining),
         "log": replicated,
     }
 
@@ -60,6 +62,8 @@ class NodeStatus:
     """Index of its last applied entry."""
     refusal: str = ""
     """The reason why it refuses writes."""
+    draining: bool = False
+    """It moves or has moved its files to the other nodes."""
 
     @property
     def member(self) -> Member:
@@ -128,8 +132,13 @@ async def cluster_status(client: Client, known: Sequence[Member]) -> ClusterStat
     if not answers:
         raise faults[0] if faults else Unavailable("no other node is known")
     own = ("id", "address", "in_service", "version", "applied", "refusal")
+    current = [answer for answer in answers.values() if answer["in_service"]] or answers.values()
+    draining = {id for answer in current for id in answer.get("draining", ())}
     nodes = [
-        NodeStatus(**{name: answers[id][name] for name in own} if id in answers else members[id])
+        NodeStatus(
+            **{name: answers[id][name] for name in own} if id in answers else members[id],
+            draining=id in draining,
+        )
         for id in sorted(answers.keys() | members.keys())
     ]
     return ClusterStatus(nodes=nodes, log=next((a["log"] for a in answers.values() if a["log"]), None))

@@ -40,7 +40,14 @@ from bleepstore_metadata_raft.log_retention import Retention
 from bleepstore_metadata_raft.membership import Member, Membership
 from bleepstore_metadata_raft.metadata_copy import fetch_copy, read_copy, remove_copies
 from bleepstore_metadata_raft.node_discovery import Discovery
-from bleepstore_metadata_raft.node_identity import REMOVED, Identity, identity, identity_path, removal_path
+from bleepstore_metadata_raft.node_identity import (
+    REMOVED,
+    Identity,
+    drain_path,
+    identity,
+    identity_path,
+    removal_path,
+)
 from bleepstore_metadata_raft.replica import CLUSTER, DIVERGED, NODE, Replica
 from bleepstore_metadata_raft.roster import Roster
 from bleepstore_metadata_raft.settings import ClusterSettings
@@ -85,7 +92,7 @@ class RaftEngine(SqliteEngine):
         self._log: Log | None = None
         self._roster = Roster()
         """The roster of the replica. If another process follows the log, it is read from the database."""
-        self._last_membership: tuple[int, frozenset[str], list[str]] | None = None
+        self._last_membership: tuple[object, ...] | None = None
         self._garbage: GarbageProgress | None = None
         self._log_bytes = cluster.log_bytes
         self._retention: Retention | None = None
@@ -208,7 +215,8 @@ class RaftEngine(SqliteEngine):
 
     def _update_membership(self, roster: Roster) -> None:
         # If a node returns before it was taken out of service, maybe only its address has changed.
-        news = roster.number, roster.serving, [member.address for member in roster.members.values()]
+        addresses = [member.address for member in roster.members.values()]
+        news = roster.number, roster.serving, roster.draining, addresses
         if news == self._last_membership:
             return
         if self._last_membership is None or self._last_membership[0] != roster.number:
@@ -216,7 +224,9 @@ class RaftEngine(SqliteEngine):
             self._next_sync = 0.0
         self._last_membership = news
         members = [Member(name, member.address) for name, member in roster.members.items()]
-        self.membership.update(members, roster.number, roster.members.keys() - roster.serving)
+        self.membership.update(
+            members, roster.number, roster.members.keys() - roster.serving, roster.draining
+        )
 
     async def check(self) -> None:
         """Raises MetadataUnavailable if clients should use another node."""
@@ -344,10 +354,16 @@ class RaftEngine(SqliteEngine):
         return read_copy(self._path)
 
     def _report(self) -> Mapping[str, int]:
+        draining = {"draining": 1} if drain_path(self._path).exists() else {}
         if self._garbage is None:
-            return {}
+            return draining
         durable = 0 if self._retention is None else self._retention.durable
-        return {"reading": self._horizon.oldest(), "removed": self._garbage.seq, "durable": durable}
+        return {
+            "reading": self._horizon.oldest(),
+            "removed": self._garbage.seq,
+            "durable": durable,
+            **draining,
+        }
 
     async def garbage(self, limit: int, *, after: tuple[int, str] = (0, "")) -> Sequence[Garbage]:
         """Garbage that no node reads any more, and whose copies this node has not deleted yet."""

@@ -29,6 +29,8 @@ class Membership:
         """All members by id, including those that are out of service."""
         self.number = 0
         """Index of the log entry that last changed :attr:`members`. 0: they come from the configuration."""
+        self.draining: frozenset[str] = frozenset()
+        """The members that move their files to the others."""
         self._out: frozenset[str] = frozenset()
         self._news = asyncio.Event()
 
@@ -42,6 +44,11 @@ class Membership:
         """All members except this node."""
         return [member for member in self.members if member.id != self.me.id]
 
+    @property
+    def layout(self) -> tuple[int, frozenset[str]]:
+        """A value that changes whenever files get other holders."""
+        return self.number, self.draining
+
     def in_service(self, member: str) -> bool:
         """Whether a node is a member and was not taken out of service."""
         return member not in self._out and any(known.id == member for known in self.members)
@@ -54,14 +61,16 @@ class Membership:
         self.members = tuple(sorted({me, *(known for known in self.members if known.id != self.me.id)}))
         self.me = me
 
-    def update(self, members: Iterable[Member], number: int, out: Collection[str]) -> None:
+    def update(
+        self, members: Iterable[Member], number: int, out: Collection[str], draining: Collection[str] = ()
+    ) -> None:
         """Apply the state of the log. ``out``: ids of the members that are out of service."""
-        after = tuple(sorted(members)), number, frozenset(out)
-        if after != (self.members, self.number, self._out):
-            self.members, self.number, self._out = after
+        after = tuple(sorted(members)), number, frozenset(out), frozenset(draining)
+        if after != (self.members, self.number, self._out, self.draining):
+            self.members, self.number, self._out, self.draining = after
             self._news.set()
             self._news = asyncio.Event()
 
     async def changed(self) -> None:
-        """Wait until the members change, or which of them are in service."""
+        """Wait until the members change, or which of them are in service or drained."""
         await self._news.wait()

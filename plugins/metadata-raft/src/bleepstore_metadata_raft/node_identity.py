@@ -35,7 +35,7 @@ class Identity:
     """Created at the first start, and stored next to the database."""
 
     id: str
-    """Name for operators: ``cluster.node_id``, or the host name and four digits."""
+    """Name for operators: ``cluster.node_id``, or the host name and six digits."""
     disk: str
     """Random text that distinguishes disks whose nodes have the same id."""
 
@@ -54,11 +54,16 @@ def removal_path(database: Path) -> Path:
     return database.with_name(f"{database.name}-removed")
 
 
+def drain_path(database: Path) -> Path:
+    """While this file exists, the heartbeats of the node say that it is drained."""
+    return database.with_name(f"{database.name}-draining")
+
+
 def identity(path: Path, node_id: str) -> Identity:
     """The identity in the file ``path``, which the first call creates. Raises OSError."""
     if not path.exists():
         host = _UNFIT.sub("-", socket.gethostname())
-        _keep(path, node_id or f"{host}-{secrets.randbelow(10_000):04}")
+        _keep(path, node_id or f"{host}-{secrets.randbelow(1_000_000):06}")
     return Identity(*path.read_text().split())
 
 

@@ -24,6 +24,7 @@ ACTIONS = {
     "dev": "run a cluster on this machine until Ctrl-C",
     "status": "show the state and the problems of the nodes and of their log",
     "join": "prepare this machine to join the cluster or to replace a dead node",
+    "drain": "move the files of a running node to the other nodes",
     "remove": "remove a node that will not return",
     "export": "copy everything into the data directory of a single server",
     "leave": "continue with the data of one node if most nodes are lost",
@@ -90,12 +91,14 @@ class RaftPlugin:
         """The checks of this node's place in the cluster."""
         if context.settings.metadata.engine != self.name:
             return ()
+        from bleepstore_metadata_raft.files.tasks import file_problems
         from bleepstore_metadata_raft.internal_http.tls import certificate_check
         from bleepstore_metadata_raft.node_problems import LogCopies, service_problems
 
         checks = [
             ProblemCheck(name="service of the node", run=service_problems),
             ProblemCheck(name="copies of the log", run=LogCopies().problems),
+            ProblemCheck(name="copies of files", run=file_problems),
         ]
         if (certificate := context.settings.sections["cluster"].tls.certificate) is not None:
             checks.append(certificate_check(certificate))

@@ -39,6 +39,8 @@ class Roster:
         """Index of the last entry that added or removed a member."""
         self.serving: frozenset[str] = frozenset()
         """The nodes in service."""
+        self.draining: frozenset[str] = frozenset()
+        """The members whose last heartbeat says that they are drained. Older releases ignore it."""
         self.chosen = ""
         """The node that runs the tasks for the whole store: the first one in service by name."""
         self.choice = 0
@@ -48,6 +50,7 @@ class Roster:
         """Restore the state from a value of :meth:`dump`."""
         self.members = {name: MemberState(**member) for name, member in dumped["members"].items()}
         self.number = dumped["number"]
+        self.draining = frozenset(dumped.get("draining", ()))
         self.chosen, self.choice = dumped.get("choice", ("", 0))
         self._count()
 
@@ -60,6 +63,7 @@ class Roster:
             "members": {name: asdict(member) for name, member in self.members.items()},
             "number": self.number,
             "choice": (self.chosen, self.choice),
+            "draining": sorted(self.draining),
         }
 
     def apply(self, index: int, note: Mapping[str, Any]) -> bool:
@@ -84,6 +88,7 @@ class Roster:
         member.beats = [index, *member.beats[: WITNESS_BEATS - 1]]
         member.reading, member.removed = note.get("reading", 0), note.get("removed", 0)
         member.durable, member.level = note.get("durable", 0), note.get("level", 1)
+        self.draining = self.draining | {node} if note.get("draining") else self.draining - {node}
         return True
 
     def reading(self, besides: str) -> int:
@@ -133,6 +138,7 @@ class Roster:
         if self.members.pop(node, None) is None:
             return False
         self.number = index
+        self.draining -= {node}
         self._count()
         return True
 

@@ -47,7 +47,7 @@ class ClusterSettings:
         "with several addresses. 'gossip': it contains some of the nodes, of which one must answer.",
     )
     node_id: str = setting(
-        "", "Name of this node for operators. Default: the host name and four digits, chosen once."
+        "", "Name of this node for operators. Default: the host name and six digits, chosen once."
     )
     secret: Secret = setting(
         lambda: Secret(""), "Shared secret of all nodes, with which they authenticate to each other."

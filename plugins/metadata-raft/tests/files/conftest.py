@@ -7,10 +7,13 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.storage import Blob, StorageBackend
-from bleepstore.testing.storage import STORE
+from bleepstore.testing.metadata import Store
+from bleepstore.testing.storage import STORE, random_bytes
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_metadata_raft.files.blob_requests import BlobRequests
+from bleepstore_metadata_raft.files.copy_notes import CopyNotes
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.internal_http.server import InternalServer
@@ -41,12 +44,14 @@ class Node:
         self.membership = Membership(Member(id, "127.0.0.1:0"))
         self.disk = LocalBackend(root, durable=False, token=id)
         self.files = self.backend()
-        self.server = InternalServer(id, SECRET, BlobRequests(self.files).routes, server_context(self.tls))
+        self.routes = dict(BlobRequests(self.files).routes)
+        self.server = InternalServer(id, SECRET, self.routes, server_context(self.tls))
         self._open = contextlib.AsyncExitStack()
 
     def backend(self, disk: StorageBackend | None = None) -> SpreadBackend:
         client = Client(self.membership, SECRET, client_context(self.tls))
-        return SpreadBackend(disk or self.disk, client, replicas=self.replicas, sync=self.sync)
+        notes = CopyNotes(self.root.with_name(f"{self.id}-copies"))
+        return SpreadBackend(disk or self.disk, client, notes, replicas=self.replicas, sync=self.sync)
 
     async def listen(self) -> None:
         port = await self._open.enter_async_context(self.server.listen(self.membership.me.address))
@@ -85,12 +90,12 @@ class Cluster:
             await node.listen()
         self.tell()
 
-    def tell(self, *, out: tuple[str, ...] = ()) -> None:
+    def tell(self, *, out: tuple[str, ...] = (), draining: tuple[str, ...] = ()) -> None:
         """Set the members and the nodes out of service on all nodes, as an entry of the log does."""
         self._number += 1
         members = [node.membership.me for node in self.nodes.values()]
         for node in self.nodes.values():
-            node.membership.update(members, self._number, out)
+            node.membership.update(members, self._number, out, draining)
 
     def remove(self, id: str) -> Node:
         """Remove a member. Its disk is unchanged."""
@@ -150,3 +155,33 @@ def read() -> Callable[..., Awaitable[bytes]]:
             await reader.close()
 
     return read
+
+
+@pytest.fixture
+async def store(tmp_path) -> AsyncIterator[Store]:
+    """Metadata that all nodes share."""
+    store = Store(lambda: SqliteEngine(tmp_path / "metadata.db", durable=False, token="one"))
+    await store.open()
+    yield store
+    await store.close()
+
+
+@pytest.fixture
+async def fill(store, cluster, put):
+    """Write objects through all nodes in turn, and return their blobs."""
+    bucket = await store.make_bucket()
+
+    async def fill(count: int = 12) -> list[Blob]:
+        blobs = []
+        for number in range(count):
+            blob = await put(cluster["abc"[number % 3]], random_bytes(1000 + number))
+            await store.put(bucket, f"key-{number}", blob=blob.name, size=blob.size)
+            blobs.append(blob)
+        return blobs
+
+    return fill
+
+
+def at_home(cluster: Cluster, blobs: list[Blob]) -> bool:
+    placement = next(iter(cluster.nodes.values())).files.copies.placement
+    return all(cluster.having(blob) == set(placement.holders(blob.name)) for blob in blobs)

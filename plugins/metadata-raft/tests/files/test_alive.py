@@ -8,6 +8,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from bleepstore.problems import Problems
 from bleepstore.settings import Settings
 from bleepstore.testing.memory import MemoryBackend
 from bleepstore_metadata_raft import engine as room
@@ -29,7 +30,9 @@ async def node(folder: Any, log: Any) -> AsyncIterator[RaftEngine]:
     engine._log = log
     await engine.start()
     settings = Settings(sections={"cluster": cluster})
-    services: Any = SimpleNamespace(metadata=engine, storage=MemoryBackend(), settings=settings)
+    services: Any = SimpleNamespace(
+        metadata=engine, storage=MemoryBackend(), settings=settings, problems=Problems(), shared={}
+    )
     serving = asyncio.create_task(serve(services))
     try:
         yield engine

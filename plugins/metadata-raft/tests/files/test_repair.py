@@ -2,44 +2,16 @@
 
 import asyncio
 import shutil
-from collections.abc import AsyncIterator
 
 import pytest
-from bleepstore.sqlite.engine import SqliteEngine
-from bleepstore.storage import Blob
 from bleepstore.testing.metadata import Store
-from bleepstore.testing.storage import random_bytes
 from bleepstore_metadata_raft.files import repair as room
 from bleepstore_metadata_raft.files.repair import Repair
+from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
 
-from .conftest import Cluster
+from .conftest import Cluster, at_home
 
 pytestmark = pytest.mark.anyio
-
-
-@pytest.fixture
-async def store(tmp_path) -> AsyncIterator[Store]:
-    """Metadata that all nodes share."""
-    store = Store(lambda: SqliteEngine(tmp_path / "metadata.db", durable=False, token="one"))
-    await store.open()
-    yield store
-    await store.close()
-
-
-@pytest.fixture
-async def fill(store, cluster, put):
-    """Write objects through all nodes in turn, and return their blobs."""
-    bucket = await store.make_bucket()
-
-    async def fill(count: int = 12) -> list[Blob]:
-        blobs = []
-        for number in range(count):
-            blob = await put(cluster["abc"[number % 3]], random_bytes(1000 + number))
-            await store.put(bucket, f"key-{number}", blob=blob.name, size=blob.size)
-            blobs.append(blob)
-        return blobs
-
-    return fill
 
 
 async def repair(cluster: Cluster, store: Store) -> dict[str, tuple[int, int, int]]:
@@ -50,11 +22,6 @@ async def repair(cluster: Cluster, store: Store) -> dict[str, tuple[int, int, in
         await work.round()
         did[id] = (work.fetched, work.let_go, work.failed)
     return did
-
-
-def at_home(cluster: Cluster, blobs: list[Blob]) -> bool:
-    placement = next(iter(cluster.nodes.values())).files.copies.placement
-    return all(cluster.having(blob) == set(placement.holders(blob.name)) for blob in blobs)
 
 
 async def test_repair_changes_nothing_if_all_copies_are_in_place(cluster, store, fill):
@@ -165,7 +132,7 @@ async def test_file_without_object_is_moved_to_trash_if_no_node_has_it_in_flight
 
 async def test_repair_runs_after_each_change_of_nodes_in_service(cluster, store, fill):
     blob = next(blob for blob in await fill() if "a" in cluster.having(blob))
-    work = asyncio.create_task(Repair(cluster["a"].files, store.engine, pause=0.001).run())
+    work = asyncio.create_task(RepairSchedule(cluster["a"].files, store.engine).run())
     for out in ("b",), ():
         cluster["a"].path(blob).unlink()
         cluster.tell(out=out)
@@ -199,10 +166,9 @@ async def test_repair_on_node_that_is_not_a_member_changes_nothing(cluster, stor
     assert len(blobs) > len(names) > 0
 
 
-async def test_files_of_a_removed_node_get_their_second_copy_at_once(cluster, store, fill, monkeypatch):
-    monkeypatch.setattr(room, "SETTLING", 0)
+async def test_files_of_a_removed_node_get_their_second_copy_at_once(cluster, store, fill):
     blobs = await fill()
-    works = [Repair(cluster[id].files, store.engine, pause=3600) for id in "ab"]
+    works = [RepairSchedule(cluster[id].files, store.engine) for id in "ab"]
     rounds = [asyncio.create_task(work.run()) for work in works]
     await asyncio.sleep(0.1)  # let the first rounds end
     gone = cluster.remove("c")

@@ -101,10 +101,11 @@ _shtab_bleepstore_batch_commands() {
 _shtab_bleepstore_cluster_commands() {
   local _commands=(
     dev:'Run a cluster on this machine until Ctrl-C.'
+    drain:'Move the files of a running node to the other nodes, and wait until they have all of them. The node continues to answer clients, and keeps no new files. The drain continues if you interrupt this command or restart the node. Afterwards stop the node, and run `bleepstore cluster remove`.'
     export:'Copy all data of the running cluster into DIR, a new directory. A single server can use it: `bleepstore serve DIR`, with `metadata.engine: sqlite`. The cluster continues to work, but the copy may lack what is written after the start of this command.'
     join:'Run this on the new machine, with its configuration. It checks that the cluster answers and accepts the node, and creates the node'"'"'s id. Then run `bleepstore serve` with the same arguments to join. A node that was removed can return in the same way, and keeps its data.'
     leave:'Use this if most nodes are lost permanently, and the others refuse writes. It changes the data of a stopped node, so that a single server can use it with `metadata.engine: sqlite`, or a new cluster can start with it. The data consists of all metadata that this node has applied, all small objects, and the files on this node. While most nodes work, use `bleepstore cluster export`.'
-    remove:'Remove a node that is stopped and whose disk will not return. The other nodes create new copies of its files, and no longer keep records of deleted files for it. To add the node again, run `bleepstore cluster join` on its machine.'
+    remove:'Remove a node that is stopped and whose disk will not return. The other nodes create new copies of its files, and no longer keep records of deleted files for it. The command refuses if a file has no copy on the other nodes that answer. To add the node again, run `bleepstore cluster join` on its machine.'
     status:'Ask the nodes in the configuration for the state of all nodes. Exit code 1: a node has a problem or is out of service, or the log has no majority. Exit code 2: no node answers.'
   )
   _describe 'bleepstore cluster commands' _commands
@@ -639,6 +640,18 @@ _shtab_bleepstore_cluster_dev_options=(
 # guard to ensure default positional specs are added only once per session
 _shtab_bleepstore_cluster_dev_defaults_added=0
 
+_shtab_bleepstore_cluster_drain_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  "--no-wait[return when the drain has begun]"
+  "--undo[end the drain\: the node gets its files back]"
+  ":data directory (default\: .\/bleepstore-data):_files -/"
+  ":id or address of the node, see \`bleepstore cluster status\`:"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_cluster_drain_defaults_added=0
+
 _shtab_bleepstore_cluster_export_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
@@ -652,6 +665,7 @@ _shtab_bleepstore_cluster_join_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--replace[also remove the node OLD, which must be stopped and must not return]:OLD:"
+  "--force[with --replace\: remove the node even if files lose their last copy]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
 )
 
@@ -670,6 +684,7 @@ _shtab_bleepstore_cluster_leave_defaults_added=0
 _shtab_bleepstore_cluster_remove_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  "--force[remove the node even if files lose their last copy]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
   ":id or address of the node, see \`bleepstore cluster status\`:"
 )
@@ -1388,6 +1403,7 @@ _shtab_bleepstore_cluster() {
       curcontext="${curcontext%:*:*}:_shtab_bleepstore_cluster-$line[1]:"
       case $line[1] in
         dev) _arguments -C -s $_shtab_bleepstore_cluster_dev_options ;;
+        drain) _arguments -C -s $_shtab_bleepstore_cluster_drain_options ;;
         export) _arguments -C -s $_shtab_bleepstore_cluster_export_options ;;
         join) _arguments -C -s $_shtab_bleepstore_cluster_join_options ;;
         leave) _arguments -C -s $_shtab_bleepstore_cluster_leave_options ;;

@@ -11,7 +11,7 @@ from bleepstore.settings import Settings
 from bleepstore.storage import StorageFault
 from bleepstore.terminal import CommandFailed
 
-from bleepstore_metadata_raft.cluster_status import ClusterStatus, cluster_status
+from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus, cluster_status
 from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.internal_http.tls import client_context
 from bleepstore_metadata_raft.membership import Member, Membership
@@ -51,6 +51,14 @@ def warnings(status: ClusterStatus, settings: Settings) -> list[str]:
     """Warnings for operators who are about to stop a node."""
     sync = settings.storage.sync if settings.storage.backend == "local" else 1
     return [] if status.spare(sync) else [NO_SPARE]
+
+
+def find_node(status: ClusterStatus, name: str) -> NodeStatus:
+    """The member with this id or address. Raises CommandFailed."""
+    for node in status.nodes:
+        if name in (node.id, node.address):
+            return node
+    raise CommandFailed(f"{name}: is not a member; members are {', '.join(node.id for node in status.nodes)}")
 
 
 async def status_of(client: Client, known: Sequence[Member]) -> ClusterStatus:

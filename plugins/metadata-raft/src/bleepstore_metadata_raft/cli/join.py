@@ -12,7 +12,7 @@ from bleepstore.terminal import DONE, CommandFailed, print_result
 
 from bleepstore_metadata_raft.cli.cluster_client import client_of, status_in_service
 from bleepstore_metadata_raft.cli.leave import stopped_node
-from bleepstore_metadata_raft.cli.remove import remove
+from bleepstore_metadata_raft.cli.remove import FORCE, remove
 from bleepstore_metadata_raft.cluster_status import NodeStatus
 from bleepstore_metadata_raft.node_identity import identity, identity_path, renew
 
@@ -25,6 +25,7 @@ def configure(parser: ArgumentParser) -> None:
     )
     text = "also remove the node OLD, which must be stopped and must not return"
     parser.add_argument("--replace", metavar="OLD", help=text)
+    parser.add_argument("--force", action="store_true", help=f"with --replace: {FORCE}")
 
 
 def run(options: Namespace) -> int:
@@ -33,7 +34,7 @@ def run(options: Namespace) -> int:
     asyncio.run(_check(settings, options.replace))
     path = settings.sections["metadata.raft"].path
     if options.replace is not None:
-        print_result(f"{asyncio.run(remove(settings, options.replace))}: removed")
+        print_result(f"{asyncio.run(remove(settings, options.replace, force=options.force))}: removed")
     if path.exists():
         with stopped_node(path):
             created = renew(identity_path(path))

@@ -18,7 +18,7 @@ from bleepstore.sqlite.copying import leave_cluster
 from bleepstore.terminal import DONE, CommandFailed, print_result
 
 from bleepstore_metadata_raft.cli.cluster_client import check_engine
-from bleepstore_metadata_raft.node_identity import identity_path, removal_path
+from bleepstore_metadata_raft.node_identity import drain_path, identity_path, removal_path
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -56,7 +56,7 @@ def leave(database: Path) -> None:
 def stopped_node(database: Path) -> Iterator[None]:
     """Change a node's data while no server uses it, then remove what ties it to its old membership.
 
-    That is its copy of the log, and the file that keeps a removed node from starting. Raises CommandFailed
+    That is its copy of the log, and the files that mark it as removed or drained. Raises CommandFailed
     while a server runs.
     """
     role = directory_locks.take_role(database.with_name(f"{database.name}-writer"))
@@ -66,5 +66,6 @@ def stopped_node(database: Path) -> Iterator[None]:
         yield
         shutil.rmtree(database.with_name(f"{database.name}-log"), ignore_errors=True)
         removal_path(database).unlink(missing_ok=True)
+        drain_path(database).unlink(missing_ok=True)
     finally:
         directory_locks.release(role)

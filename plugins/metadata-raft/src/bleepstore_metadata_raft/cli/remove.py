@@ -5,62 +5,88 @@ from __future__ import annotations
 import asyncio
 import time
 from argparse import ArgumentParser, Namespace
+from urllib.parse import urlencode
 
 from bleepstore.settings import Settings
 from bleepstore.storage import Unavailable
-from bleepstore.terminal import DONE, CommandFailed, print_result
+from bleepstore.terminal import DONE, CommandFailed, print_error, print_result
 
 from bleepstore_metadata_raft.cli.cluster_client import (
     SERVICE_TIMEOUT,
     client_of,
+    find_node,
     status_in_service,
     status_of,
     warnings,
 )
+from bleepstore_metadata_raft.cluster_status import ClusterStatus
+from bleepstore_metadata_raft.internal_http.client import Client
+from bleepstore_metadata_raft.internal_http.faults import OtherRelease
+
+FORCE = "remove the node even if files lose their last copy"
+UNCHECKED = "no node in service has a release that can check whether files lose their last copy"
 
 
 def configure(parser: ArgumentParser) -> None:
     parser.description = (
         "Remove a node that is stopped and whose disk will not return. The other nodes create new copies of "
-        "its files, and no longer keep records of deleted files for it. To add the node again, run "
-        "`bleepstore cluster join` on its machine."
+        "its files, and no longer keep records of deleted files for it. The command refuses if a file has no "
+        "copy on the other nodes that answer. To add the node again, run `bleepstore cluster join` on "
+        "its machine."
     )
     parser.add_argument(
         "node", metavar="NODE", help="id or address of the node, see `bleepstore cluster status`"
     )
+    parser.add_argument("--force", action="store_true", help=FORCE)
 
 
 def run(options: Namespace) -> int:
     """Raises CommandFailed."""
-    print_result(*asyncio.run(_remove(options.settings, options.node)))
+    print_result(*asyncio.run(_remove(options.settings, options.node, force=options.force)))
     return DONE
 
 
-async def _remove(settings: Settings, name: str) -> list[str]:
+async def _remove(settings: Settings, name: str, *, force: bool) -> list[str]:
     """Remove a member, and return lines for the operator."""
-    removed = await remove(settings, name)
+    removed = await remove(settings, name, force=force)
     with client_of(settings) as (client, known):
         return [f"{removed}: removed", *warnings(await status_of(client, known), settings)]
 
 
-async def remove(settings: Settings, name: str) -> str:
+async def remove(settings: Settings, name: str, *, force: bool) -> str:
     """Remove a member by id or address, and return its id. Raises CommandFailed."""
     with client_of(settings) as (client, known):
         status = await status_in_service(client, known)
-        nodes = status.nodes
-        member = next((node for node in nodes if name in (node.id, node.address)), None)
-        if member is None:
-            raise CommandFailed(
-                f"{name}: is not a member; members are {', '.join(node.id for node in nodes)}"
-            )
+        member = find_node(status, name)
         if member.version:
             raise CommandFailed(f"{member.id}: runs at {member.address}; stop it first")
-        end = time.monotonic() + SERVICE_TIMEOUT
+        end, may_remove = time.monotonic() + SERVICE_TIMEOUT, force
         while True:
             try:
+                if not may_remove:
+                    await _check_last_copies(client, status, member.id)
+                    end, may_remove = time.monotonic() + SERVICE_TIMEOUT, True
                 await client.ask(status.serving[0], "DELETE", f"/members/{member.id}")
                 return member.id
             except Unavailable:  # an election has begun, or that node has also stopped
                 if time.monotonic() > end:
                     raise
             status = await status_in_service(client, known)
+
+
+async def _check_last_copies(client: Client, status: ClusterStatus, id: str) -> None:
+    """Raises CommandFailed if a file has no copy on the other nodes, and StorageFault."""
+    for node in status.serving:
+        try:
+            answer = await client.ask(node, "GET", f"/last-copies?{urlencode({'member': id})}")
+        except OtherRelease:
+            continue
+        if answer["files"]:
+            silent = f" that answers ({', '.join(answer['silent'])} did not)" if answer["silent"] else ""
+            raise CommandFailed(
+                f"{id}: may have the last copy of {answer['files']} files, which are on no other "
+                f"node{silent}; start it and run `bleepstore cluster drain {id}`, or give these files up "
+                "with --force"
+            )
+        return
+    print_error(UNCHECKED)

@@ -63,7 +63,9 @@ def describe(status: ClusterStatus) -> list[str]:
     rows = [("NODE", "ADDRESS", "STATE", "BEHIND", "VERSION")]
     for node in status.nodes:
         behind = f"{last - node.applied} entries" if node.version else ""
-        rows.append((node.id, node.address, _state(node), behind, node.version))
+        rows.append(
+            (node.id, node.address, _state(node) + ", no new files" * node.draining, behind, node.version)
+        )
     return [
         *table(rows),
         *(f"{node.id}: {node.refusal}" for node in status.nodes if node.refusal),

@@ -6,18 +6,17 @@
 | `GET /labels/NAME` | return the label of a copy in hex, or nothing |
 | `GET /blobs/NAME?size=&start=&length=` | return a range, after checking all of its blocks |
 | `DELETE /blobs/NAME` | delete a copy that belongs to no object |
-| `POST /held` | return which of these blobs this node has, and keeps while the members do not change |
+| `POST /held` | return which of these blobs this node keeps for these members, or with `any`: has now |
 | `GET /in-flight` | return the names of writes that are not committed yet |
 | `GET /at-work` | return those of them that a living process writes |
 """
 
 from __future__ import annotations
 
-import contextlib
 import re
 from collections.abc import AsyncIterator
 
-from bleepstore.storage import Blob, BlobReader, StorageFault, Unavailable
+from bleepstore.storage import Blob, BlobReader, Unavailable
 
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.internal_http.server import Answer, Incoming, Routes, as_json
@@ -62,19 +61,19 @@ class BlobRequests:
 
     async def _delete(self, incoming: Incoming) -> Answer:
         async with self._backend.locked(_name(incoming.name)):  # its PUT may still be under way
-            await self._disk.delete(incoming.name)
+            await self._backend.delete_copy(incoming.name)
         return b""
 
     async def _held(self, incoming: Incoming) -> Answer:
         question = await incoming.question()
-        if question["members"] != self._backend.membership.number:
+        is_promise = not question.get("any")
+        if is_promise and question["members"] != self._backend.membership.number:
             raise Unavailable("this node has another list of members")
-        held = []
-        for name, size in question["blobs"]:
-            with contextlib.suppress(StorageFault):
-                await (await self._disk.open(Blob(name=_name(name), size=int(size)), 0, 0)).close()
-                held.append(name)
-        return as_json([name for name in held if name not in self._backend.being_deleted])
+        blobs = [Blob(name=_name(name), size=int(size)) for name, size in question["blobs"]]
+        # Checked before and after: this node may begin or finish to delete a copy while it opens the files.
+        leaving = self._backend.being_deleted if is_promise else set()
+        held = [blob.name for blob in blobs if blob.name not in leaving and await self._backend.has(blob)]
+        return as_json([name for name in held if name not in leaving])
 
     async def _in_flight(self, incoming: Incoming) -> Answer:
         return as_json(sorted(await self._disk.in_flight()))

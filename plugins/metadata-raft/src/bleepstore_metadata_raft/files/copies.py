@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 
 from bleepstore.storage import Blob, Buffer, StorageBackend, StorageFault
 
+from bleepstore_metadata_raft.files.copy_notes import CopyNotes
 from bleepstore_metadata_raft.files.placement import Placement
 from bleepstore_metadata_raft.internal_http.client import Call, Client
 from bleepstore_metadata_raft.membership import Member
@@ -31,6 +32,7 @@ class Copy:
         self._path = f"/blobs/{name}?label={label.hex()}" if label else f"/blobs/{name}"
         self._call: Call | None = None
         self.fault: StorageFault | None = None
+        self.is_durable = False
 
     async def write(self, data: Buffer) -> None:
         """Send a piece. Waits if the node is slower."""
@@ -54,7 +56,8 @@ class Copy:
                     pass
             except StorageFault as fault:
                 self.fault = fault
-        return self.fault is None
+        self.is_durable = self.fault is None
+        return self.is_durable
 
     def close(self) -> None:
         """Cancel the transfer if it is not finished."""
@@ -65,12 +68,15 @@ class Copy:
 class Copies:
     """The copies of this node's blobs on the present members."""
 
-    def __init__(self, disk: StorageBackend, client: Client, *, replicas: int, sync: int) -> None:
+    def __init__(
+        self, disk: StorageBackend, client: Client, notes: CopyNotes, *, replicas: int, sync: int
+    ) -> None:
         """``replicas``: number of copies of a blob. ``sync``: copies that a write waits for."""
         self.membership = client.membership
         self._disk = disk
         self._client = client
-        self._replicas = replicas
+        self.notes = notes
+        self.replicas = replicas
         self._sync = sync
         self._placed: tuple[tuple[Member, ...], Placement] | None = None
         self._background: set[asyncio.Task[Any]] = set()
@@ -81,13 +87,19 @@ class Copies:
         members = self.membership.members
         if self._placed is None or self._placed[0] is not members:
             ids = [member.id for member in members]
-            self._placed = members, Placement(ids, self._replicas)
+            self._placed = members, Placement(ids, self.replicas, self.membership.draining)
         return self._placed[1]
 
     @property
     def needed(self) -> int:
         """Durable copies that a write needs: ``sync``, or one on each member if there are fewer members."""
         return min(self._sync, len(self.membership.members))
+
+    @property
+    def is_leaving(self) -> bool:
+        """Whether this node is drained and holds no slice. Its copy of a new file then does not count."""
+        me = self.membership.me.id
+        return me in self.membership.draining and not self.placement.slices(me)
 
     def others(self, name: str) -> list[Member]:
         """The other members in order of preference for a blob: holders first, those out of service last."""
@@ -105,7 +117,7 @@ class Copies:
 
     def begin(self, name: str, others: list[Member], label: bytes | None = None) -> list[Copy]:
         """Start copies for a write to the first ones of ``others``."""
-        members = others[: max(self._replicas, self.needed) - 1]
+        members = others[: max(self.replicas, self.needed) - (0 if self.is_leaving else 1)]
         return [Copy(self._client, member, name, label) for member in members]
 
     async def label_elsewhere(self, name: str) -> bytes | None:

@@ -3,12 +3,14 @@
 The last two hex digits of a blob's name are its slice. For each of the 256 slices, rendezvous hashing puts
 the members in an order, and the first ``replicas`` of them are its holders. So every node gets the same
 result from the list of members. If a member is added or removed, only the slices move that it gets or had.
+
+Members that are drained come last in each order, so the holders are already those after their removal.
 """
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from bleepstore.storage import ENDINGS
 
@@ -25,8 +27,10 @@ def order(ending: int, members: Sequence[str]) -> tuple[str, ...]:
 class Placement:
     """The holders of all slices for one list of members."""
 
-    def __init__(self, members: Sequence[str], replicas: int) -> None:
-        self._orders = [order(ending, members) for ending in ENDINGS]
+    def __init__(self, members: Sequence[str], replicas: int, draining: Collection[str] = ()) -> None:
+        self._orders = [
+            tuple(sorted(order(ending, members), key=lambda member: member in draining)) for ending in ENDINGS
+        ]
         self._replicas = replicas
         self._slices = {
             member: tuple(at for at, found in enumerate(self._orders) if member in found[:replicas])

@@ -1,12 +1,12 @@
 """Moves copies to the nodes that should have them.
 
-In rounds, each node compares the blobs in the metadata with its files. There is no queue that a crash could
-lose: every round finds again what is missing. A round starts at once after a member was added, removed or
-replaced, within a minute after a node has left service or returned, and otherwise once a day.
+In a round, a node compares the blobs in the metadata with its files. It first counts the differences, and
+then mends them. There is no queue that a crash could lose: every round finds again what is missing.
+``repair_schedule`` decides when a round starts.
 
 *missing*
     This node is a holder and has no copy. It fetches one. Meanwhile no blob in the metadata can be deleted.
-*not its own*
+*surplus*
     This node has a copy and is not a holder (any more). It deletes the copy after all holders have confirmed
     that theirs is durable, based on the same list of members. During this time it tells other nodes that it
     has no copy, so that two nodes never rely on each other.
@@ -20,28 +20,24 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import Collection, Iterator, Sequence
-from typing import TypeVar
+from collections.abc import AsyncIterator, Callable, Collection, Sequence
 
 from bleepstore.metadata import MetadataBusy, MetadataEngine, MetadataUnavailable
-from bleepstore.storage import ENDINGS, Aside, Blob, BlobMissing, StorageFault
+from bleepstore.storage import ENDINGS, Aside, Blob, BlobMissing, Damaged, StorageFault, Unavailable
 
 from bleepstore_metadata_raft.files.blob_requests import NAME
-from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
+from bleepstore_metadata_raft.files.copy_count import CopyCount
+from bleepstore_metadata_raft.files.copy_search import CopySearch, batches
+from bleepstore_metadata_raft.files.spread_backend import SAMPLES, SpreadBackend
 
-DAY = 24 * 60 * 60.0
-PAUSE = 60.0
-"""Minimum seconds between two rounds for the same members, even if a round could not repair everything."""
-SETTLING = 1.0
-"""Seconds in which all nodes learn about a change of the members."""
 SLICE = 200_000
 """Minimum number of names that are compared together."""
+FOLDERS = 8
+"""Slices whose files are listed together."""
 BATCH = 10_000
 """Blobs that are fetched or deleted together. Each batch scans the metadata once."""
 AT_ONCE = 4
 """Blobs that are fetched at the same time."""
-
-T = TypeVar("T")
 
 log = logging.getLogger("bleepstore.raft")
 
@@ -49,55 +45,48 @@ log = logging.getLogger("bleepstore.raft")
 class Repair:
     """Repairs the copies of one node."""
 
-    def __init__(self, backend: SpreadBackend, metadata: MetadataEngine, *, pause: float = PAUSE) -> None:
+    def __init__(self, backend: SpreadBackend, metadata: MetadataEngine) -> None:
         self._backend = backend
         self._disk = backend.backend
         self._metadata = metadata
-        self._pause = pause
+        self._search = CopySearch(backend)
+        self._layout = backend.membership.layout
+        self._logs_faults = True
+        self._rest = CopyCount()
+        """The blobs that this round could not mend."""
+        self.count = CopyCount()
+        """The differences that exist now, as far as the rounds know."""
         self.fetched = self.let_go = self.failed = 0
         """Results of the last round: numbers of blobs."""
 
-    async def run(self) -> None:
-        """Repeat rounds until cancelled."""
-        membership = self._backend.membership
-        while True:
-            number = membership.number
-            changed = asyncio.ensure_future(membership.changed())
-            try:
-                await self.round()
-                await self._pause_for(number)
-                if not self.failed and membership.number == number:
-                    await asyncio.wait((changed,), timeout=DAY)
-                if membership.number != number:
-                    await asyncio.sleep(SETTLING)
-            finally:
-                changed.cancel()
+    async def round(self, counted: Callable[[], None] = lambda: None) -> None:
+        """Compare all slices. Raises the errors of the engines.
 
-    async def _pause_for(self, number: int) -> None:
-        """Wait before the next round, but at most until the members change.
-
-        After the loss of a node some files have only one copy until the next round.
+        ``counted`` is called when :attr:`count` is new. The round ends early if the holders change.
         """
-        membership = self._backend.membership
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(self._pause):
-                while membership.number == number:
-                    await membership.changed()
-
-    async def round(self) -> None:
-        """Compare all slices. Raises the errors of the engines."""
+        membership, failed_before = self._backend.membership, self.failed
+        is_repeated, self._layout = self._layout == membership.layout, membership.layout
+        self._logs_faults = not (is_repeated and failed_before)
         self.fetched = self.let_go = self.failed = 0
-        membership = self._backend.membership
         if membership.me.id not in {member.id for member in membership.members}:
             return  # this node has not joined yet, or was removed
         await self._disk.abandoned()  # deletes incomplete copies, which would count as complete ones
-        first, names = 0, set[str]()
-        for ending in ENDINGS:
-            names.update(filter(NAME.fullmatch, await self._disk.names(range(ending, ending + 1))))
-            if len(names) >= SLICE or ending == ENDINGS[-1]:
-                await self._compare(range(first, ending + 1), names)
-                first, names = ending + 1, set()
-        if self.fetched or self.let_go or self.failed:
+        self._search, count = CopySearch(self._backend), CopyCount()
+        parts = [
+            endings async for endings, names in self._parts() if await self._count(endings, names, count)
+        ]
+        # Only an attempt to fetch a blob shows that it has no copy. Until then the last result holds.
+        count.lost = min(self.count.lost, count.too_few)
+        count.unreachable = min(self.count.unreachable, count.too_few - count.lost)
+        count.fault = self.count.fault
+        self.count, self._rest = count, CopyCount(kept=count.kept)
+        counted()
+        for endings in parts:
+            if not self._is_outdated:
+                await self._mend(endings, await self._names(endings))
+        if not self._is_outdated:
+            self.count = self._rest
+        if self.fetched or self.let_go or self.failed != failed_before:
             log.info(
                 "repair: fetched %d blobs, deleted %d that belong on other nodes, could not fetch %d",
                 self.fetched,
@@ -105,14 +94,65 @@ class Repair:
                 self.failed,
             )
 
-    async def _compare(self, endings: range, names: set[str]) -> None:
-        """Compare the slices ``endings``. ``names``: the files of this node in these slices."""
-        named, missing, others = set[str](), dict[str, Blob](), dict[str, Blob]()
+    @property
+    def _is_outdated(self) -> bool:
+        return self._layout != self._backend.membership.layout
+
+    async def _names(self, endings: range) -> set[str]:
+        return set(filter(NAME.fullmatch, await self._disk.names(endings)))
+
+    async def _parts(self) -> AsyncIterator[tuple[range, set[str]]]:
+        """Ranges of slices, each with the files of this node in it."""
+        first, names = 0, set[str]()
+        for at in ENDINGS[::FOLDERS]:
+            names |= await self._names(range(at, end := at + FOLDERS))
+            if len(names) >= SLICE or end == ENDINGS.stop:
+                yield range(first, end), names
+                first, names = end, set()
+
+    async def _count(self, endings: range, names: set[str], count: CopyCount) -> bool:
+        """Add the slices ``endings`` to a count. Returns whether there is something to mend."""
+        backend, before = self._backend, count.missing + count.surplus
+        seen, missing = set[str](), list[Blob]()
+        async for blob in self._metadata.blobs(endings):
+            if blob.name in names and blob.name not in seen:
+                seen.add(blob.name)
+                if not backend.copies.keeps(blob.name):
+                    count.surplus += 1
+                    continue
+                count.kept += 1
+                if count.kept <= SAMPLES:
+                    backend.add_sample(blob)
+            elif blob.name not in seen and backend.copies.keeps(blob.name):
+                seen.add(blob.name)
+                missing.append(blob)
+                if len(missing) >= BATCH:
+                    await self._count_missing(missing, count)
+                    missing = []
+        await self._count_missing(missing, count)
+        return count.missing + count.surplus > before or not names <= seen
+
+    async def _count_missing(self, blobs: Sequence[Blob], count: CopyCount) -> None:
+        copies = await self._copies_of_missing(blobs)
+        count.missing += len(copies)
+        count.too_few += sum(number < self._backend.copies.replicas for number in copies.values())
+
+    async def _copies_of_missing(self, blobs: Sequence[Blob]) -> dict[str, int]:
+        """The copies on other nodes, by name. Blobs that have arrived or were deleted are left out."""
+        absent = {blob.name: blob for blob in blobs if not await self._backend.has(blob)}
+        if not absent:
+            return {}
+        used = {holder.blob for holder in await self._metadata.holders(list(absent))}
+        return await self._search.count([absent[name] for name in used], self._backend.copies.replicas)
+
+    async def _mend(self, endings: range, names: set[str]) -> None:
+        """Mend the slices ``endings``. ``names``: the files of this node in these slices."""
+        named, missing, surplus = set[str](), dict[str, Blob](), dict[str, Blob]()
         async for blob in self._metadata.blobs(endings):
             if blob.name in names:
                 named.add(blob.name)
                 if not self._backend.copies.keeps(blob.name):
-                    others[blob.name] = blob
+                    surplus[blob.name] = blob
             elif self._backend.copies.keeps(blob.name):
                 missing[blob.name] = blob
                 if len(missing) >= BATCH:
@@ -121,51 +161,76 @@ class Repair:
                     await self._fetch(missing)
                     missing = {}
         await self._fetch(missing)
-        for batch in _batches(list(others.values())):
+        for batch in batches(list(surplus.values()), BATCH):
             await self._let_go(batch)
         await self._remove_strangers(endings, names - named)
 
     async def _fetch(self, missing: dict[str, Blob]) -> None:
-        """Fetch the blobs that the metadata still contains."""
-        if not missing:
+        """Fetch the blobs that the metadata still contains, those with the fewest copies first."""
+        if not missing or self._is_outdated:
             return
         with self._metadata.reading():
-            wanted = iter({holder.blob for holder in await self._metadata.holders(list(missing))})
+            copies = await self._copies_of_missing(list(missing.values()))
+            wanted = iter(sorted(copies, key=copies.__getitem__))
 
             async def work() -> None:
                 for name in wanted:
-                    try:
-                        await self._backend.replace(missing[name], BlobMissing(name))
-                        self.fetched += 1
-                    except StorageFault as fault:
-                        log.warning("blob %s is missing on this node and cannot be fetched: %s", name, fault)
-                        self.failed += 1
+                    if not self._is_outdated:
+                        await self._fetch_one(missing[name], copies[name])
 
             async with asyncio.TaskGroup() as group:
                 for _ in range(AT_ONCE):
                     group.create_task(work())
 
+    async def _fetch_one(self, blob: Blob, copies: int) -> None:
+        has_too_few, rest = copies < self._backend.copies.replicas, self._rest
+        try:
+            await self._backend.replace(blob, BlobMissing(blob.name))
+        except StorageFault as fault:
+            if self._logs_faults:
+                log.warning("blob %s is missing on this node and cannot be fetched: %s", blob.name, fault)
+            self.failed += 1
+            is_lost = isinstance(fault, BlobMissing | Damaged)
+            rest.missing += 1
+            rest.too_few += has_too_few or is_lost
+            if is_lost:
+                rest.lost += 1
+            elif isinstance(fault, Unavailable) and not copies:
+                rest.unreachable += 1
+            else:
+                self.count.fault = rest.fault = str(fault)
+            self.count.lost = max(self.count.lost, rest.lost)
+            self.count.unreachable = max(self.count.unreachable, rest.unreachable)
+        else:
+            self.fetched += 1
+            rest.kept += 1
+            # Later writes are not in the count, so it must not reach 0 before the round ends.
+            self.count.missing = max(self.count.missing - 1, min(self.count.missing, 1))
+            self.count.too_few = max(self.count.too_few - has_too_few, 0)
+
     async def _let_go(self, blobs: Sequence[Blob]) -> None:
-        """Delete the copies of blobs that all holders have."""
+        """Delete the copies of blobs that all holders have. Ask the holders to fetch the others."""
+        if self._is_outdated:
+            return
         backend, names = self._backend, {blob.name for blob in blobs}
-        number, members = backend.membership.number, backend.membership.members
+        placement, deleted = backend.copies.placement, 0
         backend.being_deleted |= names
         try:
-            for member in members:
-                held = [blob for blob in blobs if member.id in backend.copies.placement.holders(blob.name)]
-                question = {"members": number, "blobs": [(blob.name, blob.size) for blob in held]}
-                if held:
-                    names -= {blob.name for blob in held} - set(
-                        await backend.client.ask(member, "POST", "/held", question)
-                    )
+            for member in backend.membership.others:
+                its = [blob for blob in blobs if member.id in placement.holders(blob.name)]
+                lacking = {blob.name for blob in its} - await self._search.held(member, its, is_promise=True)
+                if lacking:
+                    names -= lacking
+                    backend.copies.notes.owe(member.id, has_too_few=False)
             for name in names:
-                if backend.membership.number == number:
-                    await self._disk.delete(name)
-                    self.let_go += 1
-        except StorageFault as fault:
-            log.info("copies that belong on other nodes are kept until those answer: %s", fault)
+                if not self._is_outdated and not backend.copies.keeps(name):
+                    await backend.delete_copy(name)
+                    deleted += 1
         finally:
             backend.being_deleted -= {blob.name for blob in blobs}
+        self.let_go += deleted
+        self._rest.surplus += len(blobs) - deleted
+        self.count.surplus = max(self.count.surplus - deleted, self._rest.surplus)
 
     async def _remove_strangers(self, endings: range, names: Collection[str]) -> None:
         """Move files to ``trash/`` that no object will ever use."""
@@ -175,13 +240,8 @@ class Repair:
         with contextlib.suppress(StorageFault, MetadataBusy, MetadataUnavailable):
             strangers = set(names) - set(await self._backend.in_flight())
             await self._metadata.current()
-            for batch in _batches(list(strangers)):
+            for batch in batches(list(strangers), BATCH):
                 strangers -= await self._metadata.known(batch)
             for name in strangers & set(await self._disk.names(endings)):
                 moved = await self._disk.set_aside(name, Aside.TRASH)
                 log.warning("blob %s belongs to no object and was moved to %s", name, moved)
-
-
-def _batches(items: Sequence[T]) -> Iterator[Sequence[T]]:
-    for at in range(0, len(items), BATCH):
-        yield items[at : at + BATCH]

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import AsyncIterable, AsyncIterator, Collection, Iterable
+from collections.abc import AsyncIterable, AsyncIterator, Collection, Iterable, Sequence
 
 from bleepstore.storage import (
     Aside,
@@ -19,6 +19,7 @@ from bleepstore.storage import (
     BlobReader,
     Damaged,
     ForwardingBackend,
+    Measure,
     StagedBlob,
     StorageBackend,
     StorageFault,
@@ -27,9 +28,13 @@ from bleepstore.storage import (
 )
 
 from bleepstore_metadata_raft.files.copies import Copies
+from bleepstore_metadata_raft.files.copy_notes import CopyNotes
 from bleepstore_metadata_raft.files.spread_blob import SpreadBlob
 from bleepstore_metadata_raft.files.spread_reader import RemoteReader, SpreadReader
 from bleepstore_metadata_raft.internal_http.client import Client
+
+SAMPLES = 8
+"""Number of files by which a node notices that its disk was emptied."""
 
 log = logging.getLogger("bleepstore.raft")
 
@@ -37,16 +42,19 @@ log = logging.getLogger("bleepstore.raft")
 class SpreadBackend(ForwardingBackend):
     """A storage backend that spreads blobs over several nodes."""
 
-    def __init__(self, disk: StorageBackend, client: Client, *, replicas: int, sync: int) -> None:
+    def __init__(
+        self, disk: StorageBackend, client: Client, notes: CopyNotes, *, replicas: int, sync: int
+    ) -> None:
         """``replicas``: number of copies of a blob. ``sync``: copies that a write waits for."""
         super().__init__(disk)
         self.membership = client.membership
         self.client = client
-        self.copies = Copies(disk, client, replicas=replicas, sync=sync)
+        self.copies = Copies(disk, client, notes, replicas=replicas, sync=sync)
         """The copies on other nodes."""
         self._abandoned: set[str] = set()
         self._being_replaced: set[str] = set()
         self._copy_locks: dict[str, asyncio.Future[None]] = {}
+        self._samples: dict[str, Blob] = {}
         self.being_deleted: set[str] = set()
         """Copies that ``repair`` deletes as soon as all holders have confirmed theirs."""
 
@@ -108,9 +116,13 @@ class SpreadBackend(ForwardingBackend):
 
     async def delete(self, name: str, *, token: str | None = None) -> None:
         """Delete this node's copy. If the blob belongs to an interrupted write, delete all copies."""
-        await self.backend.delete(name)
+        await self.delete_copy(name)
         if name in self._abandoned:
             await self.copies.drop(name, self.copies.others(name))
+
+    async def measures(self) -> Sequence[Measure]:
+        """The measures of the disk, and the counts of ``repair``."""
+        return (*await self.backend.measures(), *self.copies.notes.measures())
 
     # --- writes in flight -------------------------------------------------------------------------------
 
@@ -119,7 +131,7 @@ class SpreadBackend(ForwardingBackend):
         return {*await self.backend.in_flight(), *await self._elsewhere("/in-flight")}
 
     async def _elsewhere(self, path: str) -> set[str]:
-        others = [member for member in self.membership.members if member.id != self.membership.me.id]
+        others = self.membership.others
         answers = await asyncio.gather(*(self.client.ask(member, "GET", path) for member in others))
         return {name for answer in answers for name in answer}
 
@@ -138,6 +150,33 @@ class SpreadBackend(ForwardingBackend):
         return self._abandoned
 
     # --- copies -----------------------------------------------------------------------------------------
+
+    async def has(self, blob: Blob) -> bool:
+        """Whether this node has a complete copy. Its bytes are not read."""
+        try:
+            await (await self.backend.open(blob, 0, 0)).close()
+        except StorageFault:
+            return False
+        return True
+
+    async def delete_copy(self, name: str) -> None:
+        """Delete only this node's copy."""
+        self._samples.pop(name, None)
+        await self.backend.delete(name)
+
+    def add_sample(self, blob: Blob) -> None:
+        """Remember that this node has a copy, instead of the oldest sample."""
+        self._samples[blob.name] = blob
+        if len(self._samples) > SAMPLES:
+            del self._samples[next(iter(self._samples))]
+
+    async def has_lost_sample(self) -> bool:
+        """Whether a copy has vanished that this process has not deleted. It is then no longer a sample."""
+        absent = {blob.name for blob in list(self._samples.values()) if not await self.has(blob)}
+        lost = absent & self._samples.keys()
+        for name in lost:
+            del self._samples[name]
+        return bool(lost)
 
     async def verify(self, blob: Blob) -> None:
         """Check this node's copy, and replace it if it is damaged or missing."""
@@ -169,7 +208,7 @@ class SpreadBackend(ForwardingBackend):
             try:
                 async for piece in pieces:
                     await staged.write(piece)
-                await staged.publish()
+                self.add_sample(await staged.publish())
             except BaseException:
                 await staged.discard()
                 raise

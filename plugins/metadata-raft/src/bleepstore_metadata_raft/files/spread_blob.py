@@ -2,15 +2,16 @@
 
 The slowest node determines the speed, and only one piece is held in memory. If a node fails, the write
 continues without it. When the file is complete on this node, it is sent to the next nodes in order, until
-there are enough copies.
+there are enough copies. If a holder has no copy in the end, this is noted for ``repair``.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Iterable
 
-from bleepstore.storage import Blob, Buffer, StagedBlob, Unavailable
+from bleepstore.storage import Blob, Buffer, StagedBlob, StorageFault, Unavailable
 
 from bleepstore_metadata_raft.files.copies import Copies, Copy
 from bleepstore_metadata_raft.membership import Member
@@ -26,7 +27,9 @@ class SpreadBlob(StagedBlob):
         self._copies = copies
         self._begun = begun
         self._finishing: set[asyncio.Task[bool]] = set()
-        self._members = copies.membership.number
+        self._layout = copies.membership.layout
+        self._spare = int(copies.is_leaving and len(begun) >= copies.needed)
+        """1 if this node is drained: its own copy then counts only if too many other nodes fail."""
         self._blob: Blob | None = None
         self._ending: asyncio.Task[None] | None = None
 
@@ -41,13 +44,13 @@ class SpreadBlob(StagedBlob):
         """Wait until enough copies are durable. Raises Unavailable if there are too few."""
         self._finishing = {self._copies.in_background(copy.finish()) for copy in self._begun}
         self._blob = blob = await self._staged.publish()
-        missing, running = self._copies.needed - 1, set(self._finishing)
+        missing, running = self._copies.needed - 1 + self._spare, set(self._finishing)
         while missing > 0 and running:
             done, running = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
             missing -= sum(task.result() for task in done)
         if missing > 0:
             missing -= await self._send_on(blob, self._copies.in_service(self.name), missing)
-        if missing > 0:
+        if missing > self._spare:
             faults = "; ".join(str(copy.fault) for copy in self._begun if copy.fault is not None)
             raise Unavailable(f"blob {self.name} has too few durable copies: {faults}")
         return blob
@@ -66,10 +69,35 @@ class SpreadBlob(StagedBlob):
     async def settle(self) -> None:
         """The metadata contains the blob now. If the members have changed, send copies to the new holders."""
         await self._staged.settle()
-        if self._blob is not None and self._members != self._copies.membership.number:
+        if self._blob is None:
+            return
+        if self._layout == self._copies.membership.layout and all(task.done() for task in self._finishing):
+            self._note_missing_copies()
+        else:
+            # A callback also runs if the process stops before the task has begun.
+            completion = self._copies.in_background(self._complete(self._blob))
+            completion.add_done_callback(lambda _: self._note_missing_copies())
+
+    async def _complete(self, blob: Blob) -> None:
+        if self._finishing:
+            await asyncio.wait(self._finishing)
+        if self._layout != self._copies.membership.layout:
             holders = self._copies.placement.holders(self.name)
             members = [member for member in self._copies.others(self.name) if member.id in holders]
-            self._copies.in_background(self._send_on(self._blob, members, len(members)))
+            with contextlib.suppress(StorageFault):  # the object may be deleted already
+                await self._send_on(blob, members, len(members))
+
+    def _note_missing_copies(self) -> None:
+        copies = self._copies
+        me, holders = copies.membership.me.id, copies.placement.holders(self.name)
+        durable = {me, *(copy.member.id for copy in self._begun if copy.is_durable)}
+        has_too_few = len(durable) < copies.replicas
+        for holder in holders:
+            if holder not in durable:
+                copies.notes.owe(holder, has_too_few=has_too_few)
+                has_too_few = False  # the write counts once
+        if len(holders) < copies.replicas:  # the cluster is too small: this node counts its own files
+            copies.notes.owe(me, has_too_few=False)
 
     async def discard(self) -> None:
         """Delete all copies. This is completed even if the caller is cancelled."""

@@ -1,22 +1,29 @@
-"""The storage wrapper and the two background tasks of the plugin."""
+"""The storage wrapper, the two background tasks, and the check of files."""
 
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterable
+from pathlib import Path
 
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataEngine
 from bleepstore.plugin import StorageWrapper
+from bleepstore.problems import Problem
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.storage import ForwardingBackend, StorageBackend
 
 from bleepstore_metadata_raft.engine import RaftEngine
 from bleepstore_metadata_raft.files.blob_requests import BlobRequests
-from bleepstore_metadata_raft.files.repair import Repair
+from bleepstore_metadata_raft.files.copy_notes import CopyNotes
+from bleepstore_metadata_raft.files.copy_problems import copy_problems
+from bleepstore_metadata_raft.files.member_requests import MemberRequests, shared_storage_routes
+from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.internal_http.server import Answer, Incoming, InternalServer, Routes, as_json
 from bleepstore_metadata_raft.internal_http.tls import server_context
 from bleepstore_metadata_raft.key_requests import key_routes
+from bleepstore_metadata_raft.node_identity import drain_path
 from bleepstore_metadata_raft.other_nodes import problem_routes
 from bleepstore_metadata_raft.settings import ClusterSettings
 
@@ -30,7 +37,8 @@ def wrapper(settings: Settings) -> StorageWrapper:
         replicas, sync = settings.storage.replicas, settings.storage.sync
         if not 1 <= sync <= replicas:
             raise ConfigError("storage.sync: must be 1 to storage.replicas")
-        return SpreadBackend(storage, metadata.client, replicas=replicas, sync=sync)
+        notes = CopyNotes(Path(f"{settings.sections['metadata.raft'].path}-copies"))
+        return SpreadBackend(storage, metadata.client, notes, replicas=replicas, sync=sync)
 
     return wrap
 
@@ -43,9 +51,16 @@ def _spread(services: Services) -> SpreadBackend | None:
     return storage if isinstance(storage, SpreadBackend) else None
 
 
+def _schedule(services: Services) -> RepairSchedule | None:
+    """The rounds of this node, or ``None`` if all nodes use the same storage."""
+    if RepairSchedule not in services.shared and (backend := _spread(services)) is not None:
+        services.shared[RepairSchedule] = RepairSchedule(backend, services.metadata)
+    return services.shared.get(RepairSchedule)
+
+
 async def serve(services: Services) -> None:
     """Answer requests of other nodes until cancelled."""
-    metadata, backend = services.metadata, _spread(services)
+    metadata, schedule = services.metadata, _schedule(services)
     assert isinstance(metadata, RaftEngine)
 
     async def alive(incoming: Incoming) -> Answer:
@@ -69,8 +84,13 @@ async def serve(services: Services) -> None:
         **problem_routes(services.problems),
         **key_routes(services),
     }
-    if backend is not None:
-        routes = {**routes, **BlobRequests(backend).routes}
+    if schedule is None:
+        routes = {**routes, **shared_storage_routes()}
+    else:
+        members = MemberRequests(
+            schedule, metadata, drain_path(services.settings.sections["metadata.raft"].path)
+        )
+        routes = {**routes, **BlobRequests(schedule.backend).routes, **members.routes}
     cluster: ClusterSettings = services.settings.sections["cluster"]
     tls = server_context(cluster.tls)
     server = InternalServer(metadata.membership.me.id, metadata.client.secret, routes, tls)
@@ -80,6 +100,11 @@ async def serve(services: Services) -> None:
 
 async def repair(services: Services) -> None:
     """Repair copies until cancelled."""
-    backend = _spread(services)
-    if backend is not None:
-        await Repair(backend, services.metadata).run()
+    if (schedule := _schedule(services)) is not None:
+        await schedule.run()
+
+
+async def file_problems(services: Services) -> Iterable[Problem]:
+    """The problems of the copies on this node."""
+    schedule = _schedule(services)
+    return () if schedule is None else await copy_problems(schedule)

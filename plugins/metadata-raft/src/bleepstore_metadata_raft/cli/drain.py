@@ -1,0 +1,119 @@
+"""``bleepstore cluster drain``: moves the files of a running node to the other nodes."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from argparse import ArgumentParser, Namespace
+from collections.abc import AsyncGenerator, Mapping
+from contextlib import aclosing
+from typing import Any
+
+from bleepstore.settings import Settings
+from bleepstore.storage import Unavailable
+from bleepstore.terminal import DONE, CommandFailed, Line, print_result
+
+from bleepstore_metadata_raft.cli.cluster_client import POLL_INTERVAL, client_of, find_node, status_in_service
+from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus
+from bleepstore_metadata_raft.internal_http.client import Client
+from bleepstore_metadata_raft.internal_http.faults import OtherRelease
+
+SILENCE = 60.0
+"""Seconds for which the node may be away, for example for a restart, before the command ends."""
+TOO_FEW = (
+    "{node}: cannot be drained, because fewer nodes than storage.replicas would remain; add a node first"
+)
+
+
+def configure(parser: ArgumentParser) -> None:
+    parser.description = (
+        "Move the files of a running node to the other nodes, and wait until they have all of them. The node "
+        "continues to answer clients, and keeps no new files. The drain continues if you interrupt this "
+        "command or restart the node. Afterwards stop the node, and run `bleepstore cluster remove`."
+    )
+    parser.add_argument(
+        "node", metavar="NODE", help="id or address of the node, see `bleepstore cluster status`"
+    )
+    parser.add_argument("--no-wait", action="store_true", help="return when the drain has begun")
+    parser.add_argument("--undo", action="store_true", help="end the drain: the node gets its files back")
+
+
+def run(options: Namespace) -> int:
+    """Raises CommandFailed."""
+    print_result(asyncio.run(_run(options.settings, options)))
+    return DONE
+
+
+async def _run(settings: Settings, options: Namespace) -> str:
+    with client_of(settings) as (client, known):
+        status = await status_in_service(client, known)
+        node = find_node(status, options.node)
+        if not node.version:
+            raise CommandFailed(f"{node.id}: does not answer; start it, or run `bleepstore cluster remove`")
+        await _check_release(client, node)
+        if options.undo:
+            await client.ask(node.member, "DELETE", "/drain")
+            async with aclosing(_states(client, node, is_requested=False)) as states:
+                await anext(states)
+            return f"{node.id}: keeps files again"
+        await _check_others(client, status, node, settings.storage.replicas)
+        await client.ask(node.member, "PUT", "/drain")
+        return await _wait(client, node, until_empty=not options.no_wait)
+
+
+async def _check_release(client: Client, node: NodeStatus) -> None:
+    try:
+        await client.ask(node.member, "GET", "/drain")
+    except OtherRelease:
+        raise CommandFailed(f"{node.id}: runs a release that cannot drain nodes; upgrade it first") from None
+
+
+async def _check_others(client: Client, status: ClusterStatus, node: NodeStatus, replicas: int) -> None:
+    """Raises CommandFailed unless the other nodes can take the files."""
+    others = [other for other in status.nodes if other is not node and not other.draining]
+    if len(others) < replicas:
+        raise CommandFailed(TOO_FEW.format(node=node.id))
+    for other in others:
+        if not other.version:
+            raise CommandFailed(
+                f"{other.id}: does not answer and cannot take files; start or remove it first"
+            )
+        await _check_release(client, other)
+
+
+async def _wait(client: Client, node: NodeStatus, *, until_empty: bool) -> str:
+    line = Line()
+    try:
+        async with aclosing(_states(client, node, is_requested=True)) as states:
+            while (state := await anext(states))["is_possible"]:
+                if state["files"] == 0:
+                    return f"{node.id}: drained; stop it, then run `bleepstore cluster remove {node.id}`"
+                if not until_empty:
+                    return f"{node.id}: is being drained; `bleepstore cluster status` shows the progress"
+                if state["files"] is not None:
+                    line.show(f"{node.id}: {state['files']} files left. {state['progress']}")
+    finally:
+        line.show("")
+    raise CommandFailed(TOO_FEW.format(node=node.id))
+
+
+async def _states(
+    client: Client, node: NodeStatus, *, is_requested: bool
+) -> AsyncGenerator[Mapping[str, Any], None]:
+    """Yield the answers of the node after the log has the request. Raises CommandFailed."""
+    end = time.monotonic() + SILENCE
+    while time.monotonic() < end:
+        try:
+            state = await client.ask(node.member, "GET", "/drain?wait=1")
+        except Unavailable:
+            state = None
+        if state is not None and state["is_requested"] != is_requested:
+            raise CommandFailed(f"{node.id}: another `bleepstore cluster drain` has reversed this one")
+        if state is not None and state["is_draining"] == is_requested:
+            yield state
+            end = time.monotonic() + SILENCE
+        await asyncio.sleep(POLL_INTERVAL)
+    raise CommandFailed(
+        f"{node.id}: does not answer or cannot write to the log; it continues when it can, see `bleepstore "
+        "cluster status`"
+    )

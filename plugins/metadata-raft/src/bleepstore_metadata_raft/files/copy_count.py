@@ -1,0 +1,54 @@
+"""The numbers that ``repair`` has found on one node, and its progress."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(slots=True)
+class CopyCount:
+    """Numbers of blobs."""
+
+    kept: int = 0
+    """This node is a holder and has a copy."""
+    missing: int = 0
+    """This node is a holder and has no copy."""
+    too_few: int = 0
+    """Those of ``missing`` of which the other nodes have fewer copies than ``storage.replicas``."""
+    lost: int = 0
+    """Those of ``missing`` of which all nodes have said that they have no intact copy."""
+    unreachable: int = 0
+    """Those of ``missing`` of which no node that answers has a copy."""
+    surplus: int = 0
+    """This node has a copy and is not a holder."""
+    fault: str = ""
+    """The last reason why a copy that exists could not be fetched."""
+
+
+class Progress:
+    """The progress of work of which only the rest is known. Times are in seconds."""
+
+    def __init__(self) -> None:
+        self._left = self._done = 0
+        self._began = 0.0
+
+    def update(self, left: int, now: float) -> None:
+        """Set the number of files that are left."""
+        if not self._left:
+            self._done, self._began = 0, now
+        self._done += max(0, self._left - left)
+        self._left = left
+
+    def seconds_left(self, now: float) -> float | None:
+        """At the average speed so far. ``None``: no file is done yet."""
+        if not self._left:
+            return 0
+        return (now - self._began) * self._left / self._done if self._done else None
+
+    def describe(self, now: float) -> str:
+        """A sentence."""
+        total, seconds = self._done + self._left, self.seconds_left(now)
+        if seconds is None:
+            return f"0 of {total} are done."
+        unit, size = ("h", 3600) if seconds >= 7200 else ("min", 60) if seconds >= 120 else ("s", 1)
+        return f"{self._done} of {total} are done, about {max(1, round(seconds / size))} {unit} left."

@@ -1,0 +1,98 @@
+"""The problems of a node whose files are not where they should be."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from time import monotonic
+
+from bleepstore.problems import Problem
+
+from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
+
+ROUND_WAIT = 3.0
+"""Seconds for which the check waits for a round. Short rounds then cause no problem."""
+WAIT = "Keep all nodes running until the files are copied."
+
+
+async def copy_problems(schedule: RepairSchedule) -> list[Problem]:
+    """The problems, from a count that is current."""
+    notes = schedule.backend.copies.notes
+    owed = notes.owed()
+    await schedule.settle(ROUND_WAIT)
+    problems = [*_without_copy(schedule), *_missing(schedule), *_draining(schedule)]
+    if not problems and not schedule.is_current:
+        text = "The node counts the copies of its files after a start or a change. Some may be missing."
+        remedy = "Wait before you stop a node. If this lasts, read the server log of the node."
+        problems.append(Problem(kind="copies-uncounted", severity="warning", text=text, remedy=remedy))
+    return [*problems, *_owed(owed | notes.owed())]
+
+
+def _without_copy(schedule: RepairSchedule) -> Iterator[Problem]:
+    count = schedule.repair.count
+    if count.lost:
+        yield Problem(
+            kind="files-without-copy",
+            severity="critical",
+            text=f"No node has an intact copy of {count.lost} files that this node should have. Their "
+            "objects cannot be read.",
+            remedy="If a removed node still has its disk, run `bleepstore cluster join` there and start it. "
+            "Otherwise `bleepstore scrub` on this node lists the objects: upload them again, or delete them.",
+        )
+    if count.unreachable:
+        yield Problem(
+            kind="files-without-copy",
+            subject="unreachable",
+            severity="critical",
+            text=f"No node that answers has a copy of {count.unreachable} files that this node should have. "
+            "Their objects cannot be read.",
+            remedy="Start the nodes that are down.",
+        )
+
+
+def _missing(schedule: RepairSchedule) -> Iterator[Problem]:
+    count, replicas = schedule.repair.count, schedule.backend.copies.replicas
+    members, too_few = (
+        len(schedule.backend.membership.members),
+        schedule.too_few - count.lost - count.unreachable,
+    )
+    progress, remedy = schedule.fetching.describe(monotonic()), WAIT
+    if count.fault:
+        progress += f" The last attempt failed: {count.fault}."
+        remedy = "Mend the cause of the failure. The node then continues automatically."
+    if too_few > 0 and members < replicas:
+        text = f"{too_few} files have fewer than {replicas} copies, because the cluster has {members} nodes."
+        remedy = "Add a node, or lower `storage.replicas`."
+        yield Problem(kind="too-few-copies", severity="warning", text=text, remedy=remedy)
+    elif too_few > 0:
+        text = f"{too_few} files have fewer than {replicas} copies. The node fetches its files: {progress}"
+        yield Problem(kind="too-few-copies", severity="warning", text=text, remedy=remedy)
+    elif count.missing > count.lost + count.unreachable:
+        text = f"The node takes over {count.missing} files from other nodes: {progress}"
+        yield Problem(kind="files-moving", severity="warning", text=text, remedy=remedy)
+
+
+def _draining(schedule: RepairSchedule) -> Iterator[Problem]:
+    if not schedule.is_draining:
+        return
+    if not schedule.backend.copies.is_leaving:
+        text = "The node cannot be drained: fewer nodes than `storage.replicas` would remain."
+        remedy = f"Add a node, or run `bleepstore cluster drain --undo {schedule.backend.membership.me.id}`."
+        yield Problem(kind="node-draining", severity="warning", text=text, remedy=remedy)
+    elif surplus := schedule.repair.count.surplus:
+        text = (
+            f"The node hands {surplus} files over to other nodes: {schedule.draining.describe(monotonic())}"
+        )
+        yield Problem(kind="node-draining", severity="warning", text=text, remedy=WAIT)
+
+
+def _owed(owed: Mapping[str, int]) -> Iterator[Problem]:
+    for member, writes in owed.items():
+        if writes:
+            yield Problem(
+                kind="too-few-copies",
+                subject=member,
+                severity="warning",
+                text=f"{writes} files were written with too few copies, because node {member} did not store "
+                "its copy.",
+                remedy=f"Start node {member}, which then fetches the files, or remove it.",
+            )

@@ -1,0 +1,108 @@
+"""Requests that prepare and follow a change of the members.
+
+| request | effect |
+|---|---|
+| `POST /recount` | start a round of repair, because this node lacks a copy |
+| `GET /last-copies?member=` | count the files of which only this member may have a copy |
+| `PUT /drain`, `DELETE /drain` | begin or end to move all files away from this node |
+| `GET /drain` | return the progress of that |
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from pathlib import Path
+from time import monotonic
+
+from bleepstore.metadata import MetadataBusy, MetadataEngine, MetadataUnavailable
+from bleepstore.storage import BackendFailed, Unavailable
+
+from bleepstore_metadata_raft.files.copy_problems import ROUND_WAIT
+from bleepstore_metadata_raft.files.copy_search import CopySearch
+from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
+from bleepstore_metadata_raft.internal_http.server import Answer, Incoming, Routes, as_json
+
+KEEP_ALIVE = 1.0
+"""Seconds after which a long search sends a space, so that the client continues to wait."""
+
+
+class MemberRequests:
+    """The handlers of a node with files on its disk."""
+
+    def __init__(self, schedule: RepairSchedule, metadata: MetadataEngine, drain_path: Path) -> None:
+        self._schedule = schedule
+        self._metadata = metadata
+        self._drain_path = drain_path
+
+    @property
+    def routes(self) -> Routes:
+        """The handlers by method and path."""
+        return {
+            ("POST", "/recount"): self._recount,
+            ("GET", "/last-copies"): self._last_copies,
+            ("PUT", "/drain"): self._begin_drain,
+            ("DELETE", "/drain"): self._end_drain,
+            ("GET", "/drain"): self._drain,
+        }
+
+    async def _recount(self, _: Incoming) -> Answer:
+        self._schedule.recount()
+        return b""
+
+    async def _last_copies(self, incoming: Incoming) -> Answer:
+        return _with_spaces(asyncio.create_task(self._search(incoming.query["member"])))
+
+    async def _search(self, member: str) -> bytes:
+        search = CopySearch(self._schedule.backend)
+        try:
+            await self._metadata.current()
+            files = await search.last_copies(self._metadata, member)
+        except (MetadataBusy, MetadataUnavailable) as fault:
+            raise Unavailable(str(fault)) from fault
+        return as_json({"files": files, "silent": sorted(search.silent)})
+
+    async def _begin_drain(self, _: Incoming) -> Answer:
+        try:
+            self._drain_path.touch(mode=0o600)
+        except OSError as error:
+            raise BackendFailed(f"{self._drain_path}: {error.strerror}") from error
+        return b""
+
+    async def _end_drain(self, _: Incoming) -> Answer:
+        self._drain_path.unlink(missing_ok=True)
+        return b""
+
+    async def _drain(self, incoming: Incoming) -> Answer:
+        schedule = self._schedule
+        if "wait" in incoming.query:
+            await schedule.settle(ROUND_WAIT)
+        state = {
+            "is_requested": self._drain_path.exists(),
+            "is_draining": schedule.is_draining,
+            "is_possible": schedule.backend.copies.is_leaving,
+            "files": schedule.repair.count.surplus if schedule.is_current else None,
+            "progress": schedule.draining.describe(monotonic()),
+        }
+        return as_json(state)
+
+
+def shared_storage_routes() -> Routes:
+    """The handlers of a node that has no files, because all nodes use the same storage."""
+
+    async def last_copies(_: Incoming) -> Answer:
+        return as_json({"files": 0, "silent": []})
+
+    async def drain(_: Incoming) -> Answer:
+        raise BackendFailed("has no files to drain, because all nodes use the same storage")
+
+    return {("GET", "/last-copies"): last_copies, ("GET", "/drain"): drain}
+
+
+async def _with_spaces(work: asyncio.Task[bytes]) -> AsyncIterator[bytes]:
+    try:
+        while not (await asyncio.wait((work,), timeout=KEEP_ALIVE))[0]:
+            yield b" "
+        yield work.result()
+    finally:
+        work.cancel()

@@ -1,0 +1,240 @@
+"""The count of copies is never green while a file lacks one, and draining moves all files away."""
+
+import asyncio
+import contextlib
+import secrets
+from collections.abc import AsyncIterator, Callable
+
+import pytest
+from bleepstore.storage import OutOfSpace
+from bleepstore_metadata_raft.files import copy_problems as checks
+from bleepstore_metadata_raft.files import repair_schedule
+from bleepstore_metadata_raft.files.copy_count import Progress
+from bleepstore_metadata_raft.files.copy_search import CopySearch
+from bleepstore_metadata_raft.files.member_requests import MemberRequests
+from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
+
+from .conftest import Cluster, at_home
+
+pytestmark = pytest.mark.anyio
+
+
+class Rounds:
+    """The repair of the nodes of a cluster."""
+
+    def __init__(self, cluster: Cluster, store) -> None:
+        self._cluster, self._store = cluster, store
+        self.schedules: dict[str, RepairSchedule] = {}
+        self.tasks: dict[str, asyncio.Task[None]] = {}
+
+    def start(self, ids: str) -> None:
+        for id in ids:
+            node = self._cluster[id]
+            schedule = self.schedules[id] = RepairSchedule(node.files, self._store.engine)
+            node.routes |= MemberRequests(schedule, self._store.engine, node.root / "draining").routes
+            self.tasks[id] = asyncio.create_task(schedule.run())
+
+    async def stop(self, ids: str) -> None:
+        for id in ids:
+            del self.schedules[id]
+            (task := self.tasks.pop(id)).cancel()
+            with contextlib.suppress(asyncio.CancelledError):
+                await task
+
+    async def problems(self) -> dict[str, str]:
+        """The texts by id."""
+        lists = await asyncio.gather(*map(checks.copy_problems, self.schedules.values()))
+        return {problem.id: problem.text for problems in lists for problem in problems}
+
+    async def until(self, *ids: str) -> dict[str, str]:
+        """Wait until exactly these problems exist."""
+        async with asyncio.timeout(60):
+            while (problems := await self.problems()).keys() != set(ids):
+                await asyncio.sleep(0.01)
+        return problems
+
+    async def gauge(self, name: str) -> float:
+        lists = [await schedule.backend.measures() for schedule in self.schedules.values()]
+        return sum(measure.value for measures in lists for measure in measures if measure.name == name)
+
+
+@pytest.fixture
+async def rounds(cluster, store, monkeypatch) -> AsyncIterator[Rounds]:
+    monkeypatch.setattr(repair_schedule, "PAUSES", (0.05, 0.05))
+    monkeypatch.setattr(repair_schedule, "POLL_INTERVAL", 0.05)
+    monkeypatch.setattr(repair_schedule, "REST", 0)
+    monkeypatch.setattr(checks, "ROUND_WAIT", 0)
+    rounds = Rounds(cluster, store)
+    yield rounds
+    await rounds.stop("".join(rounds.tasks))
+
+
+async def eventually(condition: Callable[[], bool]) -> None:
+    async with asyncio.timeout(60):
+        while not condition():
+            await asyncio.sleep(0.01)
+
+
+@contextlib.contextmanager
+def full_disks(cluster: Cluster, ids: str):
+    async def stage(*_, **__):
+        raise OutOfSpace("the disk is full")
+
+    with pytest.MonkeyPatch.context() as patch:
+        for id in ids:
+            patch.setattr(cluster[id].disk, "stage", stage)
+        yield
+
+
+async def test_removal_is_a_problem_at_once_and_until_all_copies_exist(cluster, fill, rounds):
+    blobs = await fill()
+    alone = sum("c" in cluster.having(blob) for blob in blobs)
+    rounds.start("ab")
+    await rounds.until()
+    with full_disks(cluster, "ab"):
+        gone = cluster.remove("c")
+        assert await rounds.problems()
+        await eventually(lambda: all(one.is_current for one in rounds.schedules.values()))
+        await eventually(lambda: any(one.repair.count.fault for one in rounds.schedules.values()))
+        await rounds.until("too-few-copies")
+        assert await rounds.gauge("files_with_too_few_copies") == alone
+    await rounds.until()
+    assert all(cluster.having(blob) == {"a", "b"} for blob in blobs)
+    assert await rounds.gauge("files_with_too_few_copies") == 0
+    await gone.kill()
+    await gone.files.stop()
+
+
+async def test_old_nodes_free_all_surplus_files_after_a_slow_node_has_joined(cluster, fill, rounds):
+    blobs = await fill(48)
+    rounds.start("abc")
+    await cluster.add("d")
+    with full_disks(cluster, "d"):
+        rounds.start("d")
+        await rounds.until("files-moving")
+        assert await rounds.gauge("files_with_too_few_copies") == 0
+        await eventually(lambda: any(one.repair.count.surplus for one in rounds.schedules.values()))
+        await asyncio.sleep(0.5)  # the rounds that follow a change of the members are over
+    await eventually(lambda: at_home(cluster, blobs))
+
+
+async def test_disk_that_is_emptied_while_the_node_runs_is_noticed(cluster, fill, rounds):
+    rounds.start("abc")
+    await rounds.until()
+    blobs = await fill(48)
+    with full_disks(cluster, "b"):
+        for path in (cluster["b"].root / "blobs").glob("*/*"):
+            path.unlink()
+        assert await rounds.problems()
+        await rounds.until("too-few-copies")
+    await rounds.until()
+    assert at_home(cluster, blobs)
+
+
+async def test_write_with_too_few_copies_is_a_problem_until_the_holder_has_its_copy(
+    tmp_path, store, put, monkeypatch
+):
+    monkeypatch.setattr(repair_schedule, "POLL_INTERVAL", 0.05)
+    cluster = Cluster(tmp_path)
+    await cluster.add("a", "b", sync=1)
+    rounds, bucket = Rounds(cluster, store), await store.make_bucket()
+    rounds.start("ab")
+    await rounds.until()
+    await eventually(lambda: not any(cluster[id].files.copies.notes.owed() for id in "ab"))
+    await rounds.until()
+    await cluster["b"].kill()  # too short for the log to notice
+    blob = await put(cluster["a"], b"only here")
+    await store.put(bucket, "key", blob=blob.name, size=blob.size)
+    assert (await rounds.until("too-few-copies:b"))["too-few-copies:b"].startswith("1 files were written")
+    await rounds.stop("a")
+    rounds.start("a")
+    await rounds.until("too-few-copies:b")
+    await cluster["b"].listen()
+    await rounds.until()
+    assert cluster.having(blob) == {"a", "b"}
+    await rounds.stop("ab")
+    await cluster.stop()
+
+
+async def test_cluster_with_fewer_nodes_than_replicas_has_too_few_copies(cluster, store, put, rounds):
+    for id in "bc":
+        await (gone := cluster.remove(id)).kill()
+        await gone.files.stop()
+    rounds.start("a")
+    await rounds.until()
+    staged = await cluster["a"].files.stage(secrets.token_hex(16))
+    await staged.write(b"alone")
+    blob = await staged.publish()
+    await store.put(await store.make_bucket(), "key", blob=blob.name, size=blob.size)
+    await staged.settle()
+    assert "the cluster has 1 nodes" in (await rounds.until("too-few-copies"))["too-few-copies"]
+
+
+async def test_file_without_copy_is_critical_until_its_object_is_deleted(cluster, store, fill, rounds):
+    (blob,) = await fill(1)
+    (third,) = set("abc") - cluster.having(blob)
+    for id in cluster.having(blob):
+        cluster[id].path(blob).unlink()
+    await cluster[third].kill()
+    rounds.start("abc")
+    await rounds.until("files-without-copy:unreachable")
+    await cluster[third].listen()
+    await rounds.until("files-without-copy")
+    problems = await checks.copy_problems(rounds.schedules["a"])
+    assert {problem.severity for problem in problems} == {"critical"}
+    await store.delete(await store.engine.bucket("bucket"), "key-0")
+    await rounds.until()
+
+
+async def test_drained_node_keeps_its_files_until_others_have_them_and_gets_them_back(
+    cluster, fill, put, rounds
+):
+    blobs = await fill()
+    names = cluster["c"].names()
+    rounds.start("abc")
+    with full_disks(cluster, "ab"):
+        cluster.tell(draining=("c",))
+        problems = await rounds.until("node-draining", "files-moving")
+        assert f"hands {len(names)} files over" in problems["node-draining"]
+        assert cluster["c"].names() == names
+    await rounds.until()
+    assert not cluster["c"].names()
+    assert all(cluster.having(blob) == {"a", "b"} for blob in blobs)
+    await rounds.stop("abc")
+    for id in "abc":
+        assert cluster.having(await put(cluster[id], b"new")) == {"a", "b", id}
+    cluster.tell()
+    rounds.start("abc")
+    await eventually(lambda: at_home(cluster, blobs))
+
+
+async def test_drained_node_keeps_files_if_too_few_other_nodes_remain(cluster, fill, rounds):
+    blobs = await fill()
+    cluster.tell(draining=("b", "c"))
+    rounds.start("abc")
+    assert "cannot be drained" in (await rounds.until("node-draining"))["node-draining"]
+    await eventually(lambda: at_home(cluster, blobs))
+    assert all(len(cluster.having(blob)) == 2 for blob in blobs)
+
+
+async def test_last_copies_are_those_that_no_other_answering_node_has(cluster, store, fill):
+    blobs = await fill(24)
+    assert await CopySearch(cluster["a"].files).last_copies(store.engine, "c") == 0
+    cluster["b"].files.being_deleted |= {blob.name for blob in blobs}
+    assert await CopySearch(cluster["a"].files).last_copies(store.engine, "c") == 0
+    await cluster["b"].kill()
+    search = CopySearch(cluster["a"].files)
+    expected = sum(cluster.having(blob) == {"b", "c"} for blob in blobs)
+    assert (await search.last_copies(store.engine, "c"), search.silent) == (expected, {"b"})
+
+
+def test_time_left_follows_from_the_speed_so_far():
+    progress = Progress()
+    progress.update(100, 1000)
+    assert progress.describe(1005) == "0 of 100 are done."
+    progress.update(75, 1100)
+    assert progress.describe(1100) == "25 of 100 are done, about 5 min left."
+    progress.update(0, 1200)
+    progress.update(10, 5000)
+    progress.update(5, 5020)
+    assert progress.describe(5020) == "5 of 10 are done, about 20 s left."
