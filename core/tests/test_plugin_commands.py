@@ -20,7 +20,8 @@ def test_plugins_lists_hooks_and_active_plugins(run):
     assert header == ["NAME", "VERSION", "DISTRIBUTION", "ACTIVE", "REGISTERS"]
     table = {row[0]: row[1:] for row in rows}
     assert table["local"] == [__version__, "bleepstore-backend-local", "yes", "commands,", "storage_backends"]
-    assert table["sqlite"] == [__version__, "bleepstore-core", "yes", "commands,", "metadata_engines"]
+    assert table["sqlite"][:3] == [__version__, "bleepstore-core", "yes"]
+    assert table["sqlite"][3:] == ["commands,", "metadata_engines,", "problems"]
 
 
 def test_plugins_are_listed_as_json(run):
