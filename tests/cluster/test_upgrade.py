@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 import stored_versions
+from bleepstore_backend_local.label_attribute import read_label
 from cluster_nodes import Node, client, running
 from encrypting_server import refused
 from release_code import environment_of
@@ -56,3 +57,6 @@ def test_nodes_of_two_releases_are_one_store(tmp_path: Path, release: str) -> No
                 node.code = next_code
                 node.start()
         write_and_read(nodes, "end")
+        for node in nodes:  # the labels that new nodes wrote have survived the way back
+            files = (node.directory / "data/objects/blobs").glob("*/*")
+            assert any(read_label(path, path.name) for path in files), node.name

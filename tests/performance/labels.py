@@ -1,10 +1,10 @@
 """The processor time that the label of a file adds to a PUT. Linux only.
 
-    PYTHONPATH=tests/e2e .venv/bin/python tests/performance/labels.py
+    python tests/performance/labels.py
 
-Two servers with ``storage.local.labels`` and two without get the same requests in turns, so that other load on
-the machine affects all alike. The default is the worst case: the smallest object that has a file, an unsigned
-body, and a label that does not fit into the inode.
+Two servers with ``storage.local.labels`` and two without get the same requests in turns, so that other load
+on the machine affects all alike. The default is the worst case: the smallest object that has a file, an
+unsigned body, and a label that does not fit into the inode.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ import contextlib
 import http.client
 import os
 import statistics
+import sys
 import tempfile
 import time
 from collections.abc import Iterator
@@ -22,9 +23,12 @@ from pathlib import Path
 
 import boto3
 from botocore.config import Config
+
+sys.path.append(str(Path(__file__).resolve().parent.parent / "e2e"))
+
 from server_process import FIRST, ServerProcess
 
-CONNECTIONS, PUTS = 4, 10
+CONNECTIONS, PUTS = 2, 4
 """Each connection sends ``PUTS`` requests in a turn."""
 
 

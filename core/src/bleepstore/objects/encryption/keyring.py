@@ -140,6 +140,10 @@ class Keyring:
 
     # --- for operators --------------------------------------------------------------------------------
 
+    async def unwrap(self, key: DataKey) -> bytes:
+        """The secret of a data key that need not be in the metadata."""
+        return await self._unwrap(key)
+
     async def has_root_key(self) -> bool:
         """Whether a root key is configured, or the store has one that the configuration lacks."""
         last = _last_under_root(await self._metadata.data_keys())

@@ -11,6 +11,8 @@ LOST = "lost"
 """Something is not in the new store, or may not be."""
 OLDER = "older"
 """Something in the new store may be outdated, because it is from the backup or from a doubtful page."""
+FOUND = "found"
+"""Data without a row is an object of the bucket ``lost-and-found`` now."""
 CHANGED = "changed"
 """Something was changed, so that the new store is consistent and gives no new rights."""
 

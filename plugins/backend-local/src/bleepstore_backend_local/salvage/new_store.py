@@ -23,8 +23,10 @@ from bleepstore.terminal import CommandFailed
 from bleepstore_backend_local.backend import FOLDERS, STORE_ID, VERSION
 from bleepstore_backend_local.backup.folder import DATABASE, OBJECTS
 from bleepstore_backend_local.salvage.data_checks import DataChecks
+from bleepstore_backend_local.salvage.lost_and_found import fill_lost_and_found
 from bleepstore_backend_local.salvage.old_store import OldStore
 from bleepstore_backend_local.salvage.salvage_report import REPORT, SalvageReport
+from bleepstore_backend_local.salvage.server_configuration import ServerConfiguration
 from bleepstore_backend_local.salvage.source_files import SourceFiles
 from bleepstore_backend_local.staging import sync_file, sync_folder
 
@@ -38,7 +40,7 @@ class Outcome(NamedTuple):
     precautions: Precautions
 
 
-def build(old: OldStore, new: Path, *, as_json: bool) -> Outcome:
+def build(old: OldStore, new: Path, configuration: ServerConfiguration, *, as_json: bool) -> Outcome:
     """Create the store in ``new``, which is empty or missing. After a failure it is empty.
 
     Raises CommandFailed, OSError, sqlite3.Error, MetadataFailed.
@@ -54,7 +56,7 @@ def build(old: OldStore, new: Path, *, as_json: bool) -> Outcome:
         ):
             report = SalvageReport(file, as_json=as_json)
             files = SourceFiles(old.objects, old.backup_objects, new / OBJECTS, is_partial=old.is_node)
-            _fill(Import(database, report.add), old, files)
+            _fill(Import(database, report.add), old, files, configuration)
             precautions = after_restore(database)
             leave_cluster(database)  # this commits
         (new / WORK).unlink()
@@ -64,7 +66,7 @@ def build(old: OldStore, new: Path, *, as_json: bool) -> Outcome:
     return Outcome(report, precautions)
 
 
-def _fill(rows: Import, old: OldStore, files: SourceFiles) -> None:
+def _fill(rows: Import, old: OldStore, files: SourceFiles, configuration: ServerConfiguration) -> None:
     for fault in old.trees.file.faults:
         rows.report(Finding(DAMAGE, fault))
     if old.trees.file.has_lost_commits:
@@ -85,7 +87,7 @@ def _fill(rows: Import, old: OldStore, files: SourceFiles) -> None:
     version_repair.hold_versions(rows)
     version_repair.drop_dependent_rows(rows)
     checks.remove_unused_files()
-    # All rows are in place and checked. The step for files that no row names belongs here.
+    fill_lost_and_found(rows, files, configuration, recorded)
     finishing.finish_database(rows, recorded)
 
 

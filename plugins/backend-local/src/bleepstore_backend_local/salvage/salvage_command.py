@@ -13,6 +13,7 @@ from bleepstore_backend_local.backup.folder import DATABASE, failures, places_of
 from bleepstore_backend_local.salvage.new_store import Outcome, build
 from bleepstore_backend_local.salvage.old_store import opened
 from bleepstore_backend_local.salvage.salvage_report import REPORT
+from bleepstore_backend_local.salvage.server_configuration import ServerConfiguration
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -40,7 +41,8 @@ def run(options: Namespace) -> int:
         _check_new(new, [objects, *options.node, *filter(None, (options.backup, options.directory))])
         with opened(database, objects, options.node, options.backup) as old:
             is_node = old.is_node or options.settings.metadata.engine != "sqlite" or bool(options.node)
-            outcome = build(old._replace(is_node=is_node), new, as_json=options.json)
+            configuration = ServerConfiguration(options.settings, options.open_store)
+            outcome = build(old._replace(is_node=is_node), new, configuration, as_json=options.json)
         if options.json:
             print_json({"kind": "summary", **outcome.report.counts})
             for line in _next_steps(new, outcome):

@@ -6,13 +6,13 @@ import json
 from collections import Counter
 from typing import TextIO
 
-from bleepstore.sqlite.salvaging.findings import CHANGED, DAMAGE, LOST, OLDER, Finding
+from bleepstore.sqlite.salvaging.findings import CHANGED, DAMAGE, FOUND, LOST, OLDER, Finding
 from bleepstore.terminal import Line
 
 REPORT = "salvage-report.jsonl"
 SHOWN = 50
 """Maximum number of findings of each kind that are printed as text."""
-KINDS = (DAMAGE, LOST, OLDER, CHANGED)
+KINDS = (DAMAGE, LOST, OLDER, CHANGED, FOUND)
 
 
 class SalvageReport:
@@ -22,7 +22,7 @@ class SalvageReport:
 
     @property
     def has_loss(self) -> bool:
-        return any(self.counts[kind] for kind in (LOST, OLDER, CHANGED))
+        return any(self.counts[kind] for kind in (LOST, OLDER, CHANGED, FOUND))
 
     def add(self, finding: Finding) -> None:
         """Raises OSError."""
