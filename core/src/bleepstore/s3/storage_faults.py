@@ -10,15 +10,16 @@ from bleepstore.storage import BackendFailed, BlobMissing, Damaged, Unavailable
 
 def note_fault(fault: Exception, x: Exchange) -> None:
     """Count damage, and put it on the list of problems."""
-    services = x.services
     if isinstance(fault, Damaged):
         DAMAGED_READS.add(1)
     # In a gateway, other programs may delete objects.
     if isinstance(fault, Damaged) or (
-        isinstance(fault, BlobMissing) and not services.storage.capabilities.shared
+        isinstance(fault, BlobMissing) and not x.services.storage.capabilities.shared
     ):
         from bleepstore.upkeep.damaged_objects import record_failed_read
 
         record_failed_read(x, fault)
-    elif isinstance(fault, Unavailable | BackendFailed) and (monitor := services.shared.get(ProblemMonitor)):
+    elif isinstance(fault, Unavailable | BackendFailed) and (
+        monitor := x.services.shared.get(ProblemMonitor)
+    ):
         monitor.suspect_storage()
