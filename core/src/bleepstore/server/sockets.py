@@ -32,7 +32,7 @@ def is_loopback(host: str) -> bool:
     Raises :class:`BindFailed` if the name cannot be resolved.
     """
     try:
-        found = socket.getaddrinfo(host or None, 0, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
+        found = _addresses(host, 0)
     except OSError as error:
         raise BindFailed(f"{host}: {error.strerror}") from None
     return all(ipaddress.ip_address(str(item[4][0]).partition("%")[0]).is_loopback for item in found)
@@ -58,7 +58,7 @@ def bind(host: str, port: int, option: str = "--port") -> list[socket.socket]:
     sockets: list[socket.socket] = []
     missing: OSError | None = None
     try:
-        found = socket.getaddrinfo(host or None, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
+        found = _addresses(host, port)
         for family, kind, protocol, _, address in dict.fromkeys(found):
             try:
                 # If ``port`` is 0, the system selects one for the first address, and the others use it too.
@@ -83,6 +83,12 @@ def bind(host: str, port: int, option: str = "--port") -> list[socket.socket]:
             ) from None
         raise BindFailed(f"{place}: {error.strerror}") from None
     return sockets
+
+
+def _addresses(host: str, port: int) -> list[Any]:
+    # For a str, Python loads the codec for international names and its Unicode tables, and keeps them.
+    name = host.encode() if host.isascii() else host
+    return socket.getaddrinfo(name or None, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
 
 
 def _listen(family: int, kind: int, protocol: int, address: tuple[Any, ...]) -> socket.socket:
