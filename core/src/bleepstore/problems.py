@@ -31,6 +31,8 @@ MAX_RECORDS = 100
 """Maximum number of recorded problems of one kind. All further ones share the subject :data:`MORE`."""
 MORE = "more"
 """The subject of a problem that stands for several others."""
+BACKED_UP = Path("status", "backed-up")
+"""In the directory of a gateway's database: a file with the time at which its last backup started."""
 _RETRY_SECONDS = 5.0
 
 log = logging.getLogger("bleepstore.problems")

@@ -394,6 +394,7 @@ class LifecycleSettings:
         "Length of a day in lifecycle rules. With 10s, a rule of 3 days acts after 30 seconds. Change this "
         "only to test rules, never for a store with objects that you need.",
     )
+    paused: bool = setting(False, "Apply no lifecycle rules, for example to check them after a restore.")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -35,8 +35,9 @@ def seq(database):
 @pytest.mark.parametrize("status", ["Ready", "Active", "Paused", "Suspended"])
 def test_job_with_all_its_tasks_is_suspended(new_database, status):
     add_job(database := new_database(), status)
+    database.execute("UPDATE jobs SET suspended = 1")
     assert after_restore(database, NOW).jobs == [WaitingJob("j", "S3DeleteObject", 7)]
-    assert job(database) == ("Suspended", NOW, RESTORED, request())
+    assert job(database) == ("Suspended", 1 if status == "Suspended" else NOW, RESTORED, request())
 
 
 @pytest.mark.parametrize("status", ["New", "Preparing"])

@@ -250,7 +250,8 @@ async def test_restore_names_the_users_and_active_keys_that_it_brings_back(store
     assert await backup() == 0
     capsys.readouterr()
     assert await restore() == 0
-    _, head, *lines, last = capsys.readouterr().out.splitlines()
+    _, _, key_file, head, *lines, last = capsys.readouterr().out.splitlines()
+    assert "Users cannot sign until" in key_file
     assert "users and active access keys" in head
     assert lines[:3] == ["  alice: AK1", "  bob: no active key", "  c00: no active key"]
     assert lines[20:] == ["  2 more: start the server and run `bleepstore user list`"]
@@ -334,10 +335,10 @@ async def test_store_that_has_lost_its_database_gets_it_back(store, backup, tmp_
     await store.__aexit__()
     (store.data / "metadata.db").unlink()
     line = ["restore", str(store.data), str(tmp_path / "backup")]
+    (store.data / "metadata.db-wal").write_bytes(b"changes")
     assert await asyncio.to_thread(main, line) == 2
-    assert "is of a database that is gone" in capsys.readouterr().err
-    for number, path in enumerate(store.data.glob("metadata.db-*")):
-        path.rename(tmp_path / f"away-{number}")
+    assert "metadata.db-wal: is of a database that is gone" in capsys.readouterr().err
+    (store.data / "metadata.db-wal").rename(tmp_path / "away")
     assert await asyncio.to_thread(main, line) == 0
     async with Store(store.data) as restored:
         assert blob.exists()

@@ -30,14 +30,14 @@ async def list_due(call: Call) -> Json:
     until = next_midnight(call.services.clock(), rules.day) + (days - 1) * rules.day
     expirations, checked, last = list[Json](), 0, ""
     after = call.query.get("after", "")
-    async for row, version in aged_versions(call.services, bucket, rules, after=after):
+    async for row, version in aged_versions(call.services.metadata, bucket, rules, after=after):
         if checked >= PAGE and row.key != last:
             return {"due": expirations, "looked_at": checked, "after": last}
         checked, last = checked + 1, row.key
         due = rules.due(version, until)
         if due is not None:
             expirations.append({"key": row.key, "version": row.version, "bytes": row.size, **_due(due)})
-    async for upload in uploads(call.services, bucket):
+    async for upload in uploads(call.services.metadata, bucket):
         due = rules.upload_expiration(upload.key, upload.created)
         if due is not None and due.at <= until:
             expirations.append({"key": upload.key, "version": None, "bytes": 0, **_due(due)})
@@ -50,7 +50,7 @@ async def explain_object(call: Call) -> Json:
     rules = await _rules(call, bucket)
     versions: list[Json] = []
     everything = Rules([Rule("")])
-    async for row, version in aged_versions(call.services, bucket, everything, prefix=key):
+    async for row, version in aged_versions(call.services.metadata, bucket, everything, prefix=key):
         if row.key != key or len(versions) >= MOST_VERSIONS:
             break
         await next_turn()  # explaining a thousand rules takes milliseconds
@@ -90,7 +90,7 @@ async def _lock(call: Call, bucket: BucketRecord, key: str, version: str | None)
 
 
 async def _rules(call: Call, bucket: BucketRecord) -> Rules:
-    stored = await stored_rules(call.services, bucket.id)
+    stored = await stored_rules(call.services.metadata, bucket.id)
     if stored is None:
         raise AdminError("NoSuchLifecycleConfiguration")
     return await stored.read_in_turns(call.services.settings.lifecycle.day)

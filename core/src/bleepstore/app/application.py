@@ -31,6 +31,7 @@ from bleepstore.app.discovery import BUILT_INS, Plugins, discover, remedy
 from bleepstore.app.earlier_plugins import choose_operations, sink_for_version
 from bleepstore.app.hook_results import WrongContribution, call, contributions, one_line
 from bleepstore.app.lifespan import Lifespan, answer_without_slash
+from bleepstore.app.new_store import NewStore
 from bleepstore.app.plugin_manager import Manager, Replacement, implementations
 from bleepstore.app.provisioning import check_buckets, provision
 from bleepstore.app.quota_report import report_full_quotas
@@ -119,6 +120,7 @@ class App:
         self._manager = manager
         self._folder: Path | None = None
         """Directory of the metadata, if the engine has one."""
+        self._new_store = NewStore()
         self._entry: S3Entry | None = None
         self._running = contextlib.AsyncExitStack()
         """Stops everything that was started, in reverse order."""
@@ -220,11 +222,11 @@ class App:
         """If the block fails, stop everything that it started. Raises StartFailed for START_FAULTS."""
         try:
             yield
-        except START_FAULTS as error:
+        except BaseException as error:
             await self.stop()
-            raise StartFailed(str(error) or type(error).__name__) from error
-        except BaseException:
-            await self.stop()
+            self._new_store.discard(self._configured, error)
+            if isinstance(error, START_FAULTS):
+                raise StartFailed(str(error) or type(error).__name__) from error
             raise
 
     def _call_stop_hooks(self) -> None:
@@ -401,6 +403,7 @@ class App:
             section = placed(self._settings, at, spec.section, self._data)
             if kind == "metadata" and (path := getattr(section, "path", None)) is not None:
                 self._folder = Path(path).parent
+            self._new_store.note(at, section)
             engine = spec.build(self._context(name, section))
         except (MetadataFailed, StorageFault, ConfigError):
             raise

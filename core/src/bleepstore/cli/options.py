@@ -162,7 +162,7 @@ def on_store(run: Callable[[Any], int]) -> Callable[[Namespace], int]:
         loaded, plugins = configuration(options.config, options.directory, warn=False)
         for warning in loaded.warnings:
             print_error(warning)
-        options.settings = loaded.settings
+        options.settings, options.configuration_file = loaded.settings, loaded.path
         options.open_store = partial(open_store, settings=loaded.settings, plugins=plugins)
         return run(options)
 

@@ -22,14 +22,14 @@ from bleepstore.cli.options import (
     local_endpoint,
 )
 from bleepstore.config.bucket_references import check_buckets
-from bleepstore.config.data_directory import missing_database
+from bleepstore.config.data_directory import local_objects, missing_database, note_configured_files
 from bleepstore.config.loader import Configuration
 from bleepstore.config.setting_values import Place, bucket
 from bleepstore.server import logs
 from bleepstore.server.sockets import bind_with_retries
 from bleepstore.server.startup import run as run_server
 from bleepstore.settings import Settings
-from bleepstore.terminal import print_result
+from bleepstore.terminal import CommandFailed, print_result
 
 OPTIONS = ("host", "port", "workers")
 """Options that override the setting with the same name in ``server``."""
@@ -83,7 +83,7 @@ def run(options: Namespace) -> int:
     loaded, plugins = read()
     settings = settings_of(loaded)
     check_exposure(loaded)
-    missing_database(settings)  # before the lock files are created
+    new_database = missing_database(settings)  # before the lock files are created
     logs.configure(json_lines=options.json_logs)
     for warning in loaded.warnings:
         log.warning("%s", warning)
@@ -100,14 +100,20 @@ def run(options: Namespace) -> int:
         console=replace(settings.console, url=console.url),
     )
     announcement = [json_line(loaded, port, console)] if options.json else banner(loaded, port, console)
-    return run_server(
-        settings,
-        plugins,
-        sockets,
-        lambda: print_result(*announcement),
-        lambda: settings_of(read()[0]),
-        console.sockets,
-    )
+
+    def ready() -> None:
+        note_configured_files(settings, loaded.path)
+        print_result(*announcement)
+
+    try:
+        return run_server(settings, plugins, sockets, ready, lambda: settings_of(read()[0]), console.sockets)
+    except CommandFailed:
+        # A worker that is refused cannot remove the store while another worker has it open.
+        if new_database is not None and (objects := local_objects(settings)) is not None:
+            from bleepstore.sqlite.unused_store import discard_new_store
+
+            discard_new_store(new_database, objects, settings)
+        raise
 
 
 def json_line(loaded: Configuration, port: int, console: ConsolePort) -> str:

@@ -8,12 +8,16 @@ the folder next to the database.
 
 from __future__ import annotations
 
+import contextlib
+import json
 import logging
 import os
-from dataclasses import fields, replace
+from collections.abc import Iterator, Mapping
+from dataclasses import fields, is_dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from bleepstore.config.environment import FILE, variable_file
 from bleepstore.config.minio_volumes import how_to_import, is_volume
 from bleepstore.settings import ConfigError, Settings
 
@@ -23,6 +27,9 @@ DATABASE, OBJECTS = "metadata.db", "objects"
 ROOT_DIR = "storage.local.root_dir"
 STORE_ID = "store-id"
 """A file that ``storage.local`` creates in its ``root_dir`` at the first start."""
+CONFIGURED_FILES = Path("status", "configured-files.json")
+"""In the directory of the database: the :func:`configured_files` of the last server, for ``backup``."""
+VARIABLES = "environment variables"
 
 
 def in_directory(directory: Path | str) -> dict[str, Path]:
@@ -136,9 +143,60 @@ def missing_database(settings: Settings) -> Path | None:
     database = _value(settings, f"metadata.{settings.metadata.engine}.path")
     if database is None or _exists(database):
         return None
-    is_local = settings.storage.backend == "local"
-    _check_not_minio(database.parent, _value(settings, ROOT_DIR) if is_local else None)
+    _check_not_minio(database.parent, local_objects(settings))
     return database
+
+
+def local_objects(settings: Settings) -> Path | None:
+    """The folder of the local backend; ``None`` with another backend."""
+    return _value(settings, ROOT_DIR) if settings.storage.backend == "local" else None
+
+
+def configured_files(settings: Settings, configuration: Path | None) -> dict[str, str]:
+    """The files that the settings come from or name, by setting or variable, except those of the store.
+
+    The entry :data:`VARIABLES` has the names of the variables with settings. There are no other values.
+    """
+    files = {} if configuration is None else {"configuration": str(configuration.absolute())}
+    for name, path in _paths("", settings):
+        if name not in USUAL and not os.path.isdir(path):  # noqa: PTH112 - Path.is_dir can raise
+            files[name] = str(path.absolute())
+    variables = sorted({source for source in settings.sources.values() if source in os.environ})
+    files |= {
+        name: str(variable_file(os.environ[name]).absolute())
+        for name in variables
+        if name.endswith(FILE) and str(Path(os.environ[name]).absolute()) not in files.values()
+    }
+    return files | ({VARIABLES: ", ".join(variables)} if variables else {})
+
+
+def _paths(name: str, value: Any) -> Iterator[tuple[str, Path]]:
+    """All paths in a part of the settings, each with its dotted name."""
+    if isinstance(value, Path):
+        yield name.removeprefix("."), value
+    elif is_dataclass(value):
+        for item in fields(value):
+            inner = name if item.metadata.get("internal") else f"{name}.{item.name}"
+            yield from _paths(inner, getattr(value, item.name))
+    elif isinstance(value, Mapping | tuple):
+        for key, entry in value.items() if isinstance(value, Mapping) else enumerate(value):
+            yield from _paths(f"{name}.{key}", entry)
+
+
+def note_configured_files(settings: Settings, configuration: Path | None) -> None:
+    """Write :data:`CONFIGURED_FILES`. Errors are ignored, because a server must start on a full disk."""
+    database = _value(settings, f"metadata.{settings.metadata.engine}.path")
+    if database is None:
+        return
+    note, files = database.parent / CONFIGURED_FILES, configured_files(settings, configuration)
+    with contextlib.suppress(OSError):
+        if not files:
+            note.unlink()
+            return
+        note.parent.mkdir(mode=0o700, exist_ok=True)
+        note.touch(mode=0o600)
+        if note.read_bytes() != (content := json.dumps(files).encode()):
+            note.write_bytes(content)
 
 
 def _check_not_minio(*folders: Path | None) -> None:

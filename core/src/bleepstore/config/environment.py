@@ -7,6 +7,7 @@ with the name ``bleepstore`` or ``bleepstore-server`` they begin like the settin
 from __future__ import annotations
 
 import logging
+import os
 import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -62,11 +63,15 @@ def is_of_kubernetes(name: str, value: str, names: Mapping[str, KeyPath]) -> boo
     return found
 
 
-def _read(file: str, named: str, name: str, kind: Any) -> str:
+def variable_file(named: str) -> Path:
+    """The file that the value of a variable ``NAME_FILE`` names."""
     path = Path(named)
+    return SECRETS / named if path.name == named and not os.path.exists(path) else path  # noqa: PTH110
+
+
+def _read(file: str, named: str, name: str, kind: Any) -> str:
+    path = variable_file(named)
     try:
-        if path.name == named and not path.exists():
-            path = SECRETS / named
         text = read_text(path)
     except OSError as error:
         raise ConfigError(f"{file}: {path}: {error.strerror}") from None

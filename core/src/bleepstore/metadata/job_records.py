@@ -169,6 +169,10 @@ class JobReads(ABC):
             if owner in (None, job.owner)
         ]
 
+    async def with_reason(self, statuses: Collection[str], reason: str) -> Sequence[str]:
+        """The ids of all :meth:`open_jobs` whose reason begins with a text, in the same order."""
+        return [job.id for job in await self.open_jobs(statuses, _ALL) if job.reason.startswith(reason)]
+
     async def sizes(self, owner: str, *, open_tasks: bool) -> Sequence[JobSize]:
         """All jobs of an account, the oldest first. This can take seconds.
 

@@ -17,7 +17,7 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataBusy, MetadataEngine, MetadataUnavailable
 from bleepstore.monitoring.shared_status import ASKED, FAILED, SharedStatus, shortened
 from bleepstore.plugin import ProblemCheck
-from bleepstore.problems import NodeStatus, Problem
+from bleepstore.problems import BACKED_UP, NodeStatus, Problem
 from bleepstore.storage import StorageBackend, StorageFault
 
 INTERVAL = 10.0
@@ -158,7 +158,7 @@ class ProblemMonitor:
             problems=shortened([replace(one, since=self._since[id]) for id, one in problems.items()]),
             disk_bytes=size,
             disk_free_bytes=free,
-            last_backup=_time(measures[1].get("backed_up_timestamp_seconds")),
+            last_backup=_time(measures[1].get("backed_up_timestamp_seconds") or _gateway_backup(services)),
             last_scrub=_time(measures[1].get("scrubbed_timestamp_seconds")),
         )
 
@@ -249,6 +249,14 @@ async def _measures(engine: MetadataEngine | StorageBackend) -> dict[str, float]
         async with asyncio.timeout(CHECK_WAIT):
             return {measure.name: measure.value for measure in await engine.measures()}
     return {}
+
+
+def _gateway_backup(services: Services) -> float | None:
+    """A cloud does not have the time of the last backup, so it is next to the database."""
+    try:
+        return None if services.directory is None else (services.directory / BACKED_UP).stat().st_mtime
+    except OSError:
+        return None
 
 
 def _time(seconds: float | None) -> int | None:

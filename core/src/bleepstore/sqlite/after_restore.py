@@ -106,8 +106,10 @@ def _suspend_jobs(database: sqlite3.Connection, now: int) -> Sequence[WaitingJob
             database.execute(change, (_with_confirmation(request), RESTORED, seq))
             jobs.append(WaitingJob(job, _operation(request), None))
         else:
-            change = "UPDATE jobs SET status = ?, suspended = ?, reason = ? WHERE seq = ?"
-            database.execute(change, (SUSPENDED, now, RESTORED, seq))
+            change = (
+                "UPDATE jobs SET status = ?, suspended = coalesce(?, suspended), reason = ? WHERE seq = ?"
+            )
+            database.execute(change, (SUSPENDED, None if status == SUSPENDED else now, RESTORED, seq))
             jobs.append(WaitingJob(job, _operation(request), left))
     return jobs
 

@@ -9,6 +9,7 @@ import sqlite3
 from collections.abc import Iterator
 from pathlib import Path
 
+from bleepstore.sqlite.integrity import find_damage, is_damage
 from bleepstore.sqlite.read_horizon import BACKUP, ReadHorizon
 from bleepstore.sqlite.schema import connect
 
@@ -23,12 +24,24 @@ def copy_database(database: Path, target: Path, *, of_node: bool = False) -> Non
         target.touch(mode=0o600)
         with contextlib.closing(connect(target, read_only=False)) as copy:
             source.backup(copy)
+            if findings := find_damage(copy):
+                raise sqlite3.DatabaseError(f"the database is damaged: {findings[0]}")
             if of_node:
                 leave_cluster(copy)
-            (found,) = copy.execute("PRAGMA quick_check(1)").fetchone()
             copy.execute("PRAGMA journal_mode = DELETE").fetchone()
-    if found != "ok":
-        raise sqlite3.DatabaseError(f"the database is damaged: {found}")
+
+
+def first_damage(database: Path) -> str | None:
+    """The first finding of :func:`find_damage` in a file. Raises sqlite3.Error if it cannot be read."""
+    try:
+        with contextlib.closing(connect(database, read_only=True)) as connection:
+            return next(iter(find_damage(connection)), None)
+    except UnicodeDecodeError:  # the message of an error quotes damaged text
+        return "the schema is malformed"
+    except sqlite3.Error as error:
+        if not is_damage(error):
+            raise
+        return str(error)
 
 
 def leave_cluster(database: sqlite3.Connection, store_id: str | None = None) -> None:

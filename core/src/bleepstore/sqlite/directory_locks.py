@@ -79,6 +79,9 @@ async def admit(path: Path, token: str) -> IO[bytes]:
     deadline, said = time.monotonic() + ORPHANS_TIMEOUT, False
     while True:
         file = _share(path, token)
+        if not os.fstat(file.fileno()).st_nlink:  # a refused start has removed its store in the meantime
+            file.close()
+            continue
         owner, _, writer = _content(file).partition(" ")
         if owner == token:
             return file

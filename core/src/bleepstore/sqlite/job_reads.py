@@ -27,6 +27,9 @@ _IS_OPEN = "(ended IS NULL OR forgotten < total)"
 _QUEUE = f"""
     SELECT {", ".join(OpenJob._fields)} FROM jobs INDEXED BY jobs_open
     WHERE {_IS_OPEN} AND {_HAS_STATUS} AND coalesce(?2, owner) = owner ORDER BY priority DESC, seq"""
+_WITH_REASON = f"""
+    SELECT id FROM jobs INDEXED BY jobs_open
+    WHERE {_IS_OPEN} AND {_HAS_STATUS} AND instr(reason, ?2) = 1 ORDER BY priority DESC, seq"""
 _TASK = f"({TASK_BYTES} + length(CAST(bucket || key || version AS BLOB)))"
 _SIZES = f"""
     SELECT seq, status, {_IS_OPEN}, {JOB_BYTES} + length(request) + length(tags) +
@@ -67,6 +70,10 @@ class SqliteJobReads(JobReads):
     async def queue(self, statuses: Collection[str], owner: str | None = None) -> Sequence[OpenJob]:
         rows = await self._reader.rows(_QUEUE, (json.dumps([*statuses]), owner)) if self._has_jobs() else ()
         return [OpenJob._make(row) for row in rows]
+
+    async def with_reason(self, statuses: Collection[str], reason: str) -> Sequence[str]:
+        values = json.dumps([*statuses]), reason
+        return [job for (job,) in await self._reader.rows(_WITH_REASON, values)] if self._has_jobs() else ()
 
     async def sizes(self, owner: str, *, open_tasks: bool) -> Sequence[JobSize]:
         rows = await self._scan.rows_in_turn(_SIZES, (owner, open_tasks)) if self._has_jobs() else ()

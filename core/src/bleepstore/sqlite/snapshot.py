@@ -46,6 +46,8 @@ class SnapshotEngine(SqliteReads):
     fresh = False
     read_only = True
     holder = "snapshot"
+    database: Path
+    """A file with the whole database, from :meth:`attach` until :meth:`stop`."""
 
     def __init__(self, path: Path, why: str) -> None:
         """``why``: the reason why no server may write to it."""
@@ -62,7 +64,7 @@ class SnapshotEngine(SqliteReads):
         try:
             self._hold()
             scratch = Path(self._open.enter_context(tempfile.TemporaryDirectory(prefix="bleepstore-")))
-            database = self._whole(scratch)
+            self.database = database = self._whole(scratch)
             self._horizon = ReadHorizon(scratch / "readers", self.holder)
             self._open.callback(self._horizon.close)
             self._scan = Scan(database)

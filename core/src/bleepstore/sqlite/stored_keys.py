@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import sqlite3
 from pathlib import Path
 
 from bleepstore.auth.iam_records import UserRecord
@@ -11,10 +12,21 @@ from bleepstore.sqlite.schema import connect
 
 def active_keys(database: Path) -> dict[str, list[str]]:
     """The active access keys of each user, by the user's name. Raises sqlite3.Error."""
+    return {user.name: [key.id for key in user.keys if key.active] for user in _users(database)}
+
+
+def source_keys(database: Path) -> set[str]:
+    """The names of the keys in ``auth.key_file`` that users need. Raises sqlite3.Error."""
+    return {key.made_from for user in _users(database) for key in user.keys if key.active}
+
+
+def _users(database: Path) -> list[UserRecord]:
     with contextlib.closing(connect(database, read_only=True)) as connection:
         # Databases of early releases have no such table.
         if connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'iam'").fetchone() is None:
-            return {}
+            return []
         rows = connection.execute("SELECT body FROM iam WHERE name GLOB 'user/*' ORDER BY name")
-        users = [UserRecord.load(body) for (body,) in rows]
-    return {user.name: [key.id for key in user.keys if key.active] for user in users}
+        try:
+            return [UserRecord.load(body) for (body,) in rows]
+        except (ValueError, KeyError, TypeError) as error:
+            raise sqlite3.DatabaseError(f"{database}: the record of a user is damaged") from error

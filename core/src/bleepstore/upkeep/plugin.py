@@ -82,9 +82,12 @@ class UpkeepPlugin:
 
     @hookimpl
     def bleepstore_problems(self) -> Iterable[ProblemCheck]:
+        from bleepstore.upkeep.lifecycle.task import paused_rules
+
         return (
             ProblemCheck(name="damaged-objects", run=_check_damaged_objects),
             ProblemCheck(name="failing-work", run=lambda services: FailingWork.of(services).problems()),
+            ProblemCheck(name="lifecycle", run=paused_rules),
         )
 
     @hookimpl

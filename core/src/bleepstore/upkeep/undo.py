@@ -98,7 +98,7 @@ class Undo:
         """Count what :meth:`run` will change. Raises the errors of the metadata engine."""
         metadata = self._services.metadata
         await metadata.current()
-        stored = await stored_rules(self._services, self._bucket.id, ended=True)
+        stored = await stored_rules(self._services.metadata, self._bucket.id, ended=True)
         if stored is not None:
             self._rules = await stored.read_in_turns(self._services.settings.lifecycle.day)
         planned, overhead = Changes(), 0

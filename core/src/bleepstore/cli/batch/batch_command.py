@@ -8,17 +8,19 @@ from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from bleepstore.cli.batch import batch_values as values
 from bleepstore.cli.batch.batch_client import job_client
 from bleepstore.cli.batch.batch_operations import ACTIONS
-from bleepstore.cli.batch.batch_output import counts, print_job, summary, wait_for
+from bleepstore.cli.batch.batch_output import counts, is_restored, print_job, summary, wait_for
 from bleepstore.cli.batch.batch_run import follow, run_job
 from bleepstore.cli.batch.batch_selection import add_selection_options
 from bleepstore.cli.options import add_server_options
-from bleepstore.terminal import DONE, print_json_list, print_result, table
+from bleepstore.metadata.job_records import READY, RUNNABLE, SUSPENDED
+from bleepstore.terminal import DONE, print_error, print_json_list, print_result, table
 
 PRIORITY = 10
 MANAGING = {
     "list": "list the jobs, the newest first",
     "show": "show the status of a job and its first failures",
     "wait": "wait for the end of a job",
+    "confirm": "let a suspended job run, for example after a restore, and wait for its end",
     "cancel": "cancel a job. Its finished tasks are not undone",
 }
 
@@ -66,7 +68,12 @@ def run(options: Namespace) -> int:
             print_job(jobs, wait_for(jobs, options.job), as_json=options.json)
             return DONE
         job = jobs.describe(options.job)
-        if options.action == "wait":
+        if options.action == "confirm":
+            wait_for(jobs, options.job, (SUSPENDED, *RUNNABLE))  # it may still list its objects
+            jobs.request_status(options.job, READY)
+        elif options.action == "wait" and is_restored(job):
+            print_error(f"the job waits for a confirmation: bleepstore batch confirm {options.job}")
+        if options.action in ("confirm", "wait"):
             return follow(jobs, options.job, as_json=options.json)
         if job.description and not options.json:
             print_result(job.description)

@@ -10,6 +10,7 @@ from typing import Any
 from bleepstore.cli.batch.batch_client import JobClient, Task
 from bleepstore.jobs.job_errors import WAITING
 from bleepstore.jobs.job_shapes import JobDescriptor, JobListDescriptor, JobProgressSummary
+from bleepstore.metadata.job_records import NEW, PREPARING, RESTORED, SUSPENDED
 from bleepstore.terminal import DONE, FOUND, PROGRESS_INTERVAL, Line, print_error, print_json, print_result
 
 ENDED = ("Complete", "Cancelled", "Failed")
@@ -61,6 +62,11 @@ def wait_cause(job: JobDescriptor) -> str | None:
     return None if job.status in ENDED else (job.status_update_reason or "").partition(WAITING)[2] or None
 
 
+def is_restored(job: JobDescriptor) -> bool:
+    """Whether the job waits for a confirmation because of a restore."""
+    return job.status in (NEW, PREPARING, SUSPENDED) and (job.status_update_reason or "").startswith(RESTORED)
+
+
 def wait_for(jobs: JobClient, job_id: str, statuses: Collection[str] = ()) -> JobDescriptor:
     """Show the progress until the job has ended or has one of the statuses."""
     line, interval, shown_cause = Line(), 0.02, None
@@ -93,6 +99,8 @@ def print_job(jobs: JobClient, job: JobDescriptor, *, as_json: bool) -> int:
         print_result(f"job {job.job_id}: {job.status}", *reasons)
         if cause:
             print_result(f"it waits and is retried: {cause}")
+        if is_restored(job):
+            print_result(RESTORED)
         if total:
             print_result(f"{succeeded:,} of {objects(total)} succeeded, {failed:,} failed")
         print_result(*(f"  {task_name(task)}: {task['code']}: {task['message']}" for task in failures))

@@ -84,6 +84,7 @@ _shtab_bleepstore_batch_commands() {
   local _commands=(
     acl:'Replace the ACL of objects.'
     cancel:'Cancel a job. Its finished tasks are not undone.'
+    confirm:'Let a suspended job run, for example after a restore, and wait for its end.'
     copy:'Copy objects to a bucket or a folder.'
     delete:'Delete objects.'
     encrypt:'Change encrypted objects to another KMS key.'
@@ -406,6 +407,17 @@ _shtab_bleepstore_batch_cancel_options=(
 
 # guard to ensure default positional specs are added only once per session
 _shtab_bleepstore_batch_cancel_defaults_added=0
+
+_shtab_bleepstore_batch_confirm_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--json[print JSON]"
+  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  ":the id of the job:"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_batch_confirm_defaults_added=0
 
 _shtab_bleepstore_batch_copy_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
@@ -1370,6 +1382,7 @@ _shtab_bleepstore_batch() {
       case $line[1] in
         acl) _arguments -C -s $_shtab_bleepstore_batch_acl_options ;;
         cancel) _arguments -C -s $_shtab_bleepstore_batch_cancel_options ;;
+        confirm) _arguments -C -s $_shtab_bleepstore_batch_confirm_options ;;
         copy) _arguments -C -s $_shtab_bleepstore_batch_copy_options ;;
         delete) _arguments -C -s $_shtab_bleepstore_batch_delete_options ;;
         encrypt) _arguments -C -s $_shtab_bleepstore_batch_encrypt_options ;;

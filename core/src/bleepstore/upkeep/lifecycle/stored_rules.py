@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from bleepstore.exchange import Services
+from bleepstore.metadata import MetadataEngine
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.upkeep.lifecycle import LIFECYCLE
 from bleepstore.upkeep.lifecycle.keep_deleted import ENABLED, KEEP_DELETED, read_setting, rule_of
@@ -34,13 +34,13 @@ class StoredRules(NamedTuple):
         return self.read(day)
 
 
-async def stored_rules(services: Services, bucket: int, *, ended: bool = False) -> StoredRules | None:
+async def stored_rules(metadata: MetadataEngine, bucket: int, *, ended: bool = False) -> StoredRules | None:
     """``None`` if the bucket has no rules, or does not exist any more.
 
     If ``keep_deleted`` is off and a client enables versioning, all versions are kept from then on. ``ended``:
     include the rule of the setting nevertheless, because it may have removed versions before.
     """
-    read = services.metadata.bucket_document
+    read = metadata.bucket_document
     kept = await read(bucket, KEEP_DELETED)
     if (
         kept is not None

@@ -9,10 +9,12 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections.abc import Sequence
 
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
 from bleepstore.monitoring.lifecycle_counts import add_counts
+from bleepstore.problems import Problem
 from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.storage import StorageFault
 from bleepstore.turns import next_turn
@@ -41,6 +43,9 @@ class Lifecycle:
     async def run(self, services: Services) -> None:
         """Check buckets whenever the day or a configuration changes. Each account has its own task."""
         metadata, length = services.metadata, services.settings.lifecycle.day
+        if services.settings.lifecycle.paused:
+            services.report("lifecycle", "paused by the setting lifecycle.paused")
+            await asyncio.Event().wait()
         if length != DAY:
             log.warning("lifecycle.day is %s: lifecycle rules use days of this length", length)
         checks: dict[str, asyncio.Task[None]] = {}
@@ -81,7 +86,7 @@ class Lifecycle:
             await next_turn()
             if KEEP_DELETED in bucket.documents:
                 await forget_if_versioned(services, bucket.id)
-            stored = await stored_rules(services, bucket.id)
+            stored = await stored_rules(services.metadata, bucket.id)
             if stored is None:
                 continue
             found.add(bucket.id)
@@ -100,7 +105,7 @@ class Lifecycle:
         """Returns whether all checks were complete."""
         whole = True
         for bucket in buckets:
-            stored = await stored_rules(services, bucket.id)
+            stored = await stored_rules(services.metadata, bucket.id)
             if stored is None:
                 continue
             state = _state(services, stored)
@@ -111,6 +116,20 @@ class Lifecycle:
             else:
                 whole = False
         return whole
+
+
+async def paused_rules(services: Services) -> Sequence[Problem]:
+    """The problem of a server that applies no rules."""
+    if not services.settings.lifecycle.paused:
+        return ()
+    return (
+        Problem(
+            kind="lifecycle-paused",
+            severity="warning",
+            text="Lifecycle rules are not applied, because lifecycle.paused is set. No objects expire.",
+            remedy="Check the rules with `bleepstore lifecycle BUCKET`, remove the setting, and restart.",
+        ),
+    )
 
 
 def _state(services: Services, stored: StoredRules) -> tuple[int, int]:

@@ -14,7 +14,7 @@ from time import monotonic
 from typing import Any
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import AgedVersion, BucketRecord, MetadataFull, Refused, UploadRecord
+from bleepstore.metadata import AgedVersion, BucketRecord, MetadataEngine, MetadataFull, Refused, UploadRecord
 from bleepstore.metadata.commands import AbortUpload, DeleteObject, PutObjectDocument
 from bleepstore.metadata.replication import REPLICATION
 from bleepstore.shares import Slots
@@ -35,24 +35,24 @@ class RulesChanged(Exception):
 
 
 async def aged_versions(
-    services: Services, bucket: BucketRecord, rules: Rules, *, prefix: str = "", after: str = ""
+    metadata: MetadataEngine, bucket: BucketRecord, rules: Rules, *, prefix: str = "", after: str = ""
 ) -> AsyncIterator[tuple[AgedVersion, Version]]:
     """Yield all versions that a rule may match. ``after``: the last key that was handled completely."""
     for one in rules.prefixes:
         if one.startswith(prefix) or prefix.startswith(one):
-            async for found in _versions(services, bucket, max(one, prefix, key=len), after):
+            async for found in _versions(metadata, bucket, max(one, prefix, key=len), after):
                 yield found
 
 
 async def _versions(
-    services: Services, bucket: BucketRecord, prefix: str, key: str
+    metadata: MetadataEngine, bucket: BucketRecord, prefix: str, key: str
 ) -> AsyncIterator[tuple[AgedVersion, Version]]:
     after, newer = (key, 0), 0
     above: AgedVersion | None = None
     marker: AgedVersion | None = None
     """A delete marker that is the latest version. The next row shows whether it is the only one."""
     while True:
-        page = await services.metadata.aged_versions(bucket.id, prefix=prefix, after=after, limit=PAGE)
+        page = await metadata.aged_versions(bucket.id, prefix=prefix, after=after, limit=PAGE)
         async for row in in_turns(page):  # a thousand rules take a millisecond for each version
             if marker is not None:
                 yield marker, _facts(marker, alone=marker.key != row.key)
@@ -81,14 +81,12 @@ def _facts(row: AgedVersion, *, since: int | None = None, newer: int = 0, alone:
 
 
 async def uploads(
-    services: Services, bucket: BucketRecord, *, prefix: str = ""
+    metadata: MetadataEngine, bucket: BucketRecord, *, prefix: str = ""
 ) -> AsyncIterator[UploadRecord]:
     """Yield the unfinished multipart uploads of a bucket."""
     after = ("", "")
     while True:
-        page = await services.metadata.list_uploads(
-            bucket.id, prefix=prefix, delimiter="", after=after, limit=PAGE
-        )
+        page = await metadata.list_uploads(bucket.id, prefix=prefix, delimiter="", after=after, limit=PAGE)
         async for upload in in_turns(page.entries):
             assert isinstance(upload, UploadRecord)
             after = upload.key, upload.id
@@ -145,7 +143,7 @@ class Walk:
         await self._begin_turn()
 
     async def _walk(self, rules: Rules) -> None:
-        async for row, version in aged_versions(self._services, self._bucket, rules):
+        async for row, version in aged_versions(self._services.metadata, self._bucket, rules):
             self.seen += 1
             due = rules.due(version, self._now)
             if due is not None and await self._awaits_replication(row):
@@ -155,7 +153,7 @@ class Walk:
             if self.seen % PAGE == 0:
                 await self._pause()
         count = 0
-        async for upload in uploads(self._services, self._bucket):
+        async for upload in uploads(self._services.metadata, self._bucket):
             due = rules.upload_expiration(upload.key, upload.created)
             if due is not None and due.at <= self._now:
                 await self._add(partial(self._abort, upload))
@@ -181,7 +179,7 @@ class Walk:
         waiting, self._waiting = self._waiting, []
         if not waiting:
             return
-        if await stored_rules(self._services, self._bucket.id) != self._stored:
+        if await stored_rules(self._services.metadata, self._bucket.id) != self._stored:
             raise RulesChanged
         for result in await asyncio.gather(*(work() for work in waiting), return_exceptions=True):
             if isinstance(result, Refused):

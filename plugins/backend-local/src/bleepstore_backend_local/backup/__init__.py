@@ -5,7 +5,9 @@
     DEST/
       bleepstore-backup   marks the folder, so that no server writes there; locked while it is in use
       metadata.db         replaced last, so that all blobs that it uses exist
-      objects/            blobs, in the same layout as in the store
+      objects/            blobs, in the same layout as in the store; a gateway has none
+      notes.json          the files that are needed in addition, and the damaged blobs
+      earlier-TIME/       a previous backup with good versions of objects that are damaged now
 
 Blobs never change, and their names are never reused. So blobs are hard links if the file system allows it,
 and blobs that an earlier run copied are not copied again.

@@ -5,16 +5,28 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import sqlite3
 import time
 from argparse import ArgumentParser, Namespace
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
+from bleepstore.backups.found_damage import record_damaged_blobs
+from bleepstore.backups.needed_files import files_to_save, needed_files
 from bleepstore.exchange import Services
-from bleepstore.sqlite.copying import copy_database, garbage_kept
-from bleepstore.terminal import DONE, CommandFailed, print_result
+from bleepstore.metadata import MetadataUnavailable
+from bleepstore.problems import BACKED_UP as GATEWAY_BACKED_UP
+from bleepstore.problems import Problems
+from bleepstore.sqlite.copying import copy_database, first_damage, garbage_kept
+from bleepstore.sqlite.integrity import damaged_metadata
+from bleepstore.sqlite.snapshot import SnapshotEngine, why_read_only
+from bleepstore.terminal import DONE, CommandFailed, print_error, print_result
 
 from bleepstore_backend_local.backend import BACKED_UP, LocalBackend
 from bleepstore_backend_local.backup.blobs import BlobCopy, remove_others, started
+from bleepstore_backend_local.backup.earlier import keep_good_data
 from bleepstore_backend_local.backup.folder import (
     DATABASE,
     OBJECTS,
@@ -27,7 +39,29 @@ from bleepstore_backend_local.backup.folder import (
     store_id,
     summary,
 )
+from bleepstore_backend_local.backup.notes import Notes, read_notes, write_notes
 from bleepstore_backend_local.staging import sync_folder
+
+
+class Source(NamedTuple):
+    """The store that is copied."""
+
+    database: Path
+    objects: Path | None
+    """``None`` for a gateway."""
+    is_node: bool
+    node: Services | None = None
+    """The services of a cluster's node. They update its metadata, and read blobs from other nodes."""
+    is_read_only: bool = False
+
+
+class Copied(NamedTuple):
+    """The result of copying the blobs."""
+
+    code: int
+    changes: str
+    lines: Sequence[str]
+    damaged_blobs: Sequence[str]
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -46,15 +80,63 @@ def run(options: Namespace) -> int:
     if database.stat().st_uid != os.geteuid():  # the server must be able to read the files of this process
         raise CommandFailed(f"{database}: belongs to another user: run this as the user of the server")
     with failures(options.destination):
-        return asyncio.run(_run(options, database, objects))
+        try:
+            return asyncio.run(_run(options, database, objects))
+        except Exception as error:
+            if _may_be_damage(error):
+                _check_store(database, options)
+            raise
 
 
-async def _run(options: Namespace, database: Path, objects: Path) -> int:
+def _may_be_damage(error: BaseException | None) -> bool:
+    """Whether an error or one of its causes comes from reading a database."""
+    while error is not None and not isinstance(error, sqlite3.Error | UnicodeError | TypeError):
+        error = error.__cause__
+    return error is not None
+
+
+def _check_store(database: Path, options: Namespace) -> None:
+    """If the database of the store is damaged, record the problem and raise CommandFailed."""
+    finding = first_damage(database)
+    if finding is None:
+        return
+    if why_read_only(database) is None:
+        Problems(database.parent).record(damaged_metadata(finding))
     folder: Path = options.destination
-    if options.settings.metadata.engine == "sqlite":
-        return await back_up(database, objects, folder, verify=options.verify)
+    earlier = f" --backup {folder}" if (folder / DATABASE).exists() else ""
+    remedy = f"stop the server and run `bleepstore salvage {database.parent} NEW{earlier}`"
+    if options.settings.metadata.engine != "sqlite":
+        remedy = f"run the backup on another node. If no node has an intact database, {remedy}"
+    raise CommandFailed(f"{database}: is damaged ({finding}), so {folder} was not updated: {remedy}")
+
+
+async def _run(options: Namespace, database: Path, objects: Path | None) -> int:
+    is_node = options.settings.metadata.engine != "sqlite"
+    async with contextlib.AsyncExitStack() as stack:
+        source = Source(database, objects, is_node=is_node)
+        if (reason := why_read_only(database)) is not None:
+            snapshot = SnapshotEngine(database, reason)
+            stack.push_async_callback(snapshot.stop)
+            await snapshot.attach()
+            source = source._replace(database=snapshot.database, is_read_only=True)
+        elif is_node:
+            source = source._replace(node=await stack.enter_async_context(options.open_store(shared=True)))
+        files = partial(needed_files, database.parent, options.settings, options.configuration_file)
+        copied = await back_up(source, options.destination, files, verify=options.verify)
+        if copied.damaged_blobs and not source.is_read_only:
+            try:
+                await _record_damage(options, source.node, copied.damaged_blobs)
+            except (CommandFailed, MetadataUnavailable) as error:
+                print_error(f"the damaged objects are not recorded for `bleepstore status`: {error}")
+        return copied.code
+
+
+async def _record_damage(options: Namespace, node: Services | None, blobs: Sequence[str]) -> None:
+    if node is not None:
+        await record_damaged_blobs(node, blobs)
+        return
     async with options.open_store(shared=True) as services:
-        return await back_up(database, objects, folder, verify=options.verify, node=services)
+        await record_damaged_blobs(services, blobs)
 
 
 def _remove_unfinished(database: Path) -> None:
@@ -64,39 +146,82 @@ def _remove_unfinished(database: Path) -> None:
 
 
 async def back_up(
-    database: Path, objects: Path, folder: Path, *, verify: bool = False, node: Services | None = None
-) -> int:
-    """Update a backup folder to the current state of the store. Returns the exit code.
+    source: Source, folder: Path, files_for: Callable[[Path], Mapping[str, str]], *, verify: bool = False
+) -> Copied:
+    """Update a backup folder to the current state of the store.
 
-    ``node``: the services of a cluster node. Its metadata is updated first, and missing blobs are read from
-    other nodes. The earlier backup in the folder stays valid until the end. Raises CommandFailed, OSError,
-    sqlite3.Error, MetadataUnavailable, MetadataBusy.
+    ``files_for`` returns the files that a database needs. The earlier backup in the folder stays valid until
+    the end. Raises CommandFailed, OSError, sqlite3.Error, MetadataUnavailable, MetadataBusy.
     """
-    if node is None:  # in a cluster, other nodes may have the blobs
-        check_objects(objects, store_id(database))
+    store = store_id(source.database)
+    if source.node is None and source.objects is not None:  # in a cluster, other nodes may have the blobs
+        check_objects(source.objects, store)
     make_backup_folder(folder)
     backup, new = folder / DATABASE, folder / f"{DATABASE}.new"
     with locked(folder):
         _remove_unfinished(new)
-        store = store_id(database)
-        if backup.exists() and store_id(backup) != store:
-            raise CommandFailed(f"{folder}: holds the backup of another store")
-        async with started(folder / OBJECTS, store) as target:
-            with garbage_kept(database):
-                began = time.time()
-                if node is not None:
-                    await node.metadata.current()
-                await asyncio.to_thread(copy_database, database, new, of_node=node is not None)
-                elsewhere = None if node is None else node.storage
-                copy = BlobCopy(new, LocalBackend(objects), target, verify=verify, elsewhere=elsewhere)
-                code = await copy.run()
-            new.replace(backup)
-            sync_folder(folder)
+        _check_same_store(backup, store)
+        with contextlib.nullcontext() if source.is_read_only else garbage_kept(source.database):
+            began = time.time()
+            if source.node is not None:
+                await source.node.metadata.current()
+            try:
+                await asyncio.to_thread(copy_database, source.database, new, of_node=source.is_node)
+            except BaseException:
+                _remove_unfinished(new)
+                raise
+            copied = await _copy_blobs(source, folder, new, verify=verify)
+        files = await asyncio.to_thread(files_for, new)
+        write_notes(folder, Notes(files, copied.damaged_blobs))
+        new.replace(backup)
+        sync_folder(folder)
+        if source.objects is not None:
             await remove_others(backup, folder / OBJECTS)
-    if code == DONE:
-        with contextlib.suppress(OSError):  # the backup is complete even if its time cannot be stored
-            (objects / BACKED_UP).touch(mode=0o600)
-            os.utime(objects / BACKED_UP, (began, began))
-    print_result(f"{folder}: {await asyncio.to_thread(summary, backup)}{copy.changes}")
-    print_result(*await asyncio.to_thread(key_reminders, backup))
-    return code
+    if copied.code == DONE and not source.is_read_only:
+        _note_time(source, began)
+    print_result(f"{folder}: {await asyncio.to_thread(summary, backup)}{copied.changes}", *copied.lines)
+    print_result(*await asyncio.to_thread(key_reminders, backup), *files_to_save(files))
+    return copied
+
+
+def _check_same_store(backup: Path, store: str) -> None:
+    """Raises CommandFailed. A damaged backup may be replaced: ``objects/`` has the id too."""
+    try:
+        is_other = backup.exists() and store_id(backup) != store
+    except (sqlite3.Error, UnicodeError, TypeError):
+        if first_damage(backup) is None:
+            raise
+    else:
+        if is_other:
+            raise CommandFailed(f"{backup.parent}: holds the backup of another store")
+
+
+async def _copy_blobs(source: Source, folder: Path, new: Path, *, verify: bool) -> Copied:
+    """Copy the blobs of the database ``new``."""
+    if source.objects is None:
+        return Copied(DONE, "", ["This is only the metadata of a gateway. The objects are in the cloud."], ())
+    earlier, lines = folder / DATABASE, []
+    async with started(folder / OBJECTS, store_id(new)) as target:
+        copy = BlobCopy(
+            new,
+            LocalBackend(source.objects),
+            target,
+            verify=verify,
+            is_update=earlier.exists(),
+            suspects=read_notes(folder).damaged_blobs,
+            elsewhere=None if source.node is None else source.node.storage,
+        )
+        code = await copy.run()
+    if copy.damaged and earlier.exists() and await asyncio.to_thread(first_damage, earlier) is None:
+        lines = await keep_good_data(folder, new, copy.damaged)
+    return Copied(code, copy.changes, lines, sorted({holder.blob for holder in copy.damaged}))
+
+
+def _note_time(source: Source, began: float) -> None:
+    path = (
+        source.database.parent / GATEWAY_BACKED_UP if source.objects is None else source.objects / BACKED_UP
+    )
+    with contextlib.suppress(OSError):  # the backup is complete even if its time cannot be stored
+        path.parent.mkdir(mode=0o700, exist_ok=True)
+        path.touch(mode=0o600)
+        os.utime(path, (began, began))

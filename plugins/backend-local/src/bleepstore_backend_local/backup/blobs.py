@@ -6,10 +6,11 @@ import asyncio
 import contextlib
 import errno
 import stat
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from bleepstore.metadata import Holder
 from bleepstore.sqlite.scan import Scan
 from bleepstore.storage import ENDINGS, Blob, BlobMissing, StorageBackend, StorageFault, Target
 from bleepstore.terminal import DONE, FOUND, Line, format_bytes
@@ -36,16 +37,22 @@ class BlobCopy:
         target: LocalBackend,
         *,
         verify: bool,
+        is_update: bool = False,
+        suspects: Collection[str] = (),
         elsewhere: StorageBackend | None = None,
     ) -> None:
         """``verify``: read all blobs in ``target``, and copy damaged ones again.
 
+        ``is_update``: the copy replaces an earlier one, so verify new files and the data in the database.
+        ``suspects``: names of blobs to verify in any case.
         ``elsewhere``: the backend of a cluster, for blobs that are missing in ``source``.
         """
         self._scan = Scan(database)
         self._source, self._target = source, target
         self._elsewhere = elsewhere
-        self._verify = verify
+        self._verify, self._is_update, self._suspects = verify, is_update, set(suspects)
+        self.damaged: Sequence[Holder] = ()
+        """The objects with damaged or missing data, after :meth:`run`."""
         self._blobs = self._new = self._new_bytes = self._mended = 0
         self._faults: dict[str, str] = {}
         """The error of each damaged or missing blob, by name."""
@@ -73,14 +80,15 @@ class BlobCopy:
                         await self._take(pool, batch)
                         batch.clear()
                 await self._take(pool, batch)
-        if self._verify:
+        if self._verify or self._is_update or self._suspects:
             async for inline in self._scan.inline_blobs(ENDINGS):
                 if not inline.whole:
                     self._faults[inline.name] = "the inline bytes are not what was written"
         await asyncio.to_thread(self._sync)
         if not self._faults:
             return DONE
-        for holder in await self._scan.holders(list(self._faults)):
+        self.damaged = await self._scan.holders(list(self._faults))
+        for holder in self.damaged:
             line.say(f"{holder.bucket}/{holder.key}: {self._faults[holder.blob]}")
         return FOUND
 
@@ -99,8 +107,8 @@ class BlobCopy:
             lacking = [blob for blob in blobs if blob.name in self._faults]
             for at in range(0, len(lacking), AT_ONCE):
                 await asyncio.gather(*map(self._fetch, lacking[at : at + AT_ONCE]))
-        if self._verify:
-            for blob in blobs:
+        for blob, size in zip(blobs, taken, strict=True):
+            if self._verify or (self._is_update and size > 0) or blob.name in self._suspects:
                 await self._check(blob)
 
     def _bring(self, blob: Blob, *, anew: bool = False) -> int:
@@ -116,7 +124,8 @@ class BlobCopy:
             if not stat.S_ISREG(source.lstat().st_mode):  # a server would block on a pipe, and follow a link
                 self._faults[blob.name] = f"blob {blob.name} is not a regular file"
                 return 0
-            link_or_copy(source, target)
+            if not target.exists() or source.stat().st_size == size:
+                link_or_copy(source, target)
         except OSError as error:
             if error.errno not in (errno.ENOENT, errno.EIO):
                 raise
@@ -157,15 +166,27 @@ class BlobCopy:
     async def _check(self, blob: Blob) -> None:
         try:
             await self._target.verify(blob)
+        except StorageFault as fault:
+            self._faults.setdefault(blob.name, str(fault))
+            await self._mend(blob)
+
+    async def _mend(self, blob: Blob) -> None:
+        """Replace a damaged copy with an intact one. Other blocks may be damaged in a damaged source."""
+        try:
+            if not self._source.path(blob.name).is_file():  # opening a pipe would block
+                raise BlobMissing(blob.name)
+            await self._source.verify(blob)
         except StorageFault:
+            await self._fetch(blob)
+        else:
+            del self._faults[blob.name]
             await asyncio.to_thread(self._bring, blob, anew=True)
-            if blob.name in self._faults:
-                await self._fetch(blob)
+        if blob.name not in self._faults:
             try:
                 await self._target.verify(blob)
                 self._mended += 1
             except StorageFault as fault:
-                self._faults.setdefault(blob.name, str(fault))
+                self._faults[blob.name] = str(fault)
 
 
 @contextlib.asynccontextmanager

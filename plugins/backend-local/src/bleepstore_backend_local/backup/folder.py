@@ -22,11 +22,12 @@ from bleepstore_backend_local.label_attribute import copy_label
 from bleepstore_backend_local.staging import sync_file
 
 DATABASE, OBJECTS = "metadata.db", "objects"
-OF_A_GATEWAY = "a gateway has only metadata.db to save, by SQLite's VACUUM INTO"
+GATEWAYS = ("aws", "gcp", "azure")
+"""Backends whose objects can be used without the metadata."""
 
 
-def places_of(settings: Settings) -> tuple[Path, Path]:
-    """Paths of the database and of the blobs.
+def places_of(settings: Settings) -> tuple[Path, Path | None]:
+    """Paths of the database and of the blobs. A gateway has no blobs.
 
     Raises CommandFailed if another engine or backend is configured.
     """
@@ -34,13 +35,12 @@ def places_of(settings: Settings) -> tuple[Path, Path]:
     database: Path | None = getattr(settings.sections.get(f"metadata.{engine}"), "path", None)
     for name, chosen, known in (
         ("metadata.engine", engine, database is not None),
-        ("storage.backend", backend, backend == "local"),
+        ("storage.backend", backend, backend in ("local", *GATEWAYS)),
     ):
         if not known:
-            hint = f"; {OF_A_GATEWAY}" if name == "storage.backend" else ""
-            raise CommandFailed(f"{name}: {chosen} cannot be backed up or restored by this command{hint}")
+            raise CommandFailed(f"{name}: {chosen} cannot be backed up or restored by this command")
     assert database is not None
-    return database, settings.sections["storage.local"].root_dir
+    return database, settings.sections["storage.local"].root_dir if backend == "local" else None
 
 
 def make_backup_folder(folder: Path) -> None:
@@ -78,7 +78,7 @@ def check_objects(objects: Path, store: str) -> None:
     if found != store:
         raise CommandFailed(
             f"{objects}: does not hold the objects of this store: mount its disk, or give the configuration "
-            f"that names their directory with --config ({OF_A_GATEWAY})"
+            "that names their directory or the cloud of a gateway with --config"
         )
 
 

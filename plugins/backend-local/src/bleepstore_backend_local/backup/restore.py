@@ -3,14 +3,31 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 from pathlib import Path
 
-from bleepstore.sqlite.moved_database import make_folder
+from bleepstore.backups.due_rules import due_rules
+from bleepstore.backups.needed_files import files_to_bring_back
+from bleepstore.problems import Problems
+from bleepstore.settings import Settings
+from bleepstore.sqlite import directory_locks
+from bleepstore.sqlite.after_restore import Precautions, after_restore
+from bleepstore.sqlite.copying import first_damage
+from bleepstore.sqlite.integrity import DAMAGED_METADATA
+from bleepstore.sqlite.moved_database import BACKUP_MARKER, make_folder
+from bleepstore.sqlite.schema import connect
 from bleepstore.sqlite.stored_keys import active_keys
-from bleepstore.terminal import CommandFailed, print_result
+from bleepstore.sqlite.unused_store import (
+    configured_buckets,
+    files_with_data,
+    is_unused,
+    lock_path,
+    remove_store,
+)
+from bleepstore.terminal import DONE, CommandFailed, print_result
 
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.backup.blobs import BlobCopy, started
@@ -26,6 +43,7 @@ from bleepstore_backend_local.backup.folder import (
     store_id,
     summary,
 )
+from bleepstore_backend_local.backup.notes import read_notes
 from bleepstore_backend_local.staging import sync_folder
 
 SHOWN = 20
@@ -47,43 +65,91 @@ def run(options: Namespace) -> int:
         )
     database, objects = places_of(options.settings)
     with failures(database.parent):
-        return asyncio.run(restore(options.backup, database, objects, verify=options.verify))
+        return asyncio.run(
+            restore(options.backup, database, objects, options.settings, verify=options.verify)
+        )
 
 
-def _check_free(database: Path) -> None:
-    """Raises CommandFailed if there is a database, or the log of one, which SQLite would apply to the new
-    one."""
+def _check_free(database: Path, objects: Path | None, settings: Settings) -> None:
+    """Raises CommandFailed if there is a store that was used, or a file with data of one."""
     if database.exists():
-        raise CommandFailed(f"{database}: there is a store already: restore into a new directory")
-    if left := sorted(database.parent.glob(f"{database.name}-*")):
+        if not is_unused(database, objects, configured_buckets(settings)):
+            raise CommandFailed(f"{database}: there is a store already: restore into a new directory")
+    elif left := files_with_data(database):  # SQLite would apply a log to the restored database
         raise CommandFailed(f"{left[0]}: is of a database that is gone: move {database}-* away first")
 
 
-async def restore(folder: Path, database: Path, objects: Path, *, verify: bool = False) -> int:
-    """Create a store from a backup. Returns the exit code.
+def _check_backup(folder: Path, *, for_gateway: bool) -> None:
+    """Raises CommandFailed if the database of a backup cannot be restored."""
+    backup = folder / DATABASE
+    if (finding := first_damage(backup)) is not None:
+        raise CommandFailed(
+            f"{backup}: is damaged ({finding}): restore another backup, or run "
+            f"`bleepstore salvage {folder} NEW`"
+        )
+    if for_gateway and (folder / OBJECTS).exists():
+        raise CommandFailed(
+            f"{folder}: is not the backup of a gateway: restore it with storage.backend: local"
+        )
+    if not for_gateway and not (folder / OBJECTS).exists():
+        raise CommandFailed(
+            f"{folder}: has no {OBJECTS}/. For a gateway, give its configuration with --config"
+        )
+    if not for_gateway:
+        check_names(backup)
+
+
+async def restore(
+    folder: Path, database: Path, objects: Path | None, settings: Settings, *, verify: bool = False
+) -> int:
+    """Create a store from a backup. Returns the exit code. ``objects``: ``None`` for a gateway.
 
     The database is written last. So a server refuses to start after an interrupted restore, and the same
-    command continues it. Raises CommandFailed, OSError, sqlite3.Error, MetadataUnavailable, BackendFailed,
-    StoreMismatch.
+    command continues it. Raises CommandFailed, OSError, sqlite3.Error, MetadataFailed, MetadataUnavailable,
+    BackendFailed, StoreMismatch.
     """
-    backup = folder / DATABASE
+    backup, code, changes = folder / DATABASE, DONE, ""
     if not backup.exists():
         raise CommandFailed(f"{folder}: holds no finished backup (bleepstore restore DIR BACKUP)")
-    _check_free(database)
-    with locked(folder, shared=True):
-        await asyncio.to_thread(check_names, backup)
-        async with started(objects, store_id(backup)) as target:
-            copy = BlobCopy(backup, LocalBackend(folder / OBJECTS), target, verify=verify)
-            code = await copy.run()
-            make_folder(database.parent)
-            new = database.with_name(f"restored-{database.name}")
-            await asyncio.to_thread(copy_file, backup, new)
-            new.replace(database)
-            sync_folder(database.parent)
-    print_result(f"{database.parent}: {await asyncio.to_thread(summary, backup)}{copy.changes}")
-    print_result(*await asyncio.to_thread(key_reminders, backup))
-    print_result(*_restored_keys(await asyncio.to_thread(active_keys, backup)))
+    _check_free(database, objects, settings)
+    is_plain_copy = objects is None and not (folder / BACKUP_MARKER).exists()  # from SQLite's VACUUM INTO
+    with contextlib.nullcontext() if is_plain_copy else locked(folder, shared=True):
+        await asyncio.to_thread(_check_backup, folder, for_gateway=objects is None)
+        notes, rules = read_notes(folder), await due_rules(backup, settings.lifecycle)
+        make_folder(database.parent)
+        with await directory_locks.admit(lock_path(database), directory_locks.new_token()):
+            _check_free(database, objects, settings)
+            remove_store(database, objects)
+            if objects is not None:
+                async with started(objects, store_id(backup)) as target:
+                    source = LocalBackend(folder / OBJECTS)
+                    copy = BlobCopy(backup, source, target, verify=verify, suspects=notes.damaged_blobs)
+                    code, changes = await copy.run(), copy.changes
+            precautions = await asyncio.to_thread(_put_database, backup, database)
+            lock_path(database).unlink()
+        print_result(f"{database.parent}: {await asyncio.to_thread(summary, backup)}{changes}")
+        if objects is None:
+            print_result("Before you start the gateway, update it from the cloud: bleepstore rescan --fix")
+        print_result(*await asyncio.to_thread(key_reminders, backup))
+        print_result(*files_to_bring_back(notes.needed_files, backup, database.parent, settings))
+        print_result(*precautions.lines(), *rules)
+        print_result(*_restored_keys(await asyncio.to_thread(active_keys, backup)))
     return code
+
+
+def _put_database(backup: Path, database: Path) -> Precautions:
+    """Copy the database, make it safe to run, and give it its name."""
+    new = database.with_name(f"restored-{database.name}")
+    for path in new.parent.glob(f"{new.name}*"):  # SQLite would apply the journal of an interrupted run
+        path.unlink()
+    copy_file(backup, new)
+    with contextlib.closing(connect(new, read_only=False)) as connection:
+        precautions = after_restore(connection)
+    # Other records stay: losses until they are acknowledged, and damaged objects because files are reused.
+    Problems(database.parent).resolve(DAMAGED_METADATA)
+    new.replace(database)
+    sync_folder(database.parent)
+    return precautions
 
 
 def _restored_keys(users: Mapping[str, Sequence[str]]) -> Iterator[str]:

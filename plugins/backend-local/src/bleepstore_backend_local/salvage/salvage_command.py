@@ -32,10 +32,11 @@ def run(options: Namespace) -> int:
     """Salvage, print, and return the exit code. Raises CommandFailed."""
     if options.settings.storage.backend != "local":
         raise CommandFailed(
-            "salvage works only for the storage backend local: for a gateway, use a copy of metadata.db and "
+            "salvage works only for the storage backend local: for a gateway, restore a backup and run "
             "`bleepstore rescan --fix`, or `bleepstore import --claim`"
         )
     database, objects = places_of(options.settings)
+    assert objects is not None
     new: Path = options.new
     with failures(new):
         _check_new(new, [objects, *options.node, *filter(None, (options.backup, options.directory))])

@@ -15,10 +15,11 @@ from dataclasses import replace
 from pathlib import Path
 
 from bleepstore.settings import Settings
+from bleepstore.sqlite.after_restore import after_restore
 from bleepstore.sqlite.copying import leave_cluster
 from bleepstore.sqlite.scan import Scan
 from bleepstore.storage import ENDINGS, BlobMissing
-from bleepstore.terminal import DONE, CommandFailed, Line
+from bleepstore.terminal import DONE, CommandFailed, Line, print_result
 
 from bleepstore_metadata_raft.cli.cluster_client import client_of, status_in_service
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
@@ -73,9 +74,11 @@ async def _export(options: Namespace, directory: Path) -> None:
             copy, store_id = await fetch_copy(client, addresses, incoming / "metadata.db"), None
         with contextlib.closing(sqlite3.connect(copy)) as connection:
             leave_cluster(connection, store_id)
+            precautions = after_restore(connection)  # the cluster continues with its jobs and events
         copy.replace(database)
         shutil.rmtree(incoming)
         line.say(f"{directory}: ready for a single server with metadata.engine: sqlite")
+        print_result(*precautions.lines())
 
 
 async def _fetch_files(copy: Path, disk: SpreadBackend, line: Line) -> bool:

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from bleepstore.settings import Settings
 from bleepstore.sqlite import directory_locks
+from bleepstore.sqlite.after_restore import after_restore
 from bleepstore.sqlite.copying import leave_cluster
 from bleepstore.terminal import DONE, CommandFailed, print_result
 
@@ -46,10 +47,12 @@ def leave(database: Path) -> None:
         try:
             with contextlib.closing(sqlite3.connect(database)) as connection:
                 leave_cluster(connection)
+                precautions = after_restore(connection)  # the node may lack the last writes
         except sqlite3.Error as error:
             raise CommandFailed(f"{database}: {error}") from error
         identity_path(database).unlink(missing_ok=True)
     print_result(f"{database.parent}: ready for a single server with metadata.engine: sqlite")
+    print_result(*precautions.lines())
 
 
 @contextlib.contextmanager

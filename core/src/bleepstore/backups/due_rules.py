@@ -1,0 +1,63 @@
+"""Finds the lifecycle rules that will act when a server starts with a restored database."""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import AsyncIterator, Sequence
+from pathlib import Path
+
+from bleepstore.metadata import BucketRecord, MetadataEngine
+from bleepstore.settings import LifecycleSettings
+from bleepstore.sqlite.snapshot import SnapshotEngine
+from bleepstore.upkeep.lifecycle.rules import Due, next_midnight
+from bleepstore.upkeep.lifecycle.stored_rules import DOCUMENTS, stored_rules
+from bleepstore.upkeep.lifecycle.walk import aged_versions, uploads
+
+SHOWN = 20
+"""Maximum number of lines with rules."""
+ADVICE = (
+    "They act when the server starts. To check them first, start it with BLEEPSTORE_LIFECYCLE_PAUSED=true "
+    "and run `bleepstore lifecycle BUCKET`"
+)
+_ALL = (1 << 31) - 1
+
+
+async def due_rules(database: Path, settings: LifecycleSettings) -> Sequence[str]:
+    """Lines about the rules that are due by the next midnight, in a database that no server uses.
+
+    The counts include locked versions, which are kept.
+    """
+    metadata, counts = SnapshotEngine(database, ""), Counter[tuple[str, str, str]]()
+    try:
+        await metadata.attach()
+        for bucket in (await metadata.all_buckets(after="", limit=_ALL)).entries:
+            if isinstance(bucket, BucketRecord) and not DOCUMENTS.isdisjoint(bucket.documents):
+                async for due in _due_actions(metadata, bucket, settings.day):
+                    counts[bucket.name, due.rule.id, due.action] += 1
+    except Exception as error:  # a damaged rule or key must not prevent a restore
+        return (f"The lifecycle rules could not be checked: {error}", ADVICE)
+    finally:
+        await metadata.stop()
+    if not counts:
+        return ()
+    rules = [f"  {name}, rule {rule}: {action} {count:,}" for (name, rule, action), count in counts.items()]
+    return (
+        "Lifecycle rules that are due, including those that were removed after the backup:",
+        *rules[:SHOWN],
+        *([f"  {len(rules) - SHOWN:,} more"] if rules[SHOWN:] else ()),
+        ADVICE,
+    )
+
+
+async def _due_actions(metadata: MetadataEngine, bucket: BucketRecord, day: int) -> AsyncIterator[Due]:
+    stored = await stored_rules(metadata, bucket.id)
+    if stored is None:
+        return
+    rules, until = stored.read(day), next_midnight(time.time_ns() // 1_000_000, day)
+    async for _, version in aged_versions(metadata, bucket, rules):
+        if (due := rules.due(version, until)) is not None:
+            yield due
+    async for upload in uploads(metadata, bucket):
+        if (due := rules.upload_expiration(upload.key, upload.created)) is not None and due.at <= until:
+            yield due

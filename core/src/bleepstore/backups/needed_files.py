@@ -1,0 +1,65 @@
+"""Finds the files that a store needs and that are not in its backup, such as keys and the configuration."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+from bleepstore.auth.key_file import KeyFile
+from bleepstore.config.data_directory import CONFIGURED_FILES, VARIABLES, configured_files
+from bleepstore.settings import Settings
+from bleepstore.sqlite.stored_keys import source_keys
+
+KEY_FILE = "auth.key_file"
+
+
+def needed_files(
+    directory: Path, settings: Settings, configuration: Path | None, database: Path
+) -> dict[str, str]:
+    """Paths by the names of their settings, for the store in ``directory``. Raises sqlite3.Error.
+
+    ``settings`` and ``configuration`` are those of the command, which often has only the data directory. So
+    the list that the server wrote at its last start has priority. ``database``: the copy in the backup.
+    """
+    files = configured_files(settings, configuration)
+    with contextlib.suppress(OSError, ValueError, TypeError):
+        files.update(json.loads((directory / CONFIGURED_FILES).read_bytes()))
+    if source_keys(database):
+        files.setdefault(KEY_FILE, str(KeyFile(None, directory).path))
+    else:
+        files.pop(KEY_FILE, None)  # it is created with the first user
+    return files
+
+
+def files_to_save(files: Mapping[str, str]) -> Iterator[str]:
+    """The lines that ``backup`` prints about :func:`needed_files`."""
+    if files:
+        yield "Needed, and not in the backup. Keep copies in another safe place:"
+        yield from (_line(name, path) for name, path in files.items())
+
+
+def files_to_bring_back(
+    files: Mapping[str, str], database: Path, directory: Path, settings: Settings
+) -> Iterator[str]:
+    """The lines that ``restore`` prints for the new store in ``directory``. Raises sqlite3.Error."""
+    lines = {name: _line(name, path) for name, path in files.items()}
+    key_file = KeyFile(settings.auth.key_file, directory)
+    if not source_keys(database) <= key_file.names():
+        saved = files.get(KEY_FILE, "the key file of the old server")
+        lines[KEY_FILE] = (
+            f"  {KEY_FILE}: {saved}. Users cannot sign until its copy is at {key_file.path}, "
+            "or this setting names it"
+        )
+    elif KEY_FILE in files:
+        lines[KEY_FILE] = _line(KEY_FILE, str(key_file.path))
+    if lines:
+        yield "Needed, and not in the backup:"
+        yield from lines.values()
+
+
+def _line(name: str, path: str) -> str:
+    is_missing = name != VARIABLES and not os.path.exists(path)  # noqa: PTH110 - Path.exists can raise
+    return f"  {name}: {path}{' (not found on this machine)' if is_missing else ''}"
