@@ -16,6 +16,7 @@ from bleepstore_backend_aws.settings import AwsKmsSettings
 from brokers import moto
 from encrypting_server import KEY, KIB, content, refused
 from faulty_http import faulty, silent
+from status_client import wait_for_problem, wait_until_mended
 
 pytestmark = [pytest.mark.system, pytest.mark.anyio]
 
@@ -168,7 +169,11 @@ def test_server_with_local_disk_uses_keys_and_recovers_from_outage(start, kms, s
         for name in ("s3", "id"):
             with refused(500, "InternalError"):
                 server.read("vault", name)
-    assert len(server.log_lines("encryption.aws: AWS KMS answers UnrecognizedClientException")) == 1
+        assert "UnrecognizedClientException" in wait_for_problem(server, "key-provider")["text"]
+    assert (
+        len(server.log_lines("or written: encryption.aws: AWS KMS answers UnrecognizedClientException")) == 1
+    )
+    wait_until_mended(server)
     for name in ("s3", "id", "alias", "arn"):
         assert server.read("vault", name) == body
     assert server.files_with(body[:32]) == []

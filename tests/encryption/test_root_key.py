@@ -13,6 +13,7 @@ import pytest
 from bleepstore_backend_local.format import BlockSums, trailer_size
 from botocore.exceptions import BotoCoreError
 from encrypting_server import KIB, MIB, MODES, content, key_file, mode_of, refused, run, to_read, wait_for
+from status_client import wait_for_problem
 
 OBJECTS = {"inline": content(KIB), "file": content(MIB), "large": content(5 * MIB + 1)}
 UNAVAILABLE = "encrypted objects cannot be read or written"
@@ -138,6 +139,7 @@ def test_unusable_key_file_fails_only_encrypted_objects_until_it_is_restored(
         file.chmod(0o644 if fault == "readable" else 0o600)
     s3 = server.restart().s3
     wait_for(lambda: server.log_lines(UNAVAILABLE))
+    wait_for_problem(server, "root-key")
     assert s3.list_objects_v2(Bucket="vault")["KeyCount"] == 2
     assert server.read("vault", "plain") == b"plain"
     for request, more in (
@@ -148,7 +150,7 @@ def test_unusable_key_file_fails_only_encrypted_objects_until_it_is_restored(
     ):
         with refused(500, "InternalError", "key is not available"):
             request(Bucket="vault", Key="encrypted", **more)
-    (line,) = server.log_lines(" ERROR ")
+    (line,) = (line for line in server.log_lines(" ERROR ") if "bleepstore.problems" not in line)
     assert f"{file}: {reason}" in line
     assert key[:20] not in server.log.read_text()
     assert server.rows("SELECT * FROM keys") == keys
