@@ -33,10 +33,13 @@ def wait_until_green(node: Node) -> None:
     _wait(node, lambda code, _: code == 0)
 
 
-def wait_for_kind(node: Node, kind: str) -> dict[str, Any]:
+def wait_for_kind(node: Node, kind: str, subject: str = "") -> dict[str, Any]:
     """Wait until any node has a problem of this kind, and return it. Raises TimeoutError."""
-    problems = _wait(node, lambda _, problems: any(problem["kind"] == kind for problem in problems))
-    return next(problem for problem in problems if problem["kind"] == kind)
+
+    def matches(problem: dict[str, Any]) -> bool:
+        return problem["kind"] == kind and subject in ("", problem["subject"])
+
+    return next(filter(matches, _wait(node, lambda _, problems: any(map(matches, problems)))))
 
 
 def _wait(node: Node, condition: Callable[[int, list[dict[str, Any]]], bool]) -> list[dict[str, Any]]:

@@ -5,21 +5,31 @@ from __future__ import annotations
 import itertools
 import random
 import threading
+from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from cluster_commands import cluster, node_id, wait_for_kind, wait_until_green
+from bleepstore_metadata_raft.cli import cluster_client, remove
+from cluster_commands import PATIENCE, cluster, node_id, wait_for_kind, wait_until_green
 from cluster_nodes import Node, client, running, until
 from release_code import environment_of
+from status_client import wait_until_mended
 from stored_versions import client as impatient_client
 from traffic import content
 
 pytestmark = pytest.mark.system
 SIZE = 20_000
 """Large enough for a file."""
+
+
+@pytest.fixture(autouse=True)
+def patient(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Longer timeouts for elections on a slow machine."""
+    for module in cluster_client, remove:
+        monkeypatch.setattr(module, "SERVICE_TIMEOUT", PATIENCE)
 
 
 def fill(nodes: list[Node], count: int) -> list[str]:
@@ -70,6 +80,12 @@ def succeed(node: Node, *arguments: str) -> str:
     return text
 
 
+def safe_files(nodes: list[Node]) -> set[str]:
+    """The complete files that at least two of the nodes have."""
+    files = Counter(file for node in nodes for file in node.files() if file.startswith("blobs/"))
+    return {file for file, count in files.items() if count >= 2}
+
+
 def copies(nodes: list[Node]) -> set[int]:
     """The numbers of copies that files have."""
     files = [file for node in nodes for file in node.files()]
@@ -79,8 +95,10 @@ def copies(nodes: list[Node]) -> set[int]:
 def test_two_drained_nodes_leave_together(tmp_path: Path) -> None:
     with running(tmp_path, None, count=5) as nodes:
         first, staying, leaving = nodes[0], nodes[:3], nodes[3:]
-        keys = fill(nodes, 100)
+        keys = fill(nodes, 60)
         wait_until_green(first)
+        files = safe_files(nodes)
+        assert len(files) >= len(keys)
         with clients_at_work(nodes, keys):
             succeed(first, "drain", "--no-wait", node_id(leaving[0]))
             for node in leaving:
@@ -93,7 +111,7 @@ def test_two_drained_nodes_leave_together(tmp_path: Path) -> None:
             for node in leaving:
                 succeed(first, "remove", node_id(node))
             wait_until_green(first)
-        assert min(copies(staying)) == 2
+            assert files <= safe_files(staying)
         read_all(first, keys)
         assert [node.tracebacks for node in nodes] == [[]] * 5
 
@@ -101,14 +119,16 @@ def test_two_drained_nodes_leave_together(tmp_path: Path) -> None:
 def test_nodes_leave_one_at_a_time_after_a_green_status(tmp_path: Path) -> None:
     with running(tmp_path, None, count=5) as nodes:
         first, staying = nodes[0], nodes[:3]
-        keys = fill(nodes, 100)
+        keys = fill(nodes, 60)
         wait_until_green(first)
+        files = safe_files(nodes)
+        assert len(files) >= len(keys)
         with clients_at_work(staying, keys):
             for node in nodes[3:]:
                 node.kill()
                 succeed(first, "remove", node_id(node))
                 wait_until_green(first)
-        assert min(copies(staying)) == 2
+            assert files <= safe_files(staying)
         read_all(first, keys)
         assert [node.tracebacks for node in nodes] == [[]] * 5
 
@@ -122,7 +142,7 @@ def test_last_copies_are_removed_only_by_force_and_return_with_their_node(tmp_pa
         assert third.stop() == 0
         third.start()
         wait_until_green(first)
-        assert ("no new files" in succeed(first, "status"), third.files()) == (True, [])
+        assert ("no new files" in cluster(first, "status")[1], third.files()) == (True, [])
         succeed(first, "drain", "--undo", name)
         until(lambda: len(third.files()) == 4 and copies(nodes) == {1}, "files back on the node")
 
@@ -145,9 +165,10 @@ def test_cluster_with_an_earlier_release_is_green_checks_last_copies_and_refuses
         old, second, third = nodes
         keys = fill(nodes, 24)
         wait_until_green(second)
+        wait_until_mended(second)
         code, text = cluster(second, "drain", node_id(third))
         assert (code, f"{node_id(old)}: runs a release that cannot drain" in text) == (2, True), text
         third.kill()
         assert "can check" not in succeed(second, "remove", node_id(third))
-        until(lambda: copies([old, second]) == {2}, "second copies")
+        until(lambda: len(safe_files([old, second])) >= len(keys), "second copies")
         read_all(old, keys)

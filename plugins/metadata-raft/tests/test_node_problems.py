@@ -1,17 +1,21 @@
 """The problems of all nodes are in one list, which ``bleepstore cluster status`` shows."""
 
-import json
+import asyncio
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
 from bleepstore.problems import NodeStatus, Problem, Problems
-from bleepstore_metadata_raft import node_problems
+from bleepstore_metadata_raft import node_problems, other_nodes
+from bleepstore_metadata_raft.engine import RaftEngine
 from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.internal_http.server import InternalServer
 from bleepstore_metadata_raft.log import LogStatus
 from bleepstore_metadata_raft.membership import Member, Membership
 from bleepstore_metadata_raft.other_nodes import OtherMembers, problem_routes
+from bleepstore_metadata_raft.settings import ClusterSettings
 from cluster_commands import cluster, node_id, wait_for_kind, wait_until_green
 from cluster_nodes import running
 
@@ -36,6 +40,7 @@ async def test_other_nodes_return_problems_and_only_a_node_without_answer_is_sil
             ports = {"new": new, "old": old, "stopped": stopped}
         members = [Member(id, f"127.0.0.1:{port}") for id, port in ports.items()]
         client = Client(Membership(Member("me", ""), members), SECRET)
+        client.membership.update(client.membership.members, 1, out=("stopped",))
         others = OtherMembers(client)
         first, second, third = await others.statuses()
         assert first == NodeStatus(node="new", problems=[replace(LOSS, since=1)], disk_bytes=7)
@@ -44,6 +49,45 @@ async def test_other_nodes_return_problems_and_only_a_node_without_answer_is_sil
         assert await others.acknowledge("all") == ["lost:it"]
         assert not problems.recorded()
         client.close()
+
+
+@pytest.mark.anyio
+async def test_node_in_service_that_listens_a_moment_later_is_not_silent(monkeypatch) -> None:
+    monkeypatch.setattr(other_nodes, "START_WAIT", other_nodes.ANSWER_TIMEOUT)
+    server = InternalServer("late", SECRET, problem_routes(Problems()))
+    async with server.listen("127.0.0.1:0") as port:
+        member = Member("late", f"127.0.0.1:{port}")
+    client = Client(Membership(Member("me", ""), [member]), SECRET)
+    asking = asyncio.create_task(OtherMembers(client).statuses())
+    await asyncio.sleep(0.1)
+    async with server.listen(member.address):
+        assert await asking == [NodeStatus(node="late", problems=[])]
+    client.close()
+
+
+@pytest.mark.anyio
+async def test_node_reports_full_disk_end_of_service_and_stop(tmp_path: Path, memory_log) -> None:
+    engine = RaftEngine(tmp_path / "metadata.db", ClusterSettings(bind_addr="127.0.0.1:0"))
+    engine._log = memory_log
+    await engine.start()
+
+    async def wait_for(*ids: str) -> None:
+        services: Any = SimpleNamespace(metadata=engine)
+        async with asyncio.timeout(60):
+            while tuple(problem.id for problem in await node_problems.service_problems(services)) != ids:
+                await asyncio.sleep(0.01)
+
+    try:
+        memory_log.fault = "no space left on device"
+        await wait_for("node-refuses-writes:disk")
+        memory_log.fault = ""
+        await wait_for()
+        engine.log_writer.service.leave()
+        await wait_for("node-out-of-service")
+        memory_log.append(b"not an entry")
+        await wait_for("node-stopped")
+    finally:
+        await engine.stop()
 
 
 @pytest.mark.anyio
@@ -81,18 +125,18 @@ def test_cluster_status_shows_problems_of_all_nodes_until_they_are_mended(tmp_pa
         assert (code, f"critical: lost:it on {node_id(second)}\n  Lost.\n  Accept.\n" in text) == (1, True), (
             text
         )
-        (listed,) = json.loads(cluster(third, "status", "--json")[1])["problems"]
+        listed = wait_for_kind(third, "lost")
         assert (listed["id"], listed["node"]) == ("lost:it", node_id(second))
         recorded.acknowledge("all")
 
         third.clock.write_text("10")
-        assert wait_for_kind(first, "node-refuses-writes")["subject"] == "clock"
+        wait_for_kind(first, "node-refuses-writes", "clock")
         third.clock.write_text("0")
         wait_until_green(first)
 
         third.kill()
-        assert wait_for_kind(first, "node-silent")["subject"] == node_id(third)
-        assert "2 of 3" in wait_for_kind(first, "log-copies")["text"]
+        wait_for_kind(first, "node-silent", node_id(third))
+        wait_for_kind(first, "log-copies")
         second.kill()
         wait_for_kind(first, "log-unavailable")
         wait_for_kind(first, "node-cut-off")

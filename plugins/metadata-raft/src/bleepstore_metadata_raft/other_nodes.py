@@ -11,9 +11,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
+from time import monotonic
+from typing import Any
 
 from bleepstore.problems import NodeStatus, OtherNodes, Problem, Problems
-from bleepstore.storage import StorageFault
+from bleepstore.storage import StorageFault, Unavailable
 
 from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.internal_http.faults import OtherRelease
@@ -22,6 +24,9 @@ from bleepstore_metadata_raft.membership import Member
 
 ANSWER_TIMEOUT = 9.0
 """Seconds in which a node must run its checks and answer."""
+START_WAIT, RETRY_PAUSE = 5.0, 0.2
+"""Seconds for which a node in service is asked again, and between two attempts. A node that starts enters
+service before it listens for requests."""
 
 
 class OtherMembers(OtherNodes):
@@ -53,12 +58,23 @@ async def ask_problems(client: Client, member: Member) -> NodeStatus:
     """The status of a member. A node of a release without the list of problems has none."""
     try:
         async with asyncio.timeout(ANSWER_TIMEOUT):
-            answer = await client.ask(member, "GET", "/problems")
+            answer = await _ask_while_in_service(client, member)
     except OtherRelease:
         return NodeStatus(node=member.id)
     except (StorageFault, TimeoutError) as fault:
         return silent(member, str(fault).removeprefix(f"{member}: ") or "timeout")
     return replace(NodeStatus.from_json(answer), node=member.id)
+
+
+async def _ask_while_in_service(client: Client, member: Member) -> Any:
+    end = monotonic() + START_WAIT
+    while True:
+        try:
+            return await client.ask(member, "GET", "/problems")
+        except Unavailable:
+            if not client.membership.in_service(member.id) or monotonic() > end:
+                raise
+        await asyncio.sleep(RETRY_PAUSE)
 
 
 def silent(member: Member, reason: str = "") -> NodeStatus:

@@ -238,3 +238,17 @@ def test_time_left_follows_from_the_speed_so_far():
     progress.update(10, 5000)
     progress.update(5, 5020)
     assert progress.describe(5020) == "5 of 10 are done, about 20 s left."
+
+
+async def test_blob_that_moves_while_nodes_are_asked_is_read(cluster, put, read):
+    blob = await put(cluster["a"], b"moving")
+    (other,) = cluster.having(blob) - {"a"}
+    cluster["a"].path(blob).unlink()
+    get = cluster[other].routes["GET", "/blobs"]
+
+    async def move_and_get(incoming):
+        cluster[other].path(blob).rename(cluster["a"].path(blob))
+        return await get(incoming)
+
+    cluster[other].routes["GET", "/blobs"] = move_and_get
+    assert await read(cluster["a"], blob) == b"moving"

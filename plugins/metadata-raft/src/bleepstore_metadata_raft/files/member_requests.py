@@ -2,7 +2,7 @@
 
 | request | effect |
 |---|---|
-| `POST /recount` | start a round of repair, because this node lacks a copy |
+| `POST /recount?later=` | start a round of repair. Without `later`, a file may have too few copies |
 | `GET /last-copies?member=` | count the files of which only this member may have a copy |
 | `PUT /drain`, `DELETE /drain` | begin or end to move all files away from this node |
 | `GET /drain` | return the progress of that |
@@ -46,8 +46,11 @@ class MemberRequests:
             ("GET", "/drain"): self._drain,
         }
 
-    async def _recount(self, _: Incoming) -> Answer:
-        self._schedule.recount()
+    async def _recount(self, incoming: Incoming) -> Answer:
+        if "later" in incoming.query:
+            self._schedule.repeat()
+        else:
+            self._schedule.recount()
         return b""
 
     async def _last_copies(self, incoming: Incoming) -> Answer:

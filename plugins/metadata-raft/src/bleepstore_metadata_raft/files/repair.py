@@ -221,7 +221,9 @@ class Repair:
                 lacking = {blob.name for blob in its} - await self._search.held(member, its, is_promise=True)
                 if lacking:
                     names -= lacking
-                    backend.copies.notes.owe(member.id, has_too_few=False)
+                    if member.id not in self._search.silent:
+                        with contextlib.suppress(StorageFault):
+                            await backend.client.ask(member, "POST", "/recount?later=1")
             for name in names:
                 if not self._is_outdated and not backend.copies.keeps(name):
                     await backend.delete_copy(name)

@@ -4,11 +4,11 @@ The count is outdated, and a round starts at once or after a short pause,
 
 - when the node starts, or returns to service,
 - when the holders change, because a member was added, removed, replaced or drained,
-- when another node says that this one lacks a copy,
+- when another node says that this one lacks the copy of a write,
 - when one of a few sample files has vanished from the disk.
 
 A round also starts after another node has left service or returned, as long as files are missing or wait for
-other nodes, and otherwise once a day.
+other nodes, when another node waits for this one, and otherwise once a day.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ DAY = 24 * 60 * 60.0
 PAUSES = (2.0, 10.0)
 """Seconds before a round is repeated. The pause grows while rounds mend nothing."""
 REST, MAX_PAUSE = 4, 60.0
-"""A pause is at least this many times as long as the last round, up to these seconds."""
+"""A pause is at least this many times as long as the last count, up to these seconds."""
 POLL_INTERVAL = 1.0
 """Seconds between two looks at the notes of the other processes."""
 
@@ -48,8 +48,8 @@ class RepairSchedule:
         """Number of calls of :meth:`recount`."""
         self._counted: object = None
         """The value of :attr:`_causes` at the beginning of the last count."""
-        self._wake, self._is_idle = asyncio.Event(), asyncio.Event()
-        self._is_due = False
+        self._wake = asyncio.Event()
+        self._is_idle = self._is_due = False
         self._shared: Sequence[Measure] | None = None
 
     @property
@@ -70,13 +70,18 @@ class RepairSchedule:
         self._requests += 1
         self._wake.set()
 
+    def repeat(self) -> None:
+        """Start another round after the usual pause."""
+        self._is_due = True
+        self._wake.set()
+
     async def settle(self, seconds: float) -> None:
         """Look for vanished files, and give a round that is needed or under way some time to end."""
         if await self.backend.has_lost_sample():
             self.recount()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
-                while not (self.is_current and self._is_idle.is_set()):  # noqa: ASYNC110
+                while not (self.is_current and self._is_idle):  # noqa: ASYNC110
                     await asyncio.sleep(0.02)
         self._publish()
 
@@ -102,12 +107,10 @@ class RepairSchedule:
         while True:
             # Other processes learn about new holders a moment later. A second round finds their writes.
             self._is_due, layout = layout != self._membership.layout, self._membership.layout
-            began = monotonic()
-            await self._round()
+            rest = min(REST * await self._round(), MAX_PAUSE)
             ended = monotonic()
             has_mended = self._is_due or repair.fetched or repair.let_go
             pause = PAUSES[0] if has_mended else min(2 * pause, PAUSES[1])
-            rest = min(REST * (ended - began), MAX_PAUSE)
             while layout == self._membership.layout:
                 self._wake.clear()
                 if not self.is_current:
@@ -120,17 +123,20 @@ class RepairSchedule:
                     break
                 await is_set_within(self._wake, left)
 
-    async def _round(self) -> None:
-        causes = self._causes
+    async def _round(self) -> float:
+        """Returns the seconds that counting has taken."""
+        causes, began, seconds = self._causes, monotonic(), 0.0
 
         def counted() -> None:
-            self._counted = causes
+            nonlocal seconds
+            self._counted, seconds = causes, monotonic() - began
             self._publish()
 
-        self._is_idle.clear()
+        self._is_idle = False
         await self.repair.round(counted)
-        self._is_idle.set()
+        self._is_idle = True
         self._publish()
+        return seconds
 
     async def _watch(self) -> None:
         membership = self._membership
@@ -139,8 +145,7 @@ class RepairSchedule:
             await membership.changed()
             if membership.in_service(membership.me.id) and not was_in_service:
                 self.recount()
-            self._is_due = True
-            self._wake.set()
+            self.repeat()
 
     async def _poll(self) -> None:
         notes = self.backend.copies.notes

@@ -82,6 +82,12 @@ class SpreadBackend(ForwardingBackend):
 
     async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> BlobReader:
         """Open a range of a blob on this node, or else on another one."""
+        try:
+            return await self._open_anywhere(blob, start, length)
+        except BlobMissing:  # repair may have moved the blob to a node that was asked before
+            return await self._open_anywhere(blob, start, length)
+
+    async def _open_anywhere(self, blob: Blob, start: int, length: int | None) -> BlobReader:
         end = blob.size if length is None else min(start + length, blob.size)
         try:
             reader = await self.backend.open(blob, start, length)
