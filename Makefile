@@ -37,6 +37,7 @@ help:
 	@echo "make fuzz [SECONDS=120] [TARGETS=...]          run each fuzzing target for some seconds"
 	@echo "make crash [ROUNDS=500] [CUTS=500] [BACKEND=aws|gcp|azure]   test crashes and power failures"
 	@echo "make torture [MINUTES=30] [LOG=postgres]       test failures of cluster nodes under load"
+	@echo "make torture-log                               test a damaged log in each order of starts"
 	@echo "make bench [QUICK=1] [PEERS=\"--peer N=URL\"]    compare the speed with other servers"
 	@echo
 	@echo "make wheels                                    build all distributions in dist/"

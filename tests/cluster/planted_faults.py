@@ -12,10 +12,10 @@ from bleepstore.metadata import Refused
 from bleepstore.metadata.commands import Command, CommitObject
 from bleepstore.plugin import hookimpl
 from bleepstore_metadata_raft.files import repair_schedule
+from bleepstore_metadata_raft.follower import Follower
 from bleepstore_metadata_raft.in_service import Service
 from bleepstore_metadata_raft.log_entry import Entry
 from bleepstore_metadata_raft.replica import Applied, Replica
-from bleepstore_metadata_raft.writer import LogWriter
 
 VARIABLE = "PLANTED_FAULT"
 
@@ -23,14 +23,14 @@ VARIABLE = "PLANTED_FAULT"
 def early_answers() -> None:
     """A write is answered before the other nodes in service have applied it, which takes them a moment."""
     Service.has_all = lambda self, index, nodes, now: True  # type: ignore[method-assign]
-    apply = LogWriter._apply
+    apply = Follower._apply
 
-    async def apply_late(writer: LogWriter, entries: Sequence[tuple[int, Entry]]) -> list[Applied]:
-        if entries[-1][1].writer != writer._name:
+    async def apply_late(follower: Follower, entries: Sequence[tuple[int, Entry]]) -> list[Applied]:
+        if entries[-1][1].writer != follower._listener._name:
             await asyncio.sleep(0.05)
-        return await apply(writer, entries)
+        return await apply(follower, entries)
 
-    LogWriter._apply = apply_late  # type: ignore[method-assign]
+    Follower._apply = apply_late  # type: ignore[method-assign]
 
 
 def forgotten_writes() -> None:

@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Callable, Sequence
 
 import pytest
 from bleepstore_metadata_raft import writer
-from bleepstore_metadata_raft.log import Log, LogStatus, LogTruncated, LogUnavailable
+from bleepstore_metadata_raft.log import Generation, Log, LogStatus, LogTruncated, LogUnavailable
 
 pytest.register_assert_rewrite("bleepstore.testing.metadata")
 
@@ -73,6 +73,14 @@ class MemoryLog(Log):
 
     async def truncate(self, below: int) -> None:
         self.first = below
+
+    async def renew(self, generation: Generation) -> None:
+        if generation != self.generation:
+            self.entries, self.first = [b""] * (generation.first - 1), generation.first
+        self.generation = generation
+
+    async def entry(self, index: int) -> bytes | None:
+        return self.entries[index - 1] if self.first <= index <= len(self.entries) else None
 
     async def status(self) -> LogStatus:
         last, size = len(self.entries), sum(map(len, self.entries[self.first - 1 :]))

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -18,17 +19,21 @@ from bleepstore.metadata import commands as c
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.sqlite import engine as sqlite_engine
 from bleepstore.sqlite import schema
+from bleepstore.sqlite.copying import copy_database
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.storage import Unavailable
 from bleepstore.terminal import CommandFailed
 from bleepstore.testing.metadata import MetadataKit, Store
-from bleepstore_metadata_raft import clock_check, in_service, last_contact, level_agreement, writer
+from bleepstore_metadata_raft import clock_check, follower, in_service, last_contact, level_agreement, writer
 from bleepstore_metadata_raft import engine as engine_module
 from bleepstore_metadata_raft.cli.leave import leave
 from bleepstore_metadata_raft.clock_check import clock
 from bleepstore_metadata_raft.engine import RaftEngine
+from bleepstore_metadata_raft.log import Generation
 from bleepstore_metadata_raft.log_entry import store_task_command
+from bleepstore_metadata_raft.log_problems import stop_problems
 from bleepstore_metadata_raft.node_identity import identity_path, removal_path, renew
+from bleepstore_metadata_raft.replica import Replica
 from bleepstore_metadata_raft.settings import ClusterSettings
 
 pytestmark = pytest.mark.anyio
@@ -451,7 +456,7 @@ async def test_node_that_lacks_truncated_entries_copies_database_of_another_node
 async def test_new_node_copies_database_instead_of_applying_long_log(
     nodes: Any, memory_log: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(writer, "COPY_THRESHOLD", 5)
+    monkeypatch.setattr(follower, "COPY_THRESHOLD", 5)
     memory_log.batch = 2
     one = await nodes("one")
     bucket = await one.make_bucket()
@@ -467,8 +472,8 @@ async def test_new_node_copies_database_instead_of_applying_long_log(
 async def test_new_node_asks_again_for_a_copy_after_an_election(
     nodes: Any, memory_log: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(writer, "COPY_THRESHOLD", 5)
-    monkeypatch.setattr(writer, "COPY_PAUSE", 0)
+    monkeypatch.setattr(follower, "COPY_THRESHOLD", 5)
+    monkeypatch.setattr(follower, "COPY_PAUSE", 0)
     memory_log.batch = 2
     one = await nodes("one")
     bucket = await one.make_bucket()
@@ -492,7 +497,7 @@ async def test_new_node_asks_again_for_a_copy_after_an_election(
 async def test_new_node_applies_long_log_if_no_node_provides_a_copy(
     nodes: Any, memory_log: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(writer, "COPY_THRESHOLD", 5)
+    monkeypatch.setattr(follower, "COPY_THRESHOLD", 5)
     memory_log.batch = 2
     one = await nodes("one")
     bucket = await one.make_bucket()
@@ -587,6 +592,59 @@ async def test_node_with_different_metadata_stops_and_reports_it(
     await odd.close()
     with pytest.raises(MetadataFailed, match="copies the metadata of another node"):
         await odd.open()
+
+
+async def test_node_ahead_of_the_log_stops_until_a_new_log_begins(nodes: Any, memory_log: Any) -> None:
+    store = await nodes("one")
+    bucket = await store.make_bucket()
+    kept = len(memory_log.entries)
+    await store.put(bucket, "k", data=b"acknowledged")
+    await store.close()
+    del memory_log.entries[kept:]
+    await store.open()
+    engine = store.engine
+    await until(lambda: engine.recovery.reason)
+    assert len(memory_log.entries) == kept
+    with pytest.raises(MetadataUnavailable, match="bleepstore cluster restart-log"):
+        await engine.check()
+    with pytest.raises(MetadataBusy, match="has lost entries"):
+        await store.put(bucket, "k")
+    position = engine.recovery.position()
+    await engine.recovery.begin(Generation(number=1, first=position["applied"] + 1, seq=position["seq"]))
+    await until(lambda: engine._writer.service.is_serving(clock()))
+    await store.put(bucket, "later")
+    assert (await store.object(bucket, "k", data=True)).data == b"acknowledged"
+
+
+async def test_two_nodes_with_different_metadata_both_stop(nodes: Any) -> None:
+    one, two = await nodes("one"), await nodes("two")
+    two.engine._writer.replica._chain = b"as if an entry had been another one"
+    for store in one, two:
+        await until(lambda engine=store.engine: engine.recovery.reason)
+        (problem,) = stop_problems(store.engine._writer, store.engine.recovery)
+        assert (problem.kind, "cluster restart-log" in problem.remedy) == ("metadata-diverged", True)
+        with pytest.raises(MetadataBusy, match="no majority of them has the same"):
+            await store.make_bucket()
+
+
+async def test_node_with_more_writes_than_a_new_log_keeps_its_database(
+    nodes: Any, memory_log: Any, tmp_path: Path
+) -> None:
+    one, two = await nodes("one"), await nodes("two")
+    bucket = await one.make_bucket()
+    await one.close()
+    await two.put(bucket, "k")
+    memory_log.reachable, copy = False, tmp_path / "copy.db"
+    copy_database(tmp_path / "one" / "metadata.db", copy)
+    with closing(schema.open_writer(copy, durable=False, new_store_id=str)) as connection:
+        source = Replica(connection, lambda *_: None, name="", run="")
+        source.begin_generation(Generation(number=1, first=source.index + 1, seq=source.seq))
+    writer = two.engine._writer
+    async with writer.follower.paused():
+        await writer.follower.replace_database(copy)
+    (problem,) = stop_problems(writer, two.engine.recovery)
+    assert (problem.kind, "move metadata.db*" in problem.remedy) == ("metadata-diverged", True)
+    assert await two.find(bucket, "k") is not None
 
 
 async def test_node_with_wrong_clock_refuses_writes_until_it_is_correct(

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from bleepstore_metadata_raft import nats_log, postgres_log
-from bleepstore_metadata_raft.log import Log, LogShortened, LogTruncated, LogUnavailable
+from bleepstore_metadata_raft.log import Generation, Log, LogShortened, LogTruncated, LogUnavailable
 from bleepstore_metadata_raft.nats_log import NatsLog
 from bleepstore_metadata_raft.nats_server import NatsServer
 from bleepstore_metadata_raft.postgres_log import PostgresLog
@@ -43,7 +43,9 @@ PASSWORD = "5e04secret"
 class Nats(Memory):
     def __init__(self, folder: Path, log: Any) -> None:
         self._port = free_port()
-        self._server = NatsServer(folder, name="one", host="127.0.0.1", port=self._port, password=PASSWORD)
+        self._server = NatsServer(
+            folder, name="one-disk", host="127.0.0.1", port=self._port, password=PASSWORD
+        )
 
     async def start(self) -> None:
         await self._server.start()
@@ -248,6 +250,43 @@ async def test_postgres_table_with_lost_entries_is_detected(tmp_path: Path) -> N
         await read(log, 2, 1)
     await log.stop()
     await server.kill()
+
+
+async def test_entry_is_returned_by_its_index(clients: list[Log]) -> None:
+    one, two = clients
+    for entry in b"1", b"2", b"3":
+        await insist(one, entry)
+    await one.truncate(2)
+    assert [await two.entry(index) for index in (1, 2, 3, 4)] == [None, b"2", b"3", None]
+
+
+@pytest.mark.parametrize("server", [Nats], indirect=True)
+async def test_follower_needs_a_copy_if_an_entry_cannot_be_read(
+    server: Memory, clients: list[Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(nats_log, "OVERDUE", 0.1)
+    for entry in b"1", b"2", b"3":
+        await insist(clients[0], entry)
+    await clients[0]._jetstream().delete_msg(nats_log.STREAM, 2)
+    late = server.client()
+    await late.start()
+    with pytest.raises(LogTruncated, match="entry 2, which is damaged"):
+        await read(late, 0, 3)
+    await late.stop()
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("server", [Postgres], indirect=True)
+async def test_new_generation_in_postgres_keeps_its_entries_when_a_second_node_follows(
+    clients: list[Log],
+) -> None:
+    one, two = clients
+    await insist(one, b"old")
+    await one.renew(Generation(number=1, first=50))
+    await insist(one, b"new")
+    await two.renew(Generation(number=1, first=50))
+    assert await read(two, 49, 1) == [(50, b"new")]
+    assert await two.entry(1) is None
 
 
 async def test_cancelled_follower_always_ends(clients: list[Log]) -> None:

@@ -28,6 +28,7 @@ from bleepstore.storage import Measure, StorageFault, Unavailable
 
 from bleepstore_metadata_raft.clock_check import clock
 from bleepstore_metadata_raft.cluster_status import Answer, own_status
+from bleepstore_metadata_raft.damaged_database import DatabaseRepair, open_or_set_aside
 from bleepstore_metadata_raft.garbage import GarbageProgress
 from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.internal_http.tls import client_context
@@ -36,6 +37,7 @@ from bleepstore_metadata_raft.last_contact import Contact, is_recent
 from bleepstore_metadata_raft.log import Log, LogUnavailable
 from bleepstore_metadata_raft.log_entry import store_task_command
 from bleepstore_metadata_raft.log_kinds import make_log, refuses
+from bleepstore_metadata_raft.log_recovery import LogRecovery
 from bleepstore_metadata_raft.log_retention import Retention
 from bleepstore_metadata_raft.membership import Member, Membership
 from bleepstore_metadata_raft.metadata_copy import fetch_copy, read_copy, remove_copies
@@ -63,7 +65,7 @@ SILENCE = 60.0
 REMOVAL_ATTEMPTS = 8
 """Number of times that the removal of a member is proposed, every :data:`POLL_INTERVAL`."""
 CUT_OFF = "this node has no contact with the other nodes and may lack their writes; check the network"
-STOPPED = "this node cannot follow the cluster's log; its server log has the reason"
+STOPPED = "this node cannot follow the cluster's log; `bleepstore status` has the reason and the remedy"
 PROCESS = re.compile(r"\d+-[0-9a-f]+")
 
 _RUNS_ONCE = ContextVar("bleepstore_runs_once_a_store", default=False)
@@ -104,6 +106,8 @@ class RaftEngine(SqliteEngine):
         """For requests to other nodes."""
         self._contact = Contact(self.client)
         self._start_check: StartCheck | None = None
+        self.recovery: LogRecovery
+        """Only in the process with the writer role."""
         self._refusal = ""
         """The reason why the other nodes refuse this one, if it has no contact with them."""
         self._silent: dict[str, float] = {}
@@ -230,6 +234,8 @@ class RaftEngine(SqliteEngine):
 
     async def check(self) -> None:
         """Raises MetadataUnavailable if clients should use another node."""
+        if isinstance(self._writer, LogWriter) and self._writer.halt and not self._writer.has_failed:
+            raise MetadataUnavailable(self._writer.halt)
         if self._horizon.writer_failed:
             index = json.loads(await self._read_note(NODE)).get("diverged")
             raise MetadataUnavailable(STOPPED if index is None else DIVERGED.format(index=index))
@@ -267,25 +273,36 @@ class RaftEngine(SqliteEngine):
         if removal_path(self._path).exists():
             raise MetadataFailed(f"this node cannot start: {REMOVED}")
         remove_copies(self._path)
+        if self._polling is None:  # the other nodes may have written since the last run of this one
+            self._horizon.current_at = 0
         self._identity = identity(identity_path(self._path), self._cluster.node_id)
+        others = partial(self._discovery.others, self.membership)
         if self._start_check is None:
             refuses_password = partial(refuses, self._cluster)
-            others = partial(self._discovery.others, self.membership)
             self._start_check = StartCheck(self.client, self._identity, others, refuses_password)
         await self._start_check.check(asks_itself=self._polling is None)
         if self._log is None:
             self._log = await make_log(
-                self._cluster, self._identity, self._beside("log"), self._discovery, self.client
+                self._cluster, self._identity, self._path, self._discovery, self.client
             )
             await self._log.start()
-        writer = await super()._open_writer()
+        if self._polling is None:
+            writer = await open_or_set_aside(self._path, super()._open_writer, self._start_check)
+        else:
+            writer = await super()._open_writer()
         assert isinstance(writer, LogWriter)
         try:
+            self.recovery = LogRecovery(writer, self._log, self.client, self._path, others, self._report_halt)
+            writer.run_until_stop(self.recovery.run(), DatabaseRepair(writer, self._path, self._fetch).run())
             await self._join(writer, self._start_check)
         except BaseException:
             await self._close_writer(writer)
             raise
         return writer
+
+    def _report_halt(self, is_halted: bool) -> None:
+        self._horizon.writer_failed = is_halted
+        self.strong = self._always_strong or is_halted
 
     async def _join(self, writer: LogWriter, start_check: StartCheck) -> None:
         """Wait until this node is in service. Only a new node may wait long. Raises MetadataFailed."""
@@ -346,10 +363,13 @@ class RaftEngine(SqliteEngine):
         others = await self._discovery.others(self.membership)
         return await fetch_copy(self.client, others, self._path, wait=wait)
 
-    def copy(self) -> AsyncIterator[bytes]:
-        """A copy of this node's database for another node. Raises Unavailable if it may be old."""
+    def copy(self, *, of_new_log: bool = False) -> AsyncIterator[bytes]:
+        """A copy of this node's database for another node. Raises Unavailable if it may be old.
+
+        ``of_new_log``: the other node has an earlier generation of the log, so any copy is newer.
+        """
         writer = self._writer
-        if not isinstance(writer, LogWriter) or not writer.service.is_serving(clock()):
+        if not isinstance(writer, LogWriter) or not (of_new_log or writer.service.is_serving(clock())):
             raise Unavailable("this node is not in service")
         return read_copy(self._path)
 

@@ -85,8 +85,8 @@ class Service:
         """An index that others have applied and this node has not, and the time at which it learned this."""
         self._leaving = False
         """The node does not serve reads any more, and is about to take itself out of service."""
-        self.has_wrong_clock = False
-        """The node must stay out of service, because its clock is wrong."""
+        self.must_stay_out = False
+        """The node must stay out of service, because its clock is wrong or it has stopped."""
         self._out_proposed_at = -LOST
         """Time at which this node last proposed to take a node out of service."""
         self._pause, self._pause_end = PAUSES[0], now
@@ -207,6 +207,8 @@ class Service:
         self.applied = applied
         self._last_beats = dict.fromkeys(self.roster.members, now)
         self.beat_lost()
+        if self.is_out:  # the entry that took the node out is one of those
+            self._leaving = False
         if not self._is_member:
             self._removed()
 
@@ -239,7 +241,7 @@ class Service:
         # A node that has just read a recent beat has applied the log up to this beat.
         is_current = self._missing_entry is None and now < self._lease_start + LEASE
         is_away = self.is_out or self.roster.members[self.me].address != self.address
-        comes = is_away and now >= self._pause_end and is_current and not self.has_wrong_clock
+        comes = is_away and now >= self._pause_end and is_current and not self.must_stay_out
         read_back = self._lease_start >= self._beat_proposed_at
         if now - self._beat_proposed_at < (LOST if not read_back else 0 if comes else BEAT):
             return self._take_out_silent(now)
@@ -250,7 +252,7 @@ class Service:
         )
 
     def _check_delay(self, now: int) -> None:
-        if self.has_wrong_clock and not self.is_out:
+        if self.must_stay_out and not self.is_out:
             self._leaving = True
         if self._missing_entry is not None:
             index, since = self._missing_entry

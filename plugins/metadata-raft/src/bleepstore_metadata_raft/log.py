@@ -29,10 +29,27 @@ class LogStatus:
     """Members that have a copy of the log and answer."""
     copies: int = 0
     """The intended number of copies. Writes need most of them. 0: the nodes do not keep the log."""
+    keepers: tuple[str, ...] = ()
+    """The leader, and the members from which it has just heard, even if they lack entries."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Generation:
+    """Tells a log from the damaged ones that it has replaced. See ``log_recovery``."""
+
+    number: int = 0
+    first: int = 1
+    """Index of its first entry."""
+    seq: int = 0
+    """The highest ``seq`` of the nodes when it began. A node with a higher one has writes that it lacks."""
+    copies: int = 3
+    """Maximum number of copies with which it begins."""
 
 
 class Log(ABC):
     """Entries in the same order for all nodes, with indexes from 1. Each is stored on a majority of disks."""
+
+    generation = Generation()
 
     @abstractmethod
     async def start(self) -> None:
@@ -47,6 +64,27 @@ class Log(ABC):
         """The reason why the log cannot be written on this node. Empty if it can be."""
         return ""
 
+    @property
+    def crash(self) -> str:
+        """The error with which this node's log server ends after each start. Empty if it does not."""
+        return ""
+
+    @property
+    def connections(self) -> int:
+        """A number that changes whenever this node connects to a server of the log."""
+        return 0
+
+    async def set_keeping(self, *, keeps: bool) -> None:  # noqa: B027 - optional
+        """Stop this node's log server, or start it again. The node then uses other servers. Idempotent."""
+
+    @abstractmethod
+    async def renew(self, generation: Generation) -> None:
+        """Discard all entries, and continue with a later generation. Raises LogUnavailable."""
+
+    @abstractmethod
+    async def entry(self, index: int) -> bytes | None:
+        """An entry as the leader has it. ``None``: it is deleted or damaged. Raises LogUnavailable."""
+
     @abstractmethod
     async def propose(self, name: str, entry: bytes) -> None:
         """Append an entry, and return when it is durable. Raises LogUnavailable.
@@ -59,7 +97,8 @@ class Log(ABC):
     def follow(self, after: int) -> AsyncIterator[Sequence[tuple[int, bytes]]]:
         """Yield all entries after the index ``after``, with their indexes and without gaps. Never ends.
 
-        Raises LogTruncated if the log begins later, and LogShortened if it ends before ``after``.
+        Raises LogTruncated if the next entry is deleted or damaged. May raise LogShortened if the log ends
+        before ``after``; ``log_check`` finds this for all kinds of logs.
         """
 
     @abstractmethod
@@ -89,7 +128,7 @@ class Log(ABC):
 
 
 class LogTruncated(Exception):
-    """The requested entries were deleted. The node must copy the database of another node."""
+    """The requested entries were deleted or are damaged. The node must copy the database of another node."""
 
 
 class LogShortened(Exception):

@@ -13,36 +13,47 @@ from bleepstore.storage import StorageFault
 
 from bleepstore_metadata_raft.cluster_status import cluster_status
 from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.log import Log
+from bleepstore_metadata_raft.log import Generation, Log
 from bleepstore_metadata_raft.membership import Member
 from bleepstore_metadata_raft.nats_connection import refuses_password
 from bleepstore_metadata_raft.nats_log import NatsLog
 from bleepstore_metadata_raft.nats_server import USER, NatsCluster, NatsServer
 from bleepstore_metadata_raft.node_discovery import ANY, Discovery, join_address, split_address
 from bleepstore_metadata_raft.node_identity import Identity
+from bleepstore_metadata_raft.replica import stored_generation
 from bleepstore_metadata_raft.settings import ClusterSettings
 
 NO_DRIVER = "cluster.log: postgres needs a driver; run pip install 'bleepstore-metadata-raft[postgres]'"
 
 
 async def make_log(
-    cluster: ClusterSettings, identity: Identity, folder: Path, discovery: Discovery, client: Client
+    cluster: ClusterSettings, identity: Identity, database: Path, discovery: Discovery, client: Client
 ) -> Log:
-    """The log of a configuration, not yet started. Raises MetadataFailed.
-
-    ``folder``: directory for the files of the log on this node.
-    """
+    """The log of a configuration, not yet started. Raises MetadataFailed."""
+    generation = stored_generation(database)
     if cluster.log == "postgres":
         try:
             from bleepstore_metadata_raft.postgres_log import PostgresLog
         except ModuleNotFoundError:
             raise MetadataFailed(NO_DRIVER) from None
-        return PostgresLog(cluster.dsn.reveal())
-    return await _nats_log(cluster, identity, folder, discovery, client)
+        log = PostgresLog(cluster.dsn.reveal())
+        log.generation = generation
+        return log
+    return await _nats_log(cluster, identity, log_folder(database), discovery, client, generation)
+
+
+def log_folder(database: Path) -> Path:
+    """The directory for the files of the log on the node with this database."""
+    return database.with_name(f"{database.name}-log")
 
 
 async def _nats_log(
-    cluster: ClusterSettings, identity: Identity, folder: Path, discovery: Discovery, client: Client
+    cluster: ClusterSettings,
+    identity: Identity,
+    folder: Path,
+    discovery: Discovery,
+    client: Client,
+    generation: Generation,
 ) -> NatsLog:
     """Every node runs a NATS server. Three or five of them keep the log, and of one or two only the first."""
     membership, me = client.membership, Member(identity.id, client.membership.me.address)
@@ -55,7 +66,9 @@ async def _nats_log(
         host="0.0.0.0" if host in ANY else host,
         port=port + 1,
         password=password,
+        generation=generation.number,
     )
+    make = partial(NatsLog, password=password, generation=generation)
 
     async def routes() -> set[str]:
         # Without routes a server would start a log of its own. With a route to itself it waits for others.
@@ -67,15 +80,15 @@ async def _nats_log(
     mine = f"{'127.0.0.1' if host in ANY else host}:{port + 1}"
     if discovery.is_small:
         if servers and servers[0] < _beside(membership.me.address, 1):
-            return NatsLog(servers, password=password, copies=1)
-        return NatsLog([mine], password=password, copies=1, server=make_server())
+            return make(servers, copies=1)
+        return make([mine], copies=1, server=make_server())
     joins = await _exists(client, others)
 
     def keeps() -> bool:
         return not joins or (membership.number > 0 and me in membership.members)
 
     server = make_server(cluster=NatsCluster(advertise=_beside(me.address, 2), routes=routes, keeps=keeps))
-    return NatsLog([mine, *servers], password=password, copies=3, server=server)
+    return make([mine, *servers], copies=3, server=server)
 
 
 async def _exists(client: Client, addresses: Iterable[str]) -> bool:

@@ -7,14 +7,17 @@ long, or the store had data before its log began. Any node in service can create
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 import secrets
 import sqlite3
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Iterable, Sequence
 from pathlib import Path
 from typing import IO
 
 from bleepstore.sqlite.copying import copy_database
+from bleepstore.sqlite.integrity import find_damage, is_damage
+from bleepstore.sqlite.schema import connect
 from bleepstore.storage import StorageFault, Unavailable
 
 from bleepstore_metadata_raft.internal_http.client import Client
@@ -59,32 +62,45 @@ async def read_copy(database: Path) -> AsyncIterator[bytes]:
         target.unlink(missing_ok=True)
 
 
-async def fetch_copy(client: Client, addresses: Iterable[str], database: Path, *, wait: bool = True) -> Path:
-    """Get a copy from the first node that provides one, and store it next to ``database``.
+async def fetch_copy(
+    client: Client, addresses: Iterable[str], database: Path, *, wait: bool = True, of_new_log: bool = False
+) -> Path:
+    """Get a copy from the first node that provides one without damage, and store it next to ``database``.
 
-    ``wait``: repeat this until a node provides one. Otherwise raises Unavailable.
+    ``wait``: repeat this until a node provides one. Otherwise raises Unavailable. ``of_new_log``: these nodes
+    have a later generation of the log, and need not be in service.
     """
     members, target = [Member("", address) for address in addresses], _new_path(database)
+    try:
+        await _fetch_any(client, members, "/copy/new-log" if of_new_log else "/copy", target, wait=wait)
+    except BaseException:
+        target.unlink(missing_ok=True)
+        raise
+    return target
+
+
+async def _fetch_any(
+    client: Client, members: Sequence[Member], path: str, target: Path, *, wait: bool
+) -> None:
     logged = False
     while True:
         for member in members:
             try:
-                await _fetch(client, member, target)
+                await _fetch(client, member, path, target)
             except StorageFault as fault:
                 if not logged:
                     log.info("the metadata cannot be copied from another node yet, trying again: %s", fault)
             else:
                 log.info("copied the metadata of %s", member)
-                return target
+                return
         if not wait:
-            target.unlink(missing_ok=True)
             raise Unavailable("no other node can provide a copy of its metadata now")
         logged = True
         await asyncio.sleep(PAUSE)
 
 
-async def _fetch(client: Client, member: Member, target: Path) -> None:
-    call = await client.call(member, "GET", "/copy")
+async def _fetch(client: Client, member: Member, path: str, target: Path) -> None:
+    call = await client.call(member, "GET", path)
     call.timeout = COPY_TIMEOUT
     try:
         await call.answer()
@@ -93,6 +109,19 @@ async def _fetch(client: Client, member: Member, target: Path) -> None:
                 await asyncio.to_thread(file.write, piece)
     finally:
         call.close()
+    if await asyncio.to_thread(is_damaged, target):  # earlier releases do not check all of their copy
+        raise Unavailable(f"{member}: its metadata is damaged")
+
+
+def is_damaged(database: Path) -> bool:
+    """Whether a database is damaged. This reads the whole file."""
+    try:
+        with contextlib.closing(connect(database, read_only=True)) as connection:
+            return bool(find_damage(connection))
+    except UnicodeDecodeError:  # the message of SQLite quotes a damaged schema
+        return True
+    except sqlite3.Error as error:
+        return is_damage(error)
 
 
 def _new_file(path: Path) -> IO[bytes]:

@@ -59,7 +59,7 @@ class NatsConnection:
         answers requests for this stream. ``receive`` gets the messages that others publish on ``subject``.
         """
         self._servers = servers
-        self._user = user
+        self.user = user
         self._password = password
         self._stream = stream
         self._subject = subject
@@ -67,6 +67,8 @@ class NatsConnection:
         self._client: Client | None = None
         self.server = ""
         """The present or last server."""
+        self.count = 0
+        """Number of connections so far."""
         self._lost = asyncio.Event()
         """Set when the server closes the connection."""
         self._unanswered: float | None = None
@@ -167,6 +169,7 @@ class NatsConnection:
     def _use(self, server: str, client: Client, lost: asyncio.Event) -> None:
         before, self._client, self.server, self._lost = self._client, client, server, lost
         self._unanswered = None
+        self.count += 1
         if before is not None:
             task = asyncio.create_task(_close_later(before))
             self._closing.add(task)
@@ -183,7 +186,7 @@ class NatsConnection:
             if client is self._client:  # during a change two clients get the same messages
                 self._receive(message)
 
-        client = await connect((server,), user=self._user, password=self._password, closed_cb=closed)
+        client = await connect((server,), user=self.user, password=self._password, closed_cb=closed)
         try:
             await client.subscribe(self._subject, cb=receive)
         except FAULTS as error:

@@ -12,19 +12,21 @@ import contextlib
 import hashlib
 import json
 import logging
+import math
 import string
+import time
 from collections.abc import AsyncIterator, Callable, Collection, Sequence
 from itertools import takewhile
 
 from nats.aio.msg import Msg
-from nats.js.api import StorageType, StreamConfig
+from nats.js.api import PeerInfo, StorageType, StreamConfig
 from nats.js.client import JetStreamContext
 from nats.js.errors import NotFoundError
 
 from bleepstore_metadata_raft.event_timeout import is_set_within
-from bleepstore_metadata_raft.log import Log, LogStatus, LogTruncated, LogUnavailable
+from bleepstore_metadata_raft.log import Generation, Log, LogStatus, LogTruncated, LogUnavailable
 from bleepstore_metadata_raft.nats_connection import FAULTS, NatsConnection, close, connect
-from bleepstore_metadata_raft.nats_server import SYSTEM_USER, USER, NatsServer
+from bleepstore_metadata_raft.nats_server import SYSTEM_USER, NatsServer, user_of
 from bleepstore_metadata_raft.sent_entries import SentEntries
 
 STREAM = "bleepstore"
@@ -45,6 +47,8 @@ SILENCE = 0.5
 """Seconds without a message after which a follower checks for new entries."""
 PAUSE = 0.2
 """Seconds between two attempts to read the log."""
+OVERDUE = 3.0
+"""Seconds after which a node asks the leader for an entry that other servers do not return."""
 BATCH = 32
 """Maximum number of entries that are read together."""
 SERVER_SILENCE = 3_000_000_000
@@ -58,13 +62,22 @@ class NatsLog(Log):
     """The log, as one node uses it."""
 
     def __init__(
-        self, servers: Sequence[str], *, password: str, copies: int, server: NatsServer | None = None
+        self,
+        servers: Sequence[str],
+        *,
+        password: str,
+        copies: int,
+        server: NatsServer | None = None,
+        generation: Generation = Log.generation,
     ) -> None:
         """``servers``: ``host:port``, the node's own first. ``copies``: initial number of copies of the log.
 
         ``server``: the NATS server of this node, which runs from :meth:`start` to :meth:`stop`.
         """
+        self.generation = generation
         self._server = server
+        self._switching = asyncio.Lock()
+        """Held while the server is stopped or started."""
         self._servers = servers
         self._password = password
         self._copies = copies
@@ -72,7 +85,12 @@ class NatsLog(Log):
         """Servers that the next check removes if they do not answer. They belonged to members at the last
         check, or to no member and did not answer then."""
         self._connection = NatsConnection(
-            servers, user=USER, password=password, stream=STREAM, subject=ALL, receive=self._receive_any
+            servers,
+            user=user_of(generation.number),
+            password=password,
+            stream=STREAM,
+            subject=ALL,
+            receive=self._receive_any,
         )
         self._receive: Callable[[bytes], None] = lambda message: None
         self._last = 0
@@ -90,6 +108,37 @@ class NatsLog(Log):
     def fault(self) -> str:
         """The fault of this node's server, usually of its disk."""
         return "" if self._server is None else self._server.fault
+
+    @property
+    def crash(self) -> str:
+        return "" if self._server is None else self._server.crash
+
+    @property
+    def connections(self) -> int:
+        return self._connection.count
+
+    async def set_keeping(self, *, keeps: bool) -> None:
+        async with self._switching:
+            if self._server is not None and self._server.is_started != keeps:
+                await (self._server.start() if keeps else self._server.stop())
+
+    async def renew(self, generation: Generation) -> None:
+        """Restart the server with an empty directory. The first follower creates the stream."""
+        async with self._switching:
+            await self.stop()
+            self.generation, self._last, self._sent = generation, 0, SentEntries()
+            self._connection.user = user_of(generation.number)
+            if self._server is not None:
+                self._server.generation = generation.number
+            await self.start()
+
+    async def entry(self, index: int) -> bytes | None:
+        try:
+            return (await self._jetstream().get_msg(STREAM, index)).data
+        except NotFoundError:
+            return None
+        except FAULTS as error:
+            raise LogUnavailable(repr(error)) from error
 
     def _receive_any(self, message: Msg) -> None:
         if message.subject == MESSAGES:
@@ -215,6 +264,7 @@ class NatsLog(Log):
             leader=leader,
             members=(leader, *(_id(str(peer.name)) for peer in others if peer.current and not peer.offline)),
             copies=info.config.num_replicas or 1,
+            keepers=(leader, *(_id(str(peer.name)) for peer in others if _answers(peer))) if leader else (),
         )
 
     async def follow(self, after: int) -> AsyncIterator[Sequence[tuple[int, bytes]]]:
@@ -223,11 +273,11 @@ class NatsLog(Log):
         This does not use a JetStream consumer. Any server may run the consumer, it ends with this server, and
         only the leader of all streams can start a new one. So nodes would fall behind during two elections.
         """
-        is_open, missing = False, 0.0
+        is_open, missing, missed_since = False, 0.0, math.inf
         while True:
             if entries := self._sent.after(after):
                 yield entries
-                after, missing = entries[-1][0], 0.0
+                after, missing, missed_since = entries[-1][0], 0.0, math.inf
                 continue
             task, news = asyncio.current_task(), self._news
             if task is not None and task.cancelling():
@@ -239,7 +289,12 @@ class NatsLog(Log):
                     continue
                 if self._last <= after and await is_set_within(news, SILENCE):
                     continue
-                entries = await self._read(after + 1)
+                if entries := await self._read(after + 1):
+                    missed_since = math.inf
+                elif self._last > after:
+                    missed_since = min(missed_since, time.monotonic())
+                    if time.monotonic() > missed_since + OVERDUE:
+                        entries = await self._read_from_leader(after + 1)
             except (*FAULTS, LogUnavailable) as error:
                 logger.debug("the log cannot be read from %d on: %r", after + 1, error)
                 await asyncio.sleep(PAUSE)
@@ -263,7 +318,8 @@ class NatsLog(Log):
                     name=STREAM,
                     subjects=[SUBJECT],
                     storage=StorageType.FILE,
-                    num_replicas=self._copies,
+                    num_replicas=min(self._copies, self.generation.copies),
+                    first_seq=self.generation.first if self.generation.number else None,
                     duplicate_window=DUPLICATES,
                     allow_direct=True,
                 )
@@ -272,19 +328,33 @@ class NatsLog(Log):
         if info.state.first_seq > after + 1:
             raise LogTruncated(f"it needs entry {after + 1}, and the log begins with {info.state.first_seq}")
 
-    async def _read(self, first: int) -> Sequence[tuple[int, bytes]]:
-        """The known entries from ``first`` on that this node's server already has."""
+    async def _read_from_leader(self, first: int) -> Sequence[tuple[int, bytes]]:
+        """Raises LogTruncated if the leader should have the first entry, and cannot read it."""
+        status = await self.status()
+        if not status.leader or status.last < first:
+            return ()
+        if entries := await self._read(first, direct=False):
+            return entries
+        raise LogTruncated(f"it needs entry {first}, which is damaged in the log")
+
+    async def _read(self, first: int, *, direct: bool = True) -> Sequence[tuple[int, bytes]]:
+        """The known entries from ``first`` on. ``direct``: from any server that has them, not the leader."""
         stream = self._jetstream(READ_TIMEOUT)
 
         async def read(index: int) -> bytes:
             try:
-                return (await stream.get_msg(STREAM, index, direct=True)).data or b""
+                return (await stream.get_msg(STREAM, index, direct=direct)).data or b""
             except NotFoundError:
                 return b""
 
         indexes = range(first, max(first, min(self._last, first + BATCH - 1)) + 1)
         entries = await asyncio.gather(*map(read, indexes))
         return list(zip(indexes, takewhile(bool, entries), strict=False))
+
+
+def _answers(peer: PeerInfo) -> bool:
+    """Whether the leader has just heard from a server. If it never has, ``active`` is 0."""
+    return bool(not peer.offline and (peer.current or peer.active) and (peer.active or 0) < SERVER_SILENCE)
 
 
 def _id(name: str) -> str:

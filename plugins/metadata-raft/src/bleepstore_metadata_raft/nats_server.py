@@ -10,6 +10,7 @@ import re
 import shutil
 import signal
 import sys
+import time
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
@@ -22,6 +23,9 @@ from bleepstore_metadata_raft.log import FULL
 STOP_TIMEOUT = 5.0
 """Seconds in which the server must stop. It transfers leadership first."""
 RESTART_PAUSE = 1.0
+SHORT_RUN, SHORT_RUNS = 20.0, 3
+"""A server fails at each start if it has ended with an error within these seconds, this often in a row."""
+LAST_ERROR = re.compile(rb"^(?:\[\d+\] [\d/]+ [\d:.]+ \[(?:FTL|ERR)\] |panic: )(.{1,200})", re.MULTILINE)
 OUTPUT_INTERVAL = 1.0
 """Seconds between two checks of its output."""
 OUTPUT_BYTES = 8 * 1024 * 1024
@@ -50,8 +54,11 @@ listen: "{host}:{port}"
 max_payload: {payload}
 accounts {{ SYSTEM {{ users: [{{ user: {system_user}, password: "{password}" }}] }} }}
 system_account: SYSTEM
-authorization {{ users: [{{ user: {user}, password: "{password}" }}] }}
+authorization {{ users: [{{ user: {user}, password: "{password}" }}{probe}] }}
 """
+PROBE = """, {{ user: {user}, password: "{password}", permissions: {{ publish: {{ deny: ">" }}, \
+subscribe: {{ deny: ">" }} }} }}"""
+"""With a later generation of the log, the first user remains only for ``start_check``."""
 KEEPING = """jetstream {{ store_dir: "{folder}", sync_interval: always, max_file_store: {most} }}
 """
 UNLIMITED = 1 << 62
@@ -100,30 +107,24 @@ class NatsServer:
         port: int,
         password: str,
         cluster: NatsCluster | None = None,
+        generation: int = 0,
     ) -> None:
         """``name``: see ``Identity.full``. Clients connect to ``port``, and other servers to the next port.
 
         Without ``cluster`` the server keeps the log alone. Raises MetadataFailed.
         """
-        alone, together = folder.absolute() / "alone", folder.absolute() / "together"
-        if cluster is not None and alone.exists():
+        if cluster is not None and (alone := next(folder.absolute().glob("alone*"), None)):
             raise MetadataFailed(KEPT_ALONE.format(folder=alone))
         self._folder = folder
         self._program = _program()
         self._cluster = cluster
-        self._store = alone if cluster is None else together
-        self._keeps = cluster is None or together.exists()
+        self.generation = generation
+        """The generation of the log at the next start, which deletes the files of earlier ones."""
+        self._keeps = False
+        self._listening = {"name": name, "host": host, "port": port}
         self._address = {"host": host, "port": port + 1}
         self._password = password
-        self._text = CONFIGURATION.format(
-            name=name,
-            host=host,
-            port=port,
-            payload=PAYLOAD,
-            user=USER,
-            system_user=SYSTEM_USER,
-            password=password,
-        )
+        self._started, self._short_runs, self._last_error = 0.0, 0, ""
         self._read = 0
         """Bytes of the output that were already searched for faults."""
         self.fault = ""
@@ -132,11 +133,32 @@ class NatsServer:
         self._process: asyncio.subprocess.Process | None = None
         self._tasks: list[asyncio.Task[None]] = []
 
+    @property
+    def _store(self) -> Path:
+        return self._store_of(self.generation)
+
+    def _store_of(self, generation: int) -> Path:
+        name = "alone" if self._cluster is None else "together"
+        return self._folder.absolute() / (f"{name}-{generation}" if generation else name)
+
+    @property
+    def is_started(self) -> bool:
+        return self._process is not None
+
+    @property
+    def crash(self) -> str:
+        """The last error of a server that ends after each start. Empty if it does not."""
+        is_failing = self._short_runs >= SHORT_RUNS and time.monotonic() < self._started + SHORT_RUN
+        return self._last_error if is_failing else ""
+
     async def start(self) -> None:
         """Start the process. Does not wait until it answers."""
+        self._keeps = self._cluster is None or self._store.exists()
         if self._cluster is not None:
             self._known = frozenset(await self._cluster.routes())
             self._keeps = self._keeps or self._cluster.keeps()
+        for earlier in range(self.generation):
+            await asyncio.to_thread(shutil.rmtree, self._store_of(earlier), ignore_errors=True)
         self._write_configuration()
         output = self._folder / "server.log"
         self._read = output.stat().st_size if output.exists() else 0
@@ -146,16 +168,25 @@ class NatsServer:
             self._tasks.append(asyncio.create_task(self._follow_cluster(self._cluster), name="nats-cluster"))
 
     def _write_configuration(self) -> None:
-        text = self._text
+        user, password = user_of(self.generation), self._password
+        probe = PROBE.format(user=USER, password=password) if self.generation else ""
+        text = CONFIGURATION.format(
+            **self._listening,
+            payload=PAYLOAD,
+            user=user,
+            system_user=SYSTEM_USER,
+            password=password,
+            probe=probe,
+        )
         if self._keeps:
             text += KEEPING.format(folder=self._store, most=UNLIMITED)
         if self._cluster is not None:
-            routes = ", ".join(f'"nats://{USER}:{self._password}@{route}"' for route in sorted(self._known))
+            routes = ", ".join(f'"nats://{user}:{password}@{route}"' for route in sorted(self._known))
             text += CLUSTER.format(
                 **self._address,
                 advertise=self._cluster.advertise,
-                user=USER,
-                password=self._password,
+                user=user,
+                password=password,
                 routes=routes,
                 ping_interval=PING_INTERVAL,
                 ping_max=PING_MAX,
@@ -192,7 +223,13 @@ class NatsServer:
 
     async def _run(self) -> None:
         while True:
-            if code := await self._ended():
+            self._started = time.monotonic()
+            code = await self._ended()
+            is_short = code and time.monotonic() < self._started + SHORT_RUN
+            self._short_runs = self._short_runs + 1 if is_short else 0
+            if code:
+                errors = LAST_ERROR.findall(self._new_output())
+                self._last_error = errors[-1].decode(errors="replace") if errors else f"exit code {code}"
                 log.error(
                     "the NATS server of this node ended with exit code %s (see %s) and is started again",
                     code,
@@ -212,10 +249,7 @@ class NatsServer:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(OUTPUT_INTERVAL):
                     return await self._process.wait()
-            with output.open("rb") as file:
-                file.seek(self._read)
-                new_output = file.read()
-            self._read += len(new_output)
+            new_output = self._new_output()
             if self._read > OUTPUT_BYTES:
                 await asyncio.to_thread(_rotate, output)
                 self._read = 0
@@ -227,12 +261,20 @@ class NatsServer:
             if self.fault and free > ROOM:
                 self._process.terminate()
 
+    def _new_output(self) -> bytes:
+        with contextlib.suppress(FileNotFoundError), (self._folder / "server.log").open("rb") as file:
+            file.seek(self._read)
+            output = file.read()
+            self._read += len(output)
+            return output
+        return b""
+
     async def stop(self) -> None:
         """Stop the process. Idempotent."""
         for task in self._tasks:
             task.cancel()
             await asyncio.wait((task,))
-        self._tasks = []
+        self._tasks, self._short_runs, self.fault = [], 0, ""
         process, self._process = self._process, None
         if process is None or process.returncode is not None:
             return
@@ -244,6 +286,11 @@ class NatsServer:
             except TimeoutError:
                 process.kill()
                 await process.wait()
+
+
+def user_of(generation: int) -> str:
+    """The user for a generation of the log. Servers and nodes of other generations cannot use that log."""
+    return f"{USER}-{generation}" if generation else USER
 
 
 def _rotate(output: Path) -> None:

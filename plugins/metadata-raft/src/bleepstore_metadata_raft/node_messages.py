@@ -1,4 +1,4 @@
-"""Messages between nodes outside the log: the last applied entry, and whether a node can write the log.
+"""Messages between nodes outside the log: the last applied entry, and the state of the log on each node.
 
 Any message may be lost.
 """
@@ -14,6 +14,7 @@ from bleepstore_metadata_raft.clock_check import ClockCheck, clock, wall_clock
 from bleepstore_metadata_raft.event_timeout import is_set_within
 from bleepstore_metadata_raft.in_service import Service
 from bleepstore_metadata_raft.log import FULL, Log
+from bleepstore_metadata_raft.log_check import LogCheck
 
 INTERVAL = 0.5
 """Seconds after which a node sends a message even if nothing has changed."""
@@ -25,12 +26,13 @@ class NodeMessages:
     """Sends the messages of this node, and stores the last faults of all nodes."""
 
     def __init__(
-        self, log: Log, service: Service, clocks: ClockCheck, received: Callable[[int], None]
+        self, log: Log, service: Service, clocks: ClockCheck, check: LogCheck, received: Callable[[int], None]
     ) -> None:
         """``received`` is called with the time after each message of another node."""
         self._log = log
         self._service = service
         self._clocks = clocks
+        self._check = check
         self._received = received
         self._faults: dict[str, str] = {}
         """The reasons why nodes cannot write the log, by id."""
@@ -60,23 +62,27 @@ class NodeMessages:
             self.news.clear()
             serving = service.is_serving(clock())
             message = service.me, service.disk, service.applied, serving, wall_clock(), self._log.fault
-            await self._log.send(encode(message))
+            await self._log.send(encode((*message, self._check.has_passed and self._check.is_witness)))
             await is_set_within(self.news, INTERVAL)
 
     def _receive(self, message: bytes) -> None:
-        node, disk, applied, serving, time_there, *more = decode(message)  # older releases send no fault
+        node, disk, applied, serving, time_there, *more = decode(message)
+        fault = more[0] if more else ""  # older releases send no fault, and do not check the log
+        has_passed = more[1] if len(more) > 1 else True
         service, now = self._service, clock()
         member = service.roster.members.get(node)
         if node == service.me:
             self.connected.set()
         elif member is None or member.disk == disk:
+            self._check.process_message(node, applied, has_passed=has_passed)
+            applied = applied if has_passed else 0  # the index may be that of an entry that the log has lost
             service.process_message(node, applied, now, serving=serving)
             self._log.expect(applied)
             self._clocks.process_time(node, time_there - wall_clock(), now)
         else:
             return
         self._faults.pop(node, None)
-        if more and more[0]:
-            self._faults[node] = more[0]
+        if fault:
+            self._faults[node] = fault
         if node != service.me:
             self._received(now)

@@ -14,6 +14,7 @@ from bleepstore.problems import Problem
 from bleepstore_metadata_raft.clock_check import clock
 from bleepstore_metadata_raft.engine import RaftEngine
 from bleepstore_metadata_raft.log import Log, LogUnavailable
+from bleepstore_metadata_raft.log_problems import server_problems, stop_problems
 from bleepstore_metadata_raft.membership import Membership
 from bleepstore_metadata_raft.node_messages import NO_QUORUM
 from bleepstore_metadata_raft.writer import LogWriter
@@ -29,11 +30,12 @@ async def service_problems(services: Services) -> Iterable[Problem]:
     engine = services.metadata
     if not isinstance(engine, RaftEngine) or (writer := engine.log_writer) is None:
         return ()
-    if writer.has_failed:
-        text = f"The node has stopped and answers no requests: {writer.refusal}."
-        remedy = "Follow the message in its server log, then restart the node."
-        return (Problem(kind="node-stopped", severity="critical", text=text, remedy=remedy),)
-    problems = [*_refusals(engine, writer), *_outage(engine, writer)]
+    # If the node has stopped, the remedies for a node without service would mislead.
+    problems = [*stop_problems(writer, engine.recovery)] or [
+        *_refusals(engine, writer),
+        *_outage(engine, writer),
+    ]
+    problems += server_problems(engine.log)
     if not problems and writer.service.is_out:
         text = "The node is out of service: it refuses writes, and its metadata may be old."
         remedy = "It returns when it has caught up. If it does not, check its load, disk and network."

@@ -26,6 +26,7 @@ ACTIONS = {
     "join": "prepare this machine to join the cluster or to replace a dead node",
     "drain": "move the files of a running node to the other nodes",
     "remove": "remove a node that will not return",
+    "restart-log": "start a log that has lost entries again, from the most advanced node",
     "export": "copy everything into the data directory of a single server",
     "leave": "continue with the data of one node if most nodes are lost",
 }
@@ -119,7 +120,12 @@ class RaftPlugin:
     def bleepstore_commands(self) -> Iterable[CommandSpec]:
         """``bleepstore cluster ACTION``. Each action is a module in ``cli/``."""
         actions = [
-            CommandSpec(name=name, help=text, module=f"{__package__}.cli.{name}", store=name != "dev")
+            CommandSpec(
+                name=name,
+                help=text,
+                module=f"{__package__}.cli.{name.replace('-', '_')}",
+                store=name != "dev",
+            )
             for name, text in ACTIONS.items()
         ]
         return (

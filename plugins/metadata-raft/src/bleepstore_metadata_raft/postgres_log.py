@@ -25,7 +25,15 @@ from typing import Any, TypeVar
 import asyncpg
 
 from bleepstore_metadata_raft.event_timeout import is_set_within
-from bleepstore_metadata_raft.log import FULL, Log, LogShortened, LogStatus, LogTruncated, LogUnavailable
+from bleepstore_metadata_raft.log import (
+    FULL,
+    Generation,
+    Log,
+    LogShortened,
+    LogStatus,
+    LogTruncated,
+    LogUnavailable,
+)
 
 # The lock is for nodes that start together: if two sessions create the same table, PostgreSQL refuses one.
 CREATE = """
@@ -46,6 +54,10 @@ LAST = "SELECT last FROM bleepstore_log WHERE index = 0"
 TRUNCATE = """
 DELETE FROM bleepstore_log
 WHERE index > 0 AND index < least($1, (SELECT last FROM bleepstore_log WHERE index = 0))
+"""
+RENEW = """
+WITH head AS (UPDATE bleepstore_log SET last = greatest(last, $1::bigint - 1) WHERE index = 0)
+DELETE FROM bleepstore_log WHERE index > 0 AND index < $1::bigint
 """
 STATUS = """
 SELECT head.last, pg_total_relation_size('bleepstore_log') AS size,
@@ -195,6 +207,15 @@ class PostgresLog(Log):
     async def truncate(self, below: int) -> None:
         """Delete rows, but never the last one."""
         await self._fetch(TRUNCATE, below)
+
+    async def renew(self, generation: Generation) -> None:
+        """Keep the table. All nodes run this statement, and only the first one changes something."""
+        await self._fetch(RENEW, generation.first)
+        self.generation = generation
+
+    async def entry(self, index: int) -> bytes | None:
+        rows = await self._fetch(READ, index - 1, 1)
+        return rows[0]["entry"] if rows and rows[0]["index"] == index else None
 
     async def status(self) -> LogStatus:
         (row,) = await self._fetch(STATUS)

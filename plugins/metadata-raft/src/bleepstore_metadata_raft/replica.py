@@ -6,19 +6,20 @@ import contextlib
 import json
 import logging
 import sqlite3
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import asdict, dataclass, field
 from hashlib import sha256
 from pathlib import Path
-from typing import Any
+from typing import Any, NoReturn
 
 from bleepstore.metadata import MetadataBusy, MetadataFailed, Refused
 from bleepstore.metadata.commands import Command, ForgetGarbage
 from bleepstore.sqlite.apply.machine import State
 from bleepstore.sqlite.disk_reserve import spends
 from bleepstore.sqlite.feature_levels import log_level
-from bleepstore.sqlite.schema import FEATURE_LEVEL, open_writer
+from bleepstore.sqlite.schema import FEATURE_LEVEL, connect, open_writer
 
+from bleepstore_metadata_raft.log import Generation
 from bleepstore_metadata_raft.log_entry import Entry, StoreTaskCommand
 from bleepstore_metadata_raft.roster import Roster
 
@@ -30,6 +31,12 @@ NODE = "cluster_node"
 """Name of the note with this node's id, and the run of its server that created the database."""
 CHAIN = "cluster_chain"
 """Name of the note with the hash of all entries so far."""
+LAST_ENTRY = "cluster_entry"
+"""Name of the note with index and hash of the last entry. Earlier releases do not update it."""
+GENERATION = "cluster_log"
+"""Name of the note with the generation of the log, unless it is the first."""
+GENERATION_LEVEL = 11
+"""The feature level of a cluster that has started its log again."""
 DIVERGED = (
     "the metadata of this node differs from that of most other nodes since entry {index} of the log or "
     "earlier; stop the node, delete metadata.db*, and start it: it then copies the metadata of another node"
@@ -47,6 +54,10 @@ ENDED = 1000
 
 class BaseMissing(Exception):
     """The store had data before its log began, so this node must copy the database of another node."""
+
+
+class CopyTooOld(Exception):
+    """A copy of another node's database lacks entries that this node has applied."""
 
 
 class Diverged(Exception):
@@ -97,7 +108,6 @@ class Replica:
         self.known_level = known_level
         self._connection = connection
         self._committed = committed
-        self._run = run
         self._state = State(connection)
         self.roster = Roster()
         node = self._read_note(NODE)
@@ -106,15 +116,20 @@ class Replica:
         self.name: str = node["name"] if node else name
         if node and "diverged" in node:
             raise MetadataFailed(DIVERGED.format(index=node["diverged"]))
+        self._node = node or {"name": self.name, "run": run}
+        self._store_id = self.store_id
+        """A damaged database may not return it later."""
         self._chain = b""
         self._hashes: dict[int, str] = {}
         self._equal_hashes: dict[str, bool] = {}
         """For each node: whether its last hash was equal to that of this node."""
+        self.generation = Generation()
+        self.last_entry = 0, ""
+        """Index and hash of the last entry that is committed. The hash is empty if it is unknown."""
         self._load()
 
     def _read_note(self, name: str) -> Any:
-        row = self._connection.execute("SELECT value FROM notes WHERE name = ?", (name,)).fetchone()
-        return None if row is None else json.loads(row[0])
+        return _read_note(self._connection, name)
 
     def _write_note(self, name: str, value: Any) -> None:
         self._connection.execute("INSERT OR REPLACE INTO notes VALUES (?, ?)", (name, json.dumps(value)))
@@ -126,6 +141,9 @@ class Replica:
             self.joined, self._state.applied = False, 0
         self._chain = bytes.fromhex(self._read_note(CHAIN) or "")
         self.roster.load(self._read_note(CLUSTER) or {"members": {}, "number": 0})
+        self.generation = _read_generation(self._connection)
+        index, digest = self._read_note(LAST_ENTRY) or (0, "")
+        self.last_entry = self.index, digest if index == self.index else ""
 
     @property
     def seq(self) -> int:
@@ -160,17 +178,28 @@ class Replica:
         if not own or not hashed:
             return
         self._equal_hashes[node] = own == hashed
-        others = [agrees for name, agrees in self._equal_hashes.items() if name in self.roster.members]
+        others = self._agreements()
         if others.count(False) > others.count(True) + 1:
-            node_note = {**self._read_note(NODE), "diverged": index}
-            self._write_note(NODE, node_note)
-            raise Diverged(DIVERGED.format(index=index))
+            self._diverge(index)
         if own != hashed:
             log.critical(
                 "the metadata of node %s differs from that of this node since entry %d of the log or earlier",
                 node,
                 index,
             )
+
+    def _agreements(self) -> list[bool]:
+        return [agrees for name, agrees in self._equal_hashes.items() if name in self.roster.members]
+
+    def _diverge(self, index: int) -> NoReturn:
+        self._write_note(NODE, {**self._node, "diverged": index})
+        raise Diverged(DIVERGED.format(index=index))
+
+    @property
+    def is_contested(self) -> bool:
+        """Whether the hash of another node differs, and that of this node is not that of most members."""
+        others = self._agreements()
+        return not all(others) and 2 * (1 + others.count(True)) <= len(self.roster.members)
 
     def hash(self, index: int) -> str:
         """The hash of all entries up to ``index``. Empty if it is not kept any more."""
@@ -191,7 +220,9 @@ class Replica:
                     applied.results = [self._execute(command) for command in entry.commands]
                 self._chain = sha256(self._chain + entry.digest + b"%d" % state.seq).digest()
                 hashes[index] = self._chain.hex()
+            last_entry = entries[-1][0], entries[-1][1].digest.hex()
             self._write_note(CHAIN, self._chain.hex())
+            self._write_note(LAST_ENTRY, last_entry)
             if any(applied.valid for applied in done):
                 self._write_note(CLUSTER, self.roster.dump())
             state.save()
@@ -201,6 +232,7 @@ class Replica:
                 connection.execute("ROLLBACK")
             self._load()
             raise
+        self.last_entry = last_entry
         self._committed(state.seq, state.bucket_seq)
         if state.level > level:
             log_level(state.level)
@@ -234,8 +266,8 @@ class Replica:
                 raise BaseMissing("the store is older than its log")
             self._raise_level(note["level"])
             self._connection.execute("UPDATE state SET store_id = ?", (note["store"],))
-            self._write_note(NODE, {"name": self.name, "run": self._run})
-            self.joined = True
+            self._write_note(NODE, self._node)
+            self.joined, self._store_id = True, note["store"]
         return False
 
     def _raise_level(self, level: int) -> None:
@@ -255,16 +287,50 @@ class Replica:
             self._state.apply(ForgetGarbage(id="", at=0, blobs=tuple(blob for (blob,) in rows)))
 
     def replace(self, copy: Path) -> None:
-        """Replace the database by a copy from another node, in one transaction. Readers can continue."""
+        """Replace the database by a copy from another node, in one transaction. Readers can continue.
+
+        The database may be damaged. Raises CopyTooOld, and Diverged if a new log lacks writes of this node.
+        """
         with contextlib.closing(open_writer(copy, durable=False, new_store_id=str)) as source:
-            (store,) = source.execute("SELECT store_id FROM state").fetchone()
-            if self._state.seq and store != self.store_id:
-                raise OtherStore(OTHER_STORE.format(own=self.store_id, cluster=store))
-            node = json.dumps(self._read_note(NODE) or {"name": self.name, "run": self._run})
-            source.execute("INSERT OR REPLACE INTO notes VALUES (?, ?)", (NODE, node))
-            source.backup(self._connection)
-        self.joined = True
+            store, applied = source.execute("SELECT store_id, applied_index FROM state").fetchone()
+            if self._state.seq and store != self._store_id:
+                raise OtherStore(OTHER_STORE.format(own=self._store_id, cluster=store))
+            generation = _read_generation(source)
+            if (generation.number, applied) < (self.generation.number, self.last_entry[0]):
+                raise CopyTooOld("the copy of the metadata is older than the metadata of this node")
+            is_new_log = generation.number > self.generation.number
+            if is_new_log and self.joined and self.seq > generation.seq:
+                self._diverge(self.index)
+            source.execute("INSERT OR REPLACE INTO notes VALUES (?, ?)", (NODE, json.dumps(self._node)))
+            with self._synced():
+                source.backup(self._connection)
+        self.joined, self._store_id = True, store
+        self._reload()
+
+    def begin_generation(self, generation: Generation) -> None:
+        """Make this database the state before the first entry of a new log. No node is in service then."""
+        self.roster.take_all_out()
+        with self._synced(), self._connection:
+            self._connection.execute("BEGIN IMMEDIATE")
+            self._write_note(GENERATION, asdict(generation))
+            self._write_note(CLUSTER, self.roster.dump())
+            self._state.set_level(max(self.level, GENERATION_LEVEL))
+            self._state.applied = max(self.index, generation.first - 1)
+            self._state.save()
+        self._reload()
+
+    @contextlib.contextmanager
+    def _synced(self) -> Iterator[None]:
+        """Sync the commits in the block, which the log cannot repeat after a power cut."""
+        self._connection.execute("PRAGMA synchronous = FULL")
+        try:
+            yield
+        finally:
+            self._connection.execute("PRAGMA synchronous = NORMAL")
+
+    def _reload(self) -> None:
         self._hashes.clear()
+        self._equal_hashes = {}
         self._load()
         self._committed(self.seq, self.seq)
 
@@ -279,3 +345,21 @@ class Replica:
                 self._connection.execute("ROLLBACK")
             raise
         return result
+
+
+def stored_generation(database: Path) -> Generation:
+    """The generation of the log in a database. The first one if the database is missing or damaged."""
+    with contextlib.suppress(sqlite3.Error, OSError, ValueError):
+        if database.exists():
+            with contextlib.closing(connect(database, read_only=True)) as connection:
+                return _read_generation(connection)
+    return Generation()
+
+
+def _read_generation(connection: sqlite3.Connection) -> Generation:
+    return Generation(**_read_note(connection, GENERATION) or {})
+
+
+def _read_note(connection: sqlite3.Connection, name: str) -> Any:
+    row = connection.execute("SELECT value FROM notes WHERE name = ?", (name,)).fetchone()
+    return None if row is None else json.loads(row[0])

@@ -91,6 +91,12 @@ class Roster:
         self.draining = self.draining | {node} if note.get("draining") else self.draining - {node}
         return True
 
+    def take_all_out(self) -> None:
+        """Take all nodes out of service, because a new log begins."""
+        for member in self.members.values():
+            member.in_service = False
+        self._count()
+
     def reading(self, besides: str) -> int:
         """The oldest state that any node in service reads, except the node ``besides``."""
         return min((self.members[name].reading for name in self.serving if name != besides), default=1 << 62)

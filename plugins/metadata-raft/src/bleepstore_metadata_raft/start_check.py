@@ -43,6 +43,8 @@ class StartCheck:
         self._others = others
         self._refuses = refuses
         self._reported: set[str] = set()
+        self.is_member = False
+        """Whether another node has answered, and has named this one as a member."""
 
     async def check(self, *, asks_itself: bool) -> None:
         """Ask all known nodes, and those that they name. Raises MetadataFailed if this node may not start.
@@ -63,6 +65,9 @@ class StartCheck:
                 elif answer is not None:
                     if (answer["id"], answer.get("disk")) == (self._identity.id, self._identity.disk):
                         raise MetadataFailed(COPIED.format(address=address))
+                    self.is_member |= any(
+                        member.get("id") == self._identity.id for member in answer["members"]
+                    )
                     known.update(member["address"] for member in answer["members"])
         # If only a few nodes refuse, their secret is wrong and not that of this node.
         if 2 * len(refused & others) > len(others):

@@ -22,10 +22,9 @@ import math
 import secrets
 import sqlite3
 import time
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from dataclasses import dataclass, field
-from pathlib import Path
-from typing import Any, Protocol
+from typing import Any
 
 from bleepstore.events import CLIENT_LEVEL
 from bleepstore.metadata import MetadataBusy, MetadataFailed, MetadataFull
@@ -33,19 +32,19 @@ from bleepstore.metadata.commands import Barrier, Command
 from bleepstore.sqlite.command_queue import CommandQueue, Job
 from bleepstore.sqlite.disk_reserve import DiskReserve
 from bleepstore.sqlite.shrinking import Shrink
-from bleepstore.sqlite.statement_threads import in_thread
-from bleepstore.storage import StorageFault
 
 from bleepstore_metadata_raft.clock_check import ClockCheck, clock
 from bleepstore_metadata_raft.event_clients import EventClients
 from bleepstore_metadata_raft.event_timeout import is_set_within
+from bleepstore_metadata_raft.follower import FetchCopy, Follower
 from bleepstore_metadata_raft.in_service import Service, log_change
 from bleepstore_metadata_raft.level_agreement import LevelAgreement
-from bleepstore_metadata_raft.log import Log, LogTruncated, LogUnavailable
+from bleepstore_metadata_raft.log import Log, LogUnavailable
+from bleepstore_metadata_raft.log_check import LogCheck
 from bleepstore_metadata_raft.log_entry import Entry, StoreTaskCommand
 from bleepstore_metadata_raft.node_identity import ID_TAKEN, IdTaken
 from bleepstore_metadata_raft.node_messages import NO_QUORUM, NodeMessages
-from bleepstore_metadata_raft.replica import Applied, BaseMissing, Replica
+from bleepstore_metadata_raft.replica import Applied, Replica
 
 MAX_ENTRIES = 4
 """Maximum number of entries that are proposed at the same time."""
@@ -60,12 +59,6 @@ PAUSE = 0.1
 """Seconds between two proposals of the same entry."""
 EMPTY_PAUSE = 2.0
 """Seconds for which empty nodes wait when a cluster starts, so that a node with data defines the store."""
-FULL_PAUSE = 1.0
-"""Seconds between two attempts to apply entries on a full disk."""
-COPY_THRESHOLD = 1000
-"""If a new node lacks more entries than this, it copies the database of another node instead."""
-COPY_PAUSE = 2.0
-"""If no node provides a copy, as during an election, a new node applies entries for these seconds first."""
 TICK = 0.1
 """Seconds between two checks of the nodes in service."""
 START_TIMEOUT, STOP_TIMEOUT = 2.0, 5.0
@@ -78,19 +71,14 @@ CATCH_UP_TIMEOUT = 60.0
 log = logging.getLogger("bleepstore.cluster")
 
 
-class FetchCopy(Protocol):
-    """Copies the database of another node."""
-
-    def __call__(self, *, wait: bool) -> Awaitable[Path]:
-        """``wait``: wait until a node provides a copy. Otherwise raises Unavailable."""
-
-
 @dataclass(slots=True, eq=False)
 class _Proposal:
     entry: Entry
     jobs: list[Job]
     data: bytes = b""
     """The encoded entry."""
+    proposed_at: int = 0
+    """Time of the last attempt."""
     task: asyncio.Task[None] = field(init=False)
 
 
@@ -125,17 +113,12 @@ class LogWriter(CommandQueue):
         self._name = secrets.token_hex(8)
         self.service = Service(replica.name, address, replica.roster, clock(), disk=disk, run=self._name)
         self.service.applied = replica.index
-        self._connection = connection
         self._reserve = reserve
         self._levels = LevelAgreement(replica)
         self._event_clients = EventClients(self._levels)
         self._log = replicated
         self._report = report
-        self._fetch = fetch
-        self._copy_check_at = math.inf if replica.joined else 0.0
-        """Time at which a new node checks next whether a copy is faster than the rest of the log."""
         self._changed = changed
-        self._empty_log = empty_log
         self._report_failure = failed
         self._number = 0
         self._proposals: dict[int, _Proposal] = {}
@@ -146,13 +129,24 @@ class LogWriter(CommandQueue):
         """Jobs that this node has applied, and that wait for the other nodes in service."""
         self._expected_commands = 0
         """Expected number of waiting commands once the clients that were just answered have written again."""
-        self._applying = asyncio.Lock()
         self._tasks: list[asyncio.Task[None]] = []
         self.clocks = ClockCheck()
-        self._messages = NodeMessages(replicated, self.service, self.clocks, self._answer_applied)
+        self.check: LogCheck = LogCheck(replicated, replica, lambda: self._messages.news.set())
+        self._messages = NodeMessages(replicated, self.service, self.clocks, self.check, self._answer_applied)
+
+        async def make_room() -> None:
+            reserve.give()
+            await asyncio.to_thread(empty_log)
+
+        self.follower = Follower(
+            connection, replicated, replica, self.check, self, fetch=fetch, make_room=make_room
+        )
         self._entered_service = asyncio.Event()
         """Set when this node enters service for the first time, or can never enter it."""
-        self._failed = False
+        self.failure: Exception | None = None
+        """The reason why this node cannot follow the log."""
+        self.halt = ""
+        """The reason why this node has stopped until the log is mended: see ``log_recovery``."""
 
     @property
     def seq(self) -> int:
@@ -162,16 +156,21 @@ class LogWriter(CommandQueue):
     @property
     def has_failed(self) -> bool:
         """Whether this node has stopped, because it could not apply an entry."""
-        return self._failed
+        return self.failure is not None
 
     def start(self) -> None:
         """Start to follow the log."""
         super().start()
         self._return_timer = self._loop.call_soon(self._end_return_delay)
-        work = self._follow(), self._tick_regularly(), self._messages.send_regularly()
+        self.follower.start()
+        work = self.check.run(), self._tick_regularly(), self._messages.send_regularly()
         self._tasks = [asyncio.create_task(coroutine) for coroutine in work]
         if not self.replica.joined:
             self._tasks.append(asyncio.create_task(self._propose_store()))
+
+    def run_until_stop(self, *work: Coroutine[Any, Any, None]) -> None:
+        """Run tasks that use this writer. They are cancelled before it stops to follow the log."""
+        self._tasks += map(asyncio.create_task, work)
 
     async def _propose_store(self) -> None:
         """Propose the store of this node for the cluster, unless the log already contains one."""
@@ -197,9 +196,9 @@ class LogWriter(CommandQueue):
         end = time.monotonic() + (CATCH_UP_TIMEOUT if self.replica.joined else math.inf)
         while not self._entered_service.is_set() and time.monotonic() < end:
             await is_set_within(self._entered_service, START_TIMEOUT)
-            if end < math.inf and not self.service.is_apart(clock()):
+            if end < math.inf and (self.halt or not self.service.is_apart(clock())):
                 break
-        if self._failed:
+        if self.has_failed:
             raise MetadataFailed(self.refusal)
 
     async def stop(self) -> None:
@@ -214,9 +213,9 @@ class LogWriter(CommandQueue):
                     while not self.service.is_out:  # noqa: ASYNC110
                         await asyncio.sleep(TICK / 5)
         self._ended = True
-        for task in (*self._tasks, *(proposal.task for proposal in self._proposals.values())):
-            task.cancel()
-            await asyncio.wait((task,))
+        await _cancel(self._tasks)
+        await self.follower.stop()
+        await _cancel([proposal.task for proposal in self._proposals.values()])
         self.give_up(time.monotonic())
         self._reserve.give()
 
@@ -225,7 +224,9 @@ class LogWriter(CommandQueue):
     def submit(self, command: Command, submitted: float | None = None) -> asyncio.Future[Any]:
         """Queue a command. Raises MetadataBusy, MetadataFull, MetadataUnavailable."""
         if isinstance(command, Shrink):
-            return asyncio.ensure_future(self._execute_here(command))
+            return asyncio.ensure_future(self.follower.execute_here(command))
+        if self.halt and not self.has_failed:
+            raise MetadataBusy(self.halt)
         if (self.service.is_out or self.clocks.fault) and not isinstance(command, Barrier):
             raise MetadataBusy(
                 self.clocks.fault or "this node is out of service, and its metadata may be old"
@@ -294,6 +295,8 @@ class LogWriter(CommandQueue):
         entry = proposal.entry
         proposal.data = entry.encode(self.replica.level)
         while True:
+            await self.check.confirmed()
+            proposal.proposed_at = clock()
             try:
                 await self._log.propose(f"{entry.writer}-{entry.number}", proposal.data)
             except LogUnavailable as error:
@@ -316,84 +319,41 @@ class LogWriter(CommandQueue):
 
     # --- applying entries -------------------------------------------------------------------------------
 
-    async def _follow(self) -> None:
-        try:
-            while True:
-                try:
-                    await self._follow_from(self.replica.index)
-                except (LogTruncated, BaseMissing) as error:
-                    log.warning("this node copies the metadata of another node: %s", error)
-                    await self._copy_database()
-        except Exception as error:
-            log.critical(
-                "this node has stopped at entry %d of the log and answers no requests: %s: %s",
-                self.replica.index + 1,
-                type(error).__name__,
-                error,
-            )
-            self._failed = True
-            self.refusal = f"this node cannot follow the cluster's log: {error}"
-            self._report_failure()
-            self._entered_service.set()
-
-    async def _follow_from(self, index: int) -> None:
-        async for entries in self._log.follow(index):
-            for applied in await self._apply([(number, self._decode(data)) for number, data in entries]):
-                self._process(applied)
-                if applied.entry.writer != self._name:  # clients of another node wait for this one
-                    self._messages.news.set()
-            self._tick()
-            if time.monotonic() >= self._copy_check_at and await self._has_copied_database(entries[-1][0]):
-                return
-
-    def _decode(self, data: bytes) -> Entry:
+    def decode(self, data: bytes) -> Entry:
         """Decode an entry, unless the log returns the very object that this node has proposed."""
         for proposal in self._proposals.values():
             if proposal.data is data:
                 return proposal.entry.logged(data)
         return Entry.decode(data)
 
-    async def _has_copied_database(self, index: int) -> bool:
-        """If a new node lacks many entries, copy the database of another node. Returns whether it has."""
-        try:
-            is_far = (await self._log.status()).last > index + COPY_THRESHOLD
-            if is_far:
-                await self._copy_database(wait=False)
-        except (LogUnavailable, StorageFault):
-            self._copy_check_at = time.monotonic() + COPY_PAUSE
-            return False
-        self._copy_check_at = math.inf
-        return is_far
+    def process_applied(self, entries: Sequence[Applied]) -> None:
+        for applied in entries:
+            self._process(applied)
+            if applied.entry.writer != self._name:  # clients of another node wait for this one
+                self._messages.news.set()
+        self._tick()
 
-    async def _copy_database(self, *, wait: bool = True) -> None:
-        """Copy the database of another node. Without ``wait``, raises Unavailable if no node provides it."""
-        copy = await self._fetch(wait=wait)
-        async with self._applying:
-            await in_thread(self._connection, self.replica.replace, copy)
-        copy.unlink()
-        # The copy may contain commands of this node, but it does not contain their results.
+    def database_replaced(self) -> None:
+        # A copy may contain commands of this node, but it does not contain their results.
         self.give_up(time.monotonic())
         self.service.database_replaced(self.replica.index, clock())
 
-    async def _apply(self, entries: Sequence[tuple[int, Entry]]) -> list[Applied]:
-        logged = False
-        while True:
-            async with self._applying:
-                try:
-                    if all(command.is_short for _, entry in entries for command in entry.commands):
-                        return self.replica.apply(entries)
-                    return await in_thread(self._connection, self.replica.apply, entries)
-                except sqlite3.OperationalError as error:
-                    code = error.sqlite_errorcode
-                    if code != sqlite3.SQLITE_FULL and code & 0xFF != sqlite3.SQLITE_BUSY:
-                        raise
-                    if not logged:
-                        log.warning("this node cannot apply the cluster's log now, trying again: %s", error)
-                    logged = True
-                    if code == sqlite3.SQLITE_FULL:
-                        self._reserve.give()
-                        await asyncio.to_thread(self._empty_log)
-            await asyncio.sleep(FULL_PAUSE)
+    def fail(self, error: Exception) -> None:
+        """Stop this node, because it cannot follow the log."""
+        log.critical(
+            "this node has stopped at entry %d of the log and answers no requests: %s: %s",
+            self.replica.index + 1,
+            type(error).__name__,
+            error,
+        )
+        self.failure = error
+        self.refusal = f"this node cannot follow the cluster's log: {error}"
+        self._report_failure()
+        self._entered_service.set()
+
+    def set_halt(self, reason: str) -> None:
+        """Refuse all commands and leave service for this reason. An empty one ends this."""
+        self.halt, self.refusal = reason, reason or None
 
     def _process(self, applied: Applied) -> None:
         """Process the note of an entry that was applied. If this node has proposed it, store its results."""
@@ -421,6 +381,7 @@ class LogWriter(CommandQueue):
         if proposal is None:
             return  # :meth:`give_up` has answered its clients
         proposal.task.cancel()
+        self.check.answered(proposal.proposed_at)
         if not proposal.jobs:
             return
         results = iter(applied.results)
@@ -441,17 +402,13 @@ class LogWriter(CommandQueue):
         if number == self._notes.get("beat"):
             self.service.beat_lost()
 
-    async def _execute_here(self, command: Shrink) -> Any:
-        async with self._applying:
-            return self.replica.execute_here(command)
-
     # --- service and clocks -------------------------------------------------------------------------------
 
     def _tick(self) -> None:
         """Answer commands that all nodes have applied, and propose notes that are due."""
         now, service = clock(), self.service
         self.clocks.update(now)
-        service.has_wrong_clock = bool(self.clocks.fault)
+        service.must_stay_out = bool(self.clocks.fault or self.halt)
         self._answer_applied(now)
         if self.replica.joined and (note := service.next_note(now)) is not None:
             if note["kind"] == "beat":
@@ -462,7 +419,7 @@ class LogWriter(CommandQueue):
             self._entered_service.set()
         self.standstill = self._messages.outage
         refusal = self.standstill if service.is_cut_off(now) else None
-        if refusal != self.refusal and not self._failed:
+        if refusal != self.refusal and not self.has_failed and not self.halt:
             if refusal is None:
                 log.warning("writes are accepted again: the cluster's log answers")
             else:
@@ -494,3 +451,9 @@ class LogWriter(CommandQueue):
         while True:
             self._tick()
             await asyncio.sleep(TICK)
+
+
+async def _cancel(tasks: Sequence[asyncio.Task[None]]) -> None:
+    for task in tasks:
+        task.cancel()
+        await asyncio.wait((task,))

@@ -23,6 +23,7 @@ from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.internal_http.server import Answer, Incoming, InternalServer, Routes, as_json
 from bleepstore_metadata_raft.internal_http.tls import server_context
 from bleepstore_metadata_raft.key_requests import key_routes
+from bleepstore_metadata_raft.log import Generation
 from bleepstore_metadata_raft.node_identity import drain_path
 from bleepstore_metadata_raft.other_nodes import problem_routes
 from bleepstore_metadata_raft.settings import ClusterSettings
@@ -73,14 +74,23 @@ async def serve(services: Services) -> None:
         await metadata.remove_member(incoming.name)
         return b""
 
-    async def copy(_: Incoming) -> Answer:
-        return metadata.copy()
+    async def copy(incoming: Incoming) -> Answer:
+        return metadata.copy(of_new_log=incoming.name == "new-log")
+
+    async def log_position(_: Incoming) -> Answer:
+        return as_json(metadata.recovery.position())
+
+    async def restart_log(incoming: Incoming) -> Answer:
+        await metadata.recovery.begin(Generation(**await incoming.question()))
+        return b""
 
     routes: Routes = {
         ("GET", "/alive"): alive,
         ("GET", "/status"): status,
         ("DELETE", "/members"): remove,
         ("GET", "/copy"): copy,
+        ("GET", "/log"): log_position,
+        ("POST", "/log"): restart_log,
         **problem_routes(services.problems),
         **key_routes(services),
     }

@@ -1,0 +1,119 @@
+"""``bleepstore cluster restart-log``: starts the log again from the most advanced database."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from argparse import ArgumentParser, Namespace
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict
+
+from bleepstore.settings import Settings
+from bleepstore.storage import StorageFault
+from bleepstore.terminal import DONE, CommandFailed, print_result
+
+from bleepstore_metadata_raft.cli.cluster_client import POLL_INTERVAL, client_of, status_of
+from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus
+from bleepstore_metadata_raft.internal_http.client import Client
+from bleepstore_metadata_raft.log import Generation
+from bleepstore_metadata_raft.log_recovery import LogPosition, ask_position
+from bleepstore_metadata_raft.membership import Member
+
+SERVICE_TIMEOUT = 300.0
+"""Seconds for which the command waits until the nodes have copied the database and are in service."""
+MAX_COPIES = 3
+"""Copies with which a new log begins. The nodes adapt the number later."""
+
+
+def configure(parser: ArgumentParser) -> None:
+    parser.description = (
+        "Use this if the nodes have stopped because their log has lost entries. Start all nodes first. The "
+        "node with the most changes in its metadata begins a new log, and the other nodes copy its metadata. "
+        "The command changes nothing while a node is in service."
+    )
+    text = "continue if most, but not all nodes answer; writes that only the other nodes have are lost"
+    parser.add_argument("--force", action="store_true", help=text)
+
+
+def run(options: Namespace) -> int:
+    """Raises CommandFailed."""
+    asyncio.run(_restart(options.settings, force=options.force))
+    return DONE
+
+
+async def _restart(settings: Settings, *, force: bool) -> None:
+    with client_of(settings) as (client, known):
+        status = await status_of(client, known)
+        nodes = _answering(status, force=force)
+        positions = {node: await _position(client, node) for node in nodes}
+        source = choose_source(positions)
+        generation = Generation(
+            number=1 + max(position.generation for position in positions.values()),
+            first=1 + max((status.log or {}).get("last", 0), *(p.applied for p in positions.values())),
+            seq=max(position.seq for position in positions.values()),
+            copies=min(len(nodes), MAX_COPIES),
+        )
+        await client.ask(source.member, "POST", "/log", asdict(generation))
+        for node, position in positions.items():
+            role = "begins the new log" if node is source else f"copies the metadata of {source.id}"
+            print_result(f"{node.id}: has {position.seq} changes up to entry {position.applied}, {role}")
+        await _wait_for_service(client, known, [n.id for n, p in positions.items() if not p.has_failed])
+    print_result("the cluster accepts writes again")
+
+
+def _answering(status: ClusterStatus, *, force: bool) -> Sequence[NodeStatus]:
+    """The nodes that answer. Raises CommandFailed if they are too few."""
+    nodes = [node for node in status.nodes if node.version]
+    silent = ", ".join(f"{node.id} at {node.address}" for node in status.nodes if not node.version)
+    if 2 * len(nodes) <= len(status.nodes):
+        raise CommandFailed(
+            f"most nodes must run, and these do not answer: {silent}; start them, or use `bleepstore cluster "
+            "leave` if they are lost"
+        )
+    if silent and not force:
+        raise CommandFailed(
+            f"these nodes do not answer and may have the latest writes: {silent}; start them, or use --force "
+            "if they are lost"
+        )
+    return nodes
+
+
+async def _position(client: Client, node: NodeStatus) -> LogPosition:
+    try:
+        return await ask_position(client, node.member)
+    except StorageFault as fault:
+        raise CommandFailed(f"all nodes must run with this release: {fault}") from fault
+
+
+def choose_source(positions: Mapping[NodeStatus, LogPosition]) -> NodeStatus:
+    """The node with the most advanced database. Raises CommandFailed if the log must not be replaced."""
+    if serving := [position.id for position in positions.values() if position.in_service]:
+        raise CommandFailed(
+            f"the log works, and these nodes are in service: {', '.join(serving)}; `bleepstore status` names "
+            "the remedy for the others"
+        )
+    if not any(position.needs_new_log for position in positions.values()):
+        raise CommandFailed("no node has found that the log lacks entries; see `bleepstore status`")
+
+    def progress(node: NodeStatus) -> tuple[int, int, bool, int]:
+        # Heartbeats also have indexes, so the number of changes comes first.
+        position = positions[node]
+        return position.generation, position.seq, not position.has_failed, position.applied
+
+    source = max(positions, key=progress)
+    if positions[source].has_failed:
+        raise CommandFailed(
+            f"{source.id}: has the most changes, but has failed: {source.refusal}; mend or stop it"
+        )
+    return source
+
+
+async def _wait_for_service(client: Client, known: Sequence[Member], nodes: Sequence[str]) -> None:
+    end = time.monotonic() + SERVICE_TIMEOUT
+    while waiting := {*nodes} - {member.id for member in (await status_of(client, known)).serving}:
+        if time.monotonic() > end:
+            raise CommandFailed(
+                f"the new log has begun, but {', '.join(sorted(waiting))} did not enter service yet; "
+                "see `bleepstore status`"
+            )
+        await asyncio.sleep(POLL_INTERVAL)

@@ -1,0 +1,117 @@
+"""Replaces a damaged database by a copy from another node.
+
+A scrub, a read or the follower records the damage as a problem. The node follows the log for as long as it
+can, because the databases of the other nodes may be damaged too.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import sqlite3
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+from time import monotonic
+from typing import TypeVar
+
+from bleepstore.metadata import MetadataFailed
+from bleepstore.problems import Problems
+from bleepstore.sqlite.integrity import DAMAGED_METADATA, record_damage
+from bleepstore.storage import StorageFault
+
+from bleepstore_metadata_raft.clock_check import clock
+from bleepstore_metadata_raft.follower import FetchCopy
+from bleepstore_metadata_raft.metadata_copy import is_damaged
+from bleepstore_metadata_raft.start_check import StartCheck
+from bleepstore_metadata_raft.writer import LogWriter
+
+INTERVAL = 1.0
+"""Seconds between two checks for recorded damage."""
+LONGEST_PAUSE = 300.0
+"""Maximum seconds between two attempts to get a copy. The pause doubles each time."""
+DAMAGED = (
+    "{path}: is damaged; if this node is a member of a cluster, start it while another member runs, and it "
+    "copies the metadata; otherwise use `bleepstore salvage`"
+)
+
+T = TypeVar("T")
+
+log = logging.getLogger("bleepstore.cluster")
+
+
+def damaged_path(database: Path) -> Path:
+    """A database that the node could not open at its start. It is deleted when the node is in service."""
+    return database.with_name(f"{database.name}-damaged")
+
+
+async def open_or_set_aside(database: Path, open_writer: Callable[[], Awaitable[T]], check: StartCheck) -> T:
+    """Open the database at the start. A member with a damaged one keeps its identity and gets an empty one.
+
+    Raises MetadataFailed if no other node confirms the membership: the database may be the only one.
+    """
+    try:
+        return await open_writer()
+    except (MetadataFailed, sqlite3.Error, ValueError) as error:
+        if not await asyncio.to_thread(is_damaged, database):
+            raise
+        if not check.is_member:
+            raise MetadataFailed(DAMAGED.format(path=database)) from error
+    _set_aside(database)
+    return await open_writer()
+
+
+def _set_aside(database: Path) -> None:
+    log.error("%s is damaged; this node gets the metadata from the other nodes again", database)
+    target = damaged_path(database)
+    for suffix in ("-wal", "-shm", "-folded", ""):
+        with contextlib.suppress(FileNotFoundError):
+            Path(f"{database}{suffix}").replace(f"{target}{suffix}")
+
+
+class DatabaseRepair:
+    """The repair of one node."""
+
+    def __init__(self, writer: LogWriter, database: Path, fetch: FetchCopy) -> None:
+        self._writer = writer
+        self._database = database
+        self._fetch = fetch
+        self._problems = Problems(database.parent)
+        self._copy_at, self._pause = 0.0, INTERVAL
+        writer.check.is_witness = not damaged_path(database).exists()
+
+    async def run(self) -> None:
+        """Repair recorded damage until the node fails or the task is cancelled."""
+        while not self._writer.has_failed:
+            await asyncio.sleep(INTERVAL)
+            try:
+                await self._repair()
+            except StorageFault as fault:
+                log.warning("the metadata of this node is damaged, and is not replaced yet: %s", fault)
+                self._pause = min(2 * self._pause, LONGEST_PAUSE)
+                self._copy_at = monotonic() + self._pause
+            except Exception:
+                log.exception("the metadata of this node cannot be checked for damage; trying again")
+
+    async def _repair(self) -> None:
+        writer = self._writer
+        if not writer.check.is_witness:
+            if writer.service.is_serving(clock()):
+                for path in self._database.parent.glob(f"{damaged_path(self._database).name}*"):
+                    path.unlink()
+                writer.check.is_witness = True
+                self._resolve()
+        elif writer.follower.has_replaced_damage:
+            self._resolve()
+        elif writer.follower.need is not None:
+            record_damage(self._database, writer.follower.need)
+        elif monotonic() >= self._copy_at and self._problems.recorded(DAMAGED_METADATA):
+            # The node applies no entries in the meantime, so that the copy is not older than its database.
+            async with writer.follower.paused():
+                await writer.follower.replace_database(await self._fetch(wait=False))
+                self._resolve()
+
+    def _resolve(self) -> None:
+        log.warning("the damaged metadata of this node was replaced by that of the other nodes")
+        self._problems.resolve(DAMAGED_METADATA)
+        self._writer.follower.has_replaced_damage, self._pause = False, INTERVAL

@@ -1,0 +1,126 @@
+"""The comparison of a node with the log, and the majority that must pass it."""
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator
+from dataclasses import replace
+from hashlib import sha256
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from bleepstore_metadata_raft import log_check
+from bleepstore_metadata_raft.log import Generation, LogStatus
+from bleepstore_metadata_raft.log_check import LogCheck
+
+pytestmark = pytest.mark.anyio
+ENTRIES = [b"first", b"second", b"third"]
+
+
+class KeptLog:
+    """A log that the nodes ``me``, ``b`` and ``c`` keep."""
+
+    def __init__(self) -> None:
+        self.entries = list(ENTRIES)
+        self.state = LogStatus(1, 0, 0, "b", members=(), copies=3, keepers=("me", "b", "c"))
+        self.connections = 1
+        self.questions = 0
+
+    async def status(self) -> LogStatus:
+        self.questions += 1
+        return replace(self.state, last=len(self.entries))
+
+    async def entry(self, index: int) -> bytes:
+        return self.entries[index - 1]
+
+
+@pytest.fixture
+def log() -> KeptLog:
+    return KeptLog()
+
+
+@pytest.fixture
+async def check(log: Any, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[LogCheck]:
+    """The check of a node that has applied :data:`ENTRIES`. Its clock stands still."""
+    monkeypatch.setattr(log_check, "PAUSE", 0)
+    monkeypatch.setattr(log_check, "clock", lambda: 1000)
+    last_entry = len(ENTRIES), sha256(ENTRIES[-1]).hexdigest()
+    replica: Any = SimpleNamespace(name="me", last_entry=last_entry, generation=Generation())
+    created = LogCheck(log, replica, lambda: None)
+    running = asyncio.create_task(created.run())
+    yield created
+    running.cancel()
+    await asyncio.wait((running,))
+
+
+async def is_confirmed(check: LogCheck, log: KeptLog) -> bool:
+    """Whether a proposal may begin after enough checks for any finding."""
+    waiting, end = asyncio.create_task(check.confirmed()), log.questions + log_check.SHORT_ANSWERS + 2
+    async with asyncio.timeout(60):
+        while not waiting.done() and log.questions < end:
+            await asyncio.sleep(0)
+    waiting.cancel()
+    with contextlib.suppress(asyncio.CancelledError):
+        await waiting
+    return not waiting.cancelled()
+
+
+async def test_log_is_confirmed_only_after_most_keepers_have_passed(check: LogCheck, log: KeptLog) -> None:
+    check.process_message("b", 1, has_passed=False)
+    check.process_message("keeps no log", 3, has_passed=True)
+    assert not await is_confirmed(check, log)
+    assert (check.has_passed, check.finding) == (True, "")
+    check.process_message("b", 1, has_passed=True)
+    assert await is_confirmed(check, log)
+
+
+async def test_node_without_its_database_does_not_count(check: LogCheck, log: KeptLog) -> None:
+    check.is_witness = False
+    check.process_message("b", 3, has_passed=True)
+    assert not await is_confirmed(check, log)
+    check.process_message("c", 3, has_passed=True)
+    assert await is_confirmed(check, log)
+
+
+async def test_majority_waits_at_its_start_for_a_node_that_is_ahead(check: LogCheck, log: KeptLog) -> None:
+    check.process_message("b", 3, has_passed=True)
+    check.process_message("c", 9, has_passed=False)
+    assert not await is_confirmed(check, log)
+
+
+async def test_result_from_before_the_loss_does_not_count(check: LogCheck, log: KeptLog) -> None:
+    check.process_message("b", 9, has_passed=True)
+    assert not await is_confirmed(check, log)
+
+
+@pytest.mark.parametrize(
+    ("entries", "finding"),
+    [(ENTRIES[:2], "it ends with entry 2"), ([*ENTRIES[:2], b"other", b"more"], "its entry 3 is not")],
+)
+async def test_new_connection_finds_lost_entries_until_they_are_back(
+    check: LogCheck, log: KeptLog, entries: list[bytes], finding: str
+) -> None:
+    check.process_message("b", 2, has_passed=True)
+    assert await is_confirmed(check, log)
+    log.entries, log.connections = entries, 2
+    assert not await is_confirmed(check, log)
+    assert finding in check.finding
+    assert not check.has_passed
+    log.entries = ENTRIES
+    assert await is_confirmed(check, log)
+    assert not check.finding
+
+
+async def test_log_is_checked_again_after_it_answered_no_proposal(
+    check: LogCheck, log: KeptLog, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    check.process_message("b", 3, has_passed=True)
+    assert await is_confirmed(check, log)
+    monkeypatch.setattr(log_check, "clock", lambda: 1000 + log_check.TRUST)
+    assert not await is_confirmed(check, log)
+
+
+async def test_short_log_of_a_leader_without_followers_is_no_finding(check: LogCheck, log: KeptLog) -> None:
+    log.entries, log.state = ENTRIES[:1], replace(log.state, keepers=("b",))
+    assert not await is_confirmed(check, log)
+    assert not check.finding

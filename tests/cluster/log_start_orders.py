@@ -1,0 +1,146 @@
+"""A shortened log in each order of starts, and in other clusters. ``make torture-log`` runs these tests."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import shutil
+from collections.abc import Sequence
+from pathlib import Path
+from signal import SIGCONT, SIGSTOP
+
+import asyncpg
+import pytest
+from cluster_nodes import Node, client, running, until
+from log_damage import block_sizes, cut_blocks, log_folder
+from postgres_process import PostgresProcess
+from release_code import environment_of
+from shortened_log import (
+    KEYS,
+    NAMES,
+    TIMEOUT,
+    check_all_writes,
+    damaged_cluster,
+    has_stopped,
+    restart_log,
+    start,
+    wait_for_result,
+)
+from status_client import wait_until_mended
+
+pytestmark = pytest.mark.system
+
+
+ORDERS = [(*pair, *({*NAMES} - {*pair})) for pair in itertools.combinations(NAMES, 2)]
+"""The first two nodes start together: one node alone has no majority, and elects no leader."""
+
+
+def recover(nodes: Sequence[Node]) -> None:
+    """Follow the message of the nodes, if they stop."""
+    wait_for_result(nodes)
+    if not any(node["in_service"] for node in nodes[0].status()["nodes"]):
+        code, text = restart_log(nodes[0])
+        assert code == 0, text
+
+
+@pytest.mark.parametrize("damage", ["cut", "flipped"])
+@pytest.mark.parametrize("order", ORDERS, ids="-".join)
+def test_no_order_of_starts_loses_a_write(tmp_path: Path, order: Sequence[str], damage: str) -> None:
+    with damaged_cluster(tmp_path, damage) as named:
+        nodes = [named[name] for name in order]
+        start(*nodes[:2])
+        wait_for_result(nodes[:2])
+        start(nodes[2])
+        recover(nodes)
+        check_all_writes(nodes)
+
+
+def fill(node: Node) -> None:
+    s3 = client(node)
+    for key in KEYS:
+        s3.put_object(Bucket="bucket", Key=key, Body=b"first")
+
+
+def test_node_that_was_only_frozen_writes_nothing_to_the_short_log(tmp_path: Path) -> None:
+    with running(tmp_path, None) as nodes:
+        intact, damaged, behind = nodes
+        client(intact).create_bucket(Bucket="bucket")
+        behind.signal(SIGSTOP)
+        sizes = block_sizes(damaged)
+        fill(intact)
+        intact.kill()
+        damaged.kill()
+        cut_blocks(damaged, sizes)
+        behind.signal(SIGCONT)
+        start(damaged)
+        wait_for_result((damaged, behind))
+        start(intact)
+        recover(nodes)
+        check_all_writes(nodes)
+
+
+def test_node_with_empty_disk_joins_a_restarted_log_of_nodes_with_workers(tmp_path: Path) -> None:
+    with damaged_cluster(tmp_path, "cut") as named:
+        intact, damaged, behind = nodes = list(named.values())
+        for node in nodes:
+            node.workers = 2
+        start(damaged, behind)
+        wait_for_result((damaged, behind))
+        assert restart_log(damaged, "--force")[0] == 0
+        intact.lose_disk()
+        start(intact)
+        check_all_writes(nodes)
+        wait_until_mended(intact, timeout=2 * TIMEOUT)
+
+
+@pytest.mark.parametrize("count", [1, 2, 5])
+def test_cluster_whose_logs_are_all_deleted_continues_after_the_command(tmp_path: Path, count: int) -> None:
+    with running(tmp_path, None, count=count) as nodes:
+        client(nodes[0]).create_bucket(Bucket="bucket")
+        fill(nodes[0])
+        for node in nodes:
+            node.kill()
+        for node in nodes:
+            shutil.rmtree(log_folder(node))
+        start(*nodes)
+        until(lambda: all(map(has_stopped, nodes)), "stop", TIMEOUT)
+        recover(nodes)
+        check_all_writes(nodes)
+
+
+def test_command_names_the_node_of_an_earlier_release(tmp_path: Path) -> None:
+    with damaged_cluster(tmp_path, "cut", codes=[environment_of("d012972", tmp_path / "code")]) as named:
+        intact, damaged, behind = nodes = list(named.values())
+        start(damaged, behind)
+        wait_for_result((damaged, behind))
+        start(intact)
+        code, text = restart_log(behind)
+        assert (code, "all nodes must run with this release" in text) == (2, True), text
+        intact.stop()
+        intact.code = {}
+        start(intact)
+        recover(nodes)
+        check_all_writes(nodes)
+
+
+def test_postgres_that_lost_entries_continues_after_the_command(tmp_path: Path) -> None:
+    postgres = PostgresProcess(tmp_path / "postgres")
+    postgres.start()
+
+    async def lose_entries() -> None:
+        connection = await asyncpg.connect(postgres.dsn)
+        await connection.execute(
+            "DELETE FROM bleepstore_log WHERE index > 9; UPDATE bleepstore_log SET last = 9"
+        )
+        await connection.close()
+
+    try:
+        with running(tmp_path, None, count=2, cluster={"log": "postgres", "dsn": postgres.dsn}) as nodes:
+            client(nodes[0]).create_bucket(Bucket="bucket")
+            fill(nodes[0])
+            asyncio.run(lose_entries())
+            until(lambda: all(map(has_stopped, nodes)), "stop", TIMEOUT)
+            recover(nodes)
+            check_all_writes(nodes)
+    finally:
+        postgres.kill()
