@@ -1155,6 +1155,10 @@ components:
           type: object
           required: [checked, excluded, changed, target_only, target_only_latest]
           additionalProperties: {type: integer}
+        exclusions:
+          type: object
+          description: The excluded versions by their reason. Reasons without a version are left out.
+          additionalProperties: {type: integer}
         error: {type: [string, "null"], description: Why the check of this target has ended early.}
         after: {type: [string, "null"]}
     UndoneChanges:

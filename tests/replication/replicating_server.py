@@ -8,6 +8,8 @@ from encrypting_server import EncryptingServer, wait_for
 from server_process import FIRST
 
 ROLE = "arn:aws:iam::000000000000:role/replication"
+WATCH_INTERVAL = "from bleepstore.replication import sender_task\nsender_task.WATCH_INTERVAL = {}\n"
+"""A prelude. By default no probe of an idle target disturbs a test that counts requests or deletes copies."""
 
 
 def rule(target, *, markers=True, priority=1, **more):
@@ -71,7 +73,7 @@ class ReplicatingServer(EncryptingServer):
     def __init__(self, directory, targets=None, *, retry_interval="1m", workers=1, prelude="", **sections):
         replication = {"targets": targets or {}, "retry_interval": retry_interval}
         super().__init__(directory, workers, replication=replication, **sections)
-        self.prelude = prelude
+        self.prelude = WATCH_INTERVAL.format(3600) + prelude
 
     @staticmethod
     @functools.cache

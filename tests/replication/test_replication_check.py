@@ -147,6 +147,13 @@ def test_versions_that_rules_exclude_are_not_reported(server, s3):
     server.wait_until_sent(source)
     checked = Checked(server, source, deep=1)
     assert (checked.findings, +checked.counts) == ([], {"checked": 2, "excluded": 4})
+    assert command(server, source, "--prefix", "in/") == [
+        f"{source} to {copy}: 1 version checked with the prefix 'in/', equal; 3 excluded: "
+        "1 as delete markers, 1 older than the rule, 1 with SSE-KMS"
+    ]
+    (summary,) = json_command(server, source)
+    assert (summary["equal"], summary["prefix"], summary["deep"]) == (True, "", False)
+    assert summary["exclusions"] == {"delete_marker": 1, "filter": 1, "older_than_rule": 1, "sse_kms": 1}
 
 
 def test_versions_only_at_target_are_counted_and_listed_on_request(server, s3):
@@ -172,6 +179,9 @@ def test_replicas_fill_lost_bucket_again(server, s3):
     for version in versions:
         s3.delete_object(Bucket=lost, Key="key", VersionId=version)
     assert +Checked(server, survivor, repair=True).counts == {"excluded": 2}
+    assert command(server, survivor) == [
+        f"{survivor} to {lost}: 0 versions checked, equal; 2 excluded: 2 as replicas (see --replicas)"
+    ]
     assert repair(server, survivor, replicas=1).kinds == [("missing", "key")] * 2
     assert exact_histories(s3, lost) == exact_histories(s3, survivor)
 

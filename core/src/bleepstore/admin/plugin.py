@@ -27,7 +27,8 @@ class AdminPlugin:
     @hookimpl
     def bleepstore_start(self, services: Services) -> None:
         """Register this process in the memory that all workers share."""
-        self._processes[id(services.settings)] = Processes(services.clock(), services.reports)
+        processes = Processes(services.clock(), services.reports)
+        self._processes[id(services.settings)] = services.shared[Processes] = processes
 
     @hookimpl
     def bleepstore_stop(self, services: Services) -> None:

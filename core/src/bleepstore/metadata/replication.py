@@ -85,6 +85,14 @@ class Copy(NamedTuple):
     """The ETag at the target."""
 
 
+class LedgerEntry(NamedTuple):
+    """A version, and the id of its copy at a target."""
+
+    key: str
+    seq: int
+    version: str
+
+
 class TargetState(NamedTuple):
     """A target that an enabled rule of a bucket names."""
 
@@ -203,6 +211,14 @@ class ReplicationReads(ABC):
     @abstractmethod
     async def is_copy(self, bucket: int, target: str, key: str, version: str) -> bool:
         """Whether the ledger has this version id of the target. It reads all entries of the key."""
+
+    async def last_copies(self, bucket: int, target: str, *, before: int) -> Sequence[LedgerEntry]:
+        """The copies that were probably sent last, of the versions with a seq below ``before``.
+
+        These are the copy with the last key, at which a walk ends, and that of the newest version. It reads
+        the whole ledger of the bucket. The default returns none.
+        """
+        return ()
 
     @abstractmethod
     async def key_history(self, bucket: int, key: str) -> KeyHistory:

@@ -59,15 +59,22 @@ class Rules:
 
     def for_target(self, target: str, key: str, properties: ObjectProperties | None) -> Rule | None:
         """The rule that copies a version to a target."""
+        rule = self.by_filter(target, key, properties)
+        if rule is None:
+            return None
+        if properties is None:
+            return rule if rule.markers else None
+        encryption = properties.attributes.encryption
+        has_kms = encryption is not None and encryption.algorithm in (SSE_KMS, DSSE_KMS)
+        return rule if rule.kms or not has_kms else None
+
+    def by_filter(self, target: str, key: str, properties: ObjectProperties | None) -> Rule | None:
+        """The rule that decides about a version. It can still leave out delete markers and SSE-KMS."""
         stored = None if properties is None else properties.tags
         tags = set(parse_qsl(stored.decode(), keep_blank_values=True)) if stored else set()
         for rule in self.by_target.get(target, ()):
             if key.startswith(rule.prefix) and rule.tags <= tags:
-                if properties is None:
-                    return rule if rule.markers else None
-                encryption = properties.attributes.encryption
-                has_kms = encryption is not None and encryption.algorithm in (SSE_KMS, DSSE_KMS)
-                return rule if rule.kms or not has_kms else None
+                return rule
         return None
 
     def for_change(self, target: str, key: str, properties: ObjectProperties) -> Rule | None:

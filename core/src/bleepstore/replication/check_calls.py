@@ -48,14 +48,16 @@ async def check_page(call: Call, request: CheckRequest) -> Json:
         has_more = await _merge(call, request, rules, target, cursor, results)
     except ClientError as fault:
         has_more, error = False, _shown(request, failures.message(fault))
-    if request.repair:
-        await _repair(call, target, results.findings)
+    if request.repair and (queued := await queue_again(services, target, results.findings)):
+        text = "%s has queued %d versions of %s for the replication target %s again"
+        log.info(text, call.caller, queued, target.bucket_name, target.target)
     following = next((Cursor(target=name) for name in names if name > cursor.target), None)
     following = cursor if has_more else following
     return {
         "target": target.target,
         "findings": [_json(request, finding) for finding in results.findings],
         "counts": asdict(results.counts),
+        "exclusions": dict(results.exclusions),
         "error": error,
         "after": following and following.dump(),
     }
@@ -97,8 +99,8 @@ async def _merge(
         await destination.aclose()
 
 
-async def _repair(call: Call, target: TargetState, findings: Sequence[Finding]) -> None:
-    services = call.services
+async def queue_again(services: Services, target: TargetState, findings: Sequence[Finding]) -> int:
+    """Queue the work that repairs the findings. Returns the number of versions."""
     versions = sorted((finding.key, finding.seq, finding.work) for finding in findings if finding.work)
     for start in range(0, len(versions), QUEUED_VERSIONS):
         await services.metadata.apply(
@@ -110,9 +112,7 @@ async def _repair(call: Call, target: TargetState, findings: Sequence[Finding]) 
                 versions=tuple(versions[start : start + QUEUED_VERSIONS]),
             )
         )
-    if versions:
-        text = "%s has queued %d versions of %s for the replication target %s again"
-        log.info(text, call.caller, len(versions), target.bucket_name, target.target)
+    return len(versions)
 
 
 def _json(request: CheckRequest, finding: Finding) -> Json:

@@ -111,6 +111,16 @@ class CopyCheck:
         client, bucket = self.destination.client, self.destination.bucket
         return await _repeated(lambda: client.list_versions(bucket, prefix, after=after, limit=limit))
 
+    async def has_copy(self, key: str, version: str) -> bool:
+        """Whether the target has a version or delete marker. It is missing only if a listing lacks it."""
+        try:
+            if await _repeated(lambda: self._head(key, version)):
+                return True
+        except ClientError as error:
+            if error.status != 403:
+                raise
+        return await self._listed_version(key, version) is not None
+
     async def originals(self, copies: Sequence[Object]) -> Mapping[tuple[str, str], int]:
         """For keys and version ids of the target, the seq at the source."""
         names = [(copy.key, copy.version or NULL_VERSION) for copy in copies]
@@ -155,7 +165,7 @@ class CopyCheck:
         if not suspect.is_listed or (self._deep and not entry.marker):
             copy = await self._head(entry.key, suspect.copy)
             if copy is None and entry.marker and not self.destination.identity:
-                copy = await self._listed_marker(entry.key, suspect.copy)
+                copy = await self._listed_version(entry.key, suspect.copy)
             if copy is None:
                 return finding(MISSING, entry, work=DATA)
             if copy.is_delete_marker != entry.marker:
@@ -209,7 +219,7 @@ class CopyCheck:
                 return None
             raise
 
-    async def _listed_marker(self, key: str, version: str) -> Object | None:
+    async def _listed_version(self, key: str, version: str) -> Object | None:
         """Search the versions of a key. SeaweedFS answers HEAD of a delete marker with 404, not 405."""
         after, was_listed = "", False
         for _ in range(MAX_SEARCHED_PAGES):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import field
 from typing import NamedTuple
 
@@ -62,6 +63,8 @@ class Results:
 
     findings: list[Finding] = field(default_factory=list)
     counts: Counts = field(default_factory=Counts)
+    exclusions: Counter[str] = field(default_factory=Counter)
+    """The excluded versions by their reason."""
 
 
 def public_error(text: str) -> str:

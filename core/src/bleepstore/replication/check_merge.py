@@ -115,8 +115,9 @@ class Merge:
 
     def _compare(self, entry: VersionEntry, standing: Standing | None, listed: Listed) -> None:
         cursor, counts = self._cursor, self._results.counts
-        if standing is not None and not self._is_covered(entry, standing):
+        if standing is not None and (reason := self._exclusion(entry, standing)):
             counts.excluded += 1
+            self._results.exclusions[reason] += 1
             return
         is_newest, cursor.has_newer = not cursor.has_newer, True
         if standing is None or self._is_new(entry, standing):
@@ -139,17 +140,24 @@ class Merge:
         if not is_listed or may_be_hidden or is_misplaced or (self._request.deep and not entry.marker):
             self._suspects.append(Suspect(entry, standing, version, is_listed, may_be_hidden, is_misplaced))
 
-    def _is_covered(self, entry: VersionEntry, standing: Standing) -> bool:
-        """Whether the target must have a version."""
+    def _exclusion(self, entry: VersionEntry, standing: Standing) -> str | None:
+        """Why the target need not have a version. ``None``: it must have it."""
         if standing.state is not None and not standing.work & DATA:
-            return True  # a change of a version that the target has
-        rule = self._rules.for_target(self._target.target, entry.key, standing.properties)
-        if rule is None or standing.state is not None:
-            return rule is not None
+            return None  # a change of a version that the target has
+        version = self._target.target, entry.key, standing.properties
+        rule = self._rules.for_target(*version)
+        if rule is None:
+            if self._rules.by_filter(*version) is None:
+                return "filter"
+            return "delete_marker" if entry.marker else "sse_kms"
+        if standing.state is not None:
+            return None
         if standing.is_replica:
-            return self._request.replicas
+            return None if self._request.replicas else "replica"
         # A version that a rule matched when it was written is in the queue or in the ledger.
-        return rule.existing if standing.copy is None else standing.copy.version is not None
+        if standing.copy is None:
+            return None if rule.existing else "older_than_rule"
+        return "lifecycle_marker" if standing.copy.version is None else None
 
     def _is_new(self, entry: VersionEntry, standing: Standing) -> bool:
         """Whether a version waits because of a write during the check."""

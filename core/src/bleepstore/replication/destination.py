@@ -6,6 +6,7 @@ Both are written by S3 requests. Those to this server use no socket, and their c
 
 from __future__ import annotations
 
+import re
 from collections.abc import AsyncIterable, Mapping, MutableMapping
 from functools import partial
 from typing import Any
@@ -20,8 +21,9 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
 from bleepstore.replication.failure_reasons import unusable
 from bleepstore.replication.remote_target import USER_AGENT, remote_target
-from bleepstore.replication.replica_protocol import IDENTITY, SCOPE_SERVICES, identity
+from bleepstore.replication.replica_protocol import IDENTITY, SCOPE_SERVICES, SERVER, identity
 from bleepstore.replication.target_settings import ReplicationTarget, replication_settings
+from bleepstore.upkeep.lifecycle.rules import DAY
 
 
 class Destination:
@@ -42,12 +44,17 @@ class Destination:
         self.keep_encryption = keep_encryption
         self.identity = ""
         """Set by :meth:`probe` if the server is a BleepStore: it then keeps version ids, dates and order."""
+        self.start, self.day = "", DAY
+        """Set by :meth:`probe` if the server sends :data:`SERVER`."""
         self._source = source
         self._headers = headers or {}
 
     async def probe(self) -> None:
         """Check that the bucket exists and has versioning, and find out which server has it. Only reads."""
-        self.identify(await probe_bucket(self.client, self.bucket, self._headers))
+        reply = await _probe(self.client, self.bucket, self._headers)
+        server = re.fullmatch(r"(\w{1,64}) ([1-9][0-9]{0,14})", reply.get(SERVER, ""))
+        self.start, self.day = (server[1], int(server[2])) if server else ("", DAY)
+        self.identify(_identity(reply))
 
     def identify(self, identity: str) -> None:
         """Take the result of :func:`probe_bucket`."""
@@ -62,6 +69,11 @@ class Destination:
         except ClientError as error:
             return error.code != "ObjectLockConfigurationNotFoundError"
         return True
+
+    async def lifecycle(self) -> bytes:
+        """The lifecycle configuration of the bucket."""
+        reply = await self.client.request("GET", f"/{self.bucket}", {"lifecycle": ""}, self._headers)
+        return await reply.read()
 
     async def send(
         self,
@@ -102,12 +114,21 @@ class Destination:
 
 async def probe_bucket(client: Client, bucket: str, headers: Mapping[str, str]) -> str:
     """The identity of a bucket, or ``""`` if its server is not a BleepStore. Raises ClientError."""
+    return _identity(await _probe(client, bucket, headers))
+
+
+def _identity(reply: Mapping[str, str]) -> str:
+    return reply.get(IDENTITY, "")[:64]
+
+
+async def _probe(client: Client, bucket: str, headers: Mapping[str, str]) -> Mapping[str, str]:
+    """Returns the headers of the reply."""
     root, reply = await client.document_and_headers(
         "GET", f"/{bucket}", {"versioning": ""}, headers={**headers, IDENTITY: "?"}
     )
     if root.findtext("{*}Status") != "Enabled":
         raise unusable("Destination bucket must have versioning enabled.", "DstBucketUnversioned")
-    return reply.get(IDENTITY, "")[:64]
+    return reply
 
 
 async def open_destination(services: Services, source: BucketRecord, name: str) -> Destination:

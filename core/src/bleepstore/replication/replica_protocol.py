@@ -14,6 +14,9 @@ from bleepstore.metadata.version_ids import version_id
 
 IDENTITY = "x-bleepstore-replication"
 """In a request it asks whether the server stores replicas. In the reply it has :func:`identity`."""
+SERVER = "x-bleepstore-replication-server"
+"""``START DAY`` in the same reply. Earlier releases lack it. START changes when the server is started, so
+ a server with the same value was not restored. DAY is ``lifecycle.day`` in milliseconds."""
 REPLICA = "x-amz-bleepstore-replica"
 """``VERSION MODIFIED [ETAG]`` in a write, and :data:`CHANGE` in a change of tags, ACL or lock. It begins with
 ``x-amz-``, so it must be signed."""

@@ -36,6 +36,7 @@ from bleepstore.replication.sender_link import TargetLink
 from bleepstore.replication.sender_pacing import Pacing
 from bleepstore.replication.target_settings import replication_settings
 from bleepstore.replication.version_copier import VersionCopier
+from bleepstore.replication.witnesses import witnesses_of
 
 PAGE = 1000
 """Keys per read of the queue."""
@@ -87,6 +88,7 @@ class Sender:
         self._after = {PENDING: "", FAILED: ""}
         """The last key that was begun, for each state."""
         self._retrying: asyncio.Task[None] | None = None
+        self._must_probe = False
 
     @property
     def is_busy(self) -> bool:
@@ -104,8 +106,15 @@ class Sender:
             self._has_walked = False
             self._reconfigured.set()
 
+    def probe(self) -> None:
+        """Check the target now, also if there is nothing to send."""
+        self._must_probe = True
+        self._has_work.set()
+
     async def run(self) -> None:
         """Send until cancelled."""
+        if self.remote is not None:
+            await witnesses_of(self._services, self._target).load()
         if self._target.walked == "":  # a new configuration
             self._link.retry_now()
         async with self._tasks:
@@ -187,6 +196,10 @@ class Sender:
             self._reconfigured.clear()
             self._link.retry_now()
             self._pacing.retry_now()
+        if self._must_probe:
+            self._must_probe = False
+            self._link.probe_soon()
+            await self._link.connect()
         if self._link.state != WORKING and not self._target.has_work:  # no write can show that it works
             await self._link.connect()
             await self._link.record(WORKING)

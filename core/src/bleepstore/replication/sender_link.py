@@ -14,7 +14,9 @@ from bleepstore.metadata.replication_commands import RecordTarget
 from bleepstore.replication import failures
 from bleepstore.replication.destination import Destination, open_destination, probe_bucket
 from bleepstore.replication.failure_reasons import unusable
+from bleepstore.replication.refill_record import Refill, write_refill
 from bleepstore.replication.remote_target import remote_target
+from bleepstore.replication.witnesses import witnesses_of
 
 PROBE_INTERVAL = 60.0
 """Seconds after which the bucket of a target is checked again, if there is something to send."""
@@ -62,9 +64,18 @@ class TargetLink:
                     destination = await self._open()
                 destination.identify(identity)
             if destination.identity not in ("", self.identity):
+                await self._begin_refill()
                 await self._apply(self.state, identity=destination.identity)
             self.identity, self._destination = destination.identity, destination
             return destination
+
+    async def _begin_refill(self) -> None:
+        """If the target has a new bucket, record that before the walk that fills it begins."""
+        if self.identity:
+            log.warning("%s has a new bucket, and gets all versions again", self.name)
+            refill = Refill(self._services.clock(), needs_comparison=False)
+            await write_refill(self._services, self._target, refill)
+            witnesses_of(self._services, self._target).clear()
 
     async def _open(self) -> Destination:
         source = await self._services.metadata.bucket(self._target.bucket_name)

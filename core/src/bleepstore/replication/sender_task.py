@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from bleepstore.exchange import Services
 from bleepstore.metadata.replication import WORKING, ReplicationReads, TargetState
 from bleepstore.monitoring.failing_work import report_crash
+from bleepstore.replication.target_settings import replication_settings
 from bleepstore.shares import ACCOUNT
 from bleepstore.turns import in_turns
 
@@ -23,6 +24,8 @@ IDLE_INTERVAL = 1.0
 """The same while no bucket has a rule."""
 RESTART_PAUSE = 15.0
 """Seconds after which a sender that has raised an error is started again."""
+WATCH_INTERVAL = 15.0
+"""Seconds between two probes whether a target still has its copies."""
 LINGER = 60.0
 """Seconds after which a sender without work ends."""
 
@@ -39,23 +42,33 @@ async def run_senders(services: Services) -> None:
     woken_at: dict[Place, float] = {}
     shares: dict[str, Share] = {}
     remotes: set[RemoteTarget] = set()
+    suspects: set[Place] = set()
+    watching: list[asyncio.Task[None]] = []
     try:
         while reads is not None:
             total, states = await reads.active_targets()
             targets, now = {(state.bucket, state.target): state for state in states}, monotonic()
+            if total and not watching:
+                watching.append(_start_watch(services, reads, suspects, remotes))
+            probed = {suspects.pop() for _ in range(len(suspects))}
+            # A busy sender finishes its work, unless its rule was removed.
+            busy = {place for place, (sender, _) in running.items() if sender.is_busy}
+            async for place in in_turns((probed | busy) - targets.keys()):
+                of_bucket = await reads.targets(place[0])
+                targets.update((place, state) for state in of_bucket if state.target == place[1])
             async for place, (sender, task) in in_turns(list(running.items())):
-                if place not in targets and sender.is_busy:  # it finishes its work, or its rule was removed
-                    of_bucket = await reads.targets(place[0])
-                    targets.update((place, state) for state in of_bucket if state.target == place[1])
-                is_over = place not in targets and (sender.is_busy or now - woken_at[place] > LINGER)
+                is_over = place not in targets and (
+                    place in busy or (not sender.is_busy and now - woken_at[place] > LINGER)
+                )
                 if task.done() or is_over:
                     del running[place], woken_at[place]
                     await _stop([task])
             async for place, state in in_turns(targets.items()):
                 if place not in running:
                     running[place] = await _start(services, reads, state, shares)
-                    remotes.update(filter(None, [running[place][0].remote]))
                 running[place][0].wake(state)
+                if place in probed:
+                    running[place][0].probe()
                 woken_at[place] = now
             for remote in remotes:
                 await remote.close_unused()
@@ -63,9 +76,24 @@ async def run_senders(services: Services) -> None:
             services.report("replication", f"{working} of {total} targets work" if total else "no rules")
             await asyncio.sleep(POLL_INTERVAL if total else IDLE_INTERVAL)
     finally:
-        await _stop([task for _, task in running.values()])
+        await _stop([*(task for _, task in running.values()), *watching])
         for remote in remotes:
             await remote.aclose()
+
+
+def _start_watch(
+    services: Services, reads: ReplicationReads, suspects: set[Place], remotes: set[RemoteTarget]
+) -> asyncio.Task[None]:
+    """Also adds the targets on other servers to ``remotes``."""
+    # Imported here, because most servers have no rules.
+    from bleepstore.replication.remote_target import remote_target
+    from bleepstore.replication.replica_watch import ReplicaWatch
+
+    names = replication_settings(services.settings).targets
+    remotes.update(filter(None, (remote_target(services, name) for name in names)))
+    return asyncio.create_task(
+        ReplicaWatch(services, reads, suspects, WATCH_INTERVAL).run(), name="replica watch"
+    )
 
 
 async def _start(

@@ -10,6 +10,7 @@ from bleepstore.metadata.replication import FAILED, REFUSING, WORKING, Replicati
 from bleepstore.monitoring.failing_work import FailingWork, account_name, by_account, examples
 from bleepstore.problems import Problem
 from bleepstore.replication import TARGET_FAILING
+from bleepstore.replication.refill_record import read_refill
 from bleepstore.replication.target_settings import replication_settings
 from bleepstore.turns import in_turns
 
@@ -17,7 +18,7 @@ from bleepstore.turns import in_turns
 async def replication_problems(services: Services, reads: ReplicationReads) -> Sequence[Problem]:
     """The problems that need no patience. Targets that do not work are reported to :class:`FailingWork`."""
     metadata, configured = services.metadata, replication_settings(services.settings).targets
-    orphaned, failed = list[tuple[str, str]](), list[tuple[str, str]]()
+    orphaned, failed, filling = (list[tuple[str, str]]() for _ in range(3))
     failing = list[tuple[str, TargetState]]()
     async for target in in_turns(await reads.targets()):
         bucket = await metadata.bucket(target.bucket_name)
@@ -26,12 +27,19 @@ async def replication_problems(services: Services, reads: ReplicationReads) -> S
         if target.target not in configured and await metadata.bucket(target.target) is None:
             orphaned.append((bucket.owner, _name(target)))
             continue
+        if refill := await read_refill(services, target):
+            error = refill.error and f", which cannot be compared: {refill.error}"
+            filling.append((bucket.owner, _name(target) + error))
         if target.state != WORKING:
             failing.append((bucket.owner, target))
         if target.has_work and target.state != REFUSING and (case := await _failed_version(reads, target)):
             failed.append((bucket.owner, case))
     await FailingWork.of(services).set_all(TARGET_FAILING, _failing_targets(services, failing))
-    return [*by_account(services, orphaned, _without_target), *by_account(services, failed, _failed)]
+    return [
+        *by_account(services, orphaned, _without_target),
+        *by_account(services, failed, _failed),
+        *by_account(services, filling, _filling),
+    ]
 
 
 def record_unsupported(services: Services, owner: str) -> None:
@@ -45,6 +53,23 @@ def record_unsupported(services: Services, owner: str) -> None:
             text=f"Objects of the account {account} are not replicated, because they have SSE-C.",
             remedy="`bleepstore replication check BUCKET` lists them. Store them with other encryption if "
             "they need a copy. Then run `bleepstore status --acknowledge replication-skipped`.",
+            is_loss=True,
+        )
+    )
+
+
+def record_incomplete(services: Services, target: str) -> None:
+    """``target``: the name of a configured target."""
+    services.problems.record(
+        Problem(
+            kind="replica-incomplete",
+            subject=target,
+            severity="warning",
+            text=f"The replication target {target} lacks copies. They are not sent again, because the server "
+            "cannot read them or the lifecycle rules there, which may have deleted them on purpose.",
+            remedy=f"`bleepstore replication check BUCKET --target {target} --repair` sends them. Allow the "
+            "keys of the target s3:GetLifecycleConfiguration. Then run "
+            "`bleepstore status --acknowledge replica-incomplete`.",
             is_loss=True,
         )
     )
@@ -101,6 +126,16 @@ def _without_target(account: str, cases: str) -> Problem:
         text=f"Replication rules name a target that is neither configured nor a bucket: {cases}.",
         remedy="Add the target to replication.targets and restart the server, create the bucket with "
         "versioning, or remove the rules with `aws s3api delete-bucket-replication`.",
+    )
+
+
+def _filling(account: str, cases: str) -> Problem:
+    return Problem(
+        kind="replica-filling",
+        subject=account,
+        severity="warning",
+        text=f"Replication targets have lost copies, as after a restore, and are being filled: {cases}.",
+        remedy="Wait. `bleepstore replication status` shows how many versions are pending.",
     )
 
 

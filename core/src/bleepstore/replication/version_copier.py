@@ -22,6 +22,7 @@ from bleepstore.metadata.replication import (
     PENDING,
     REPLICATION,
     UNSUPPORTED,
+    LedgerEntry,
     QueuedVersion,
     Replica,
     ReplicationReads,
@@ -36,8 +37,10 @@ from bleepstore.replication.destination import Destination
 from bleepstore.replication.failure_reasons import NOT_ELIGIBLE, failure_reason
 from bleepstore.replication.failures import is_refusal, is_temporary, message
 from bleepstore.replication.target_problems import record_unsupported
+from bleepstore.replication.target_settings import replication_settings
 from bleepstore.replication.version_changes import CHANGES, VersionChanges
 from bleepstore.replication.version_upload import Progress, VersionUpload
+from bleepstore.replication.witnesses import witnesses_of
 
 NEEDS_CUSTOMER_KEY = (
     "The object is encrypted with SSE-C, so the server cannot read it without the client's key."
@@ -93,6 +96,10 @@ class VersionCopier:
                     return False
                 copy = await self._create(destination, rule, queued, record)
                 await self.record(queued, copy=copy, keeps_order=bool(destination.identity))
+                if copy[0] and name in replication_settings(self._services.settings).targets:
+                    witnesses_of(self._services, self._target).add(
+                        LedgerEntry(queued.key, queued.seq, copy[0])
+                    )
         if queued.work != DATA:
             await self._change(destination, rule, queued, record)
         return True

@@ -8,12 +8,13 @@ its date, and is not replicated further.
 from __future__ import annotations
 
 from bleepstore.access import AclRight, Permission, Scope
+from bleepstore.admin.processes import Processes
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange
 from bleepstore.metadata import ObjectRecord
 from bleepstore.metadata.replication import Replica
 from bleepstore.replication import replica_protocol
-from bleepstore.replication.replica_protocol import CHANGE, EXISTS, IDENTITY, REPLICA
+from bleepstore.replication.replica_protocol import CHANGE, EXISTS, IDENTITY, REPLICA, SERVER
 from bleepstore.s3.authorization import denied, may
 
 REPLICATE_OBJECT, REPLICATE_DELETE, REPLICATE_TAGS = (
@@ -79,7 +80,14 @@ def identity_header(x: Exchange) -> dict[str, str]:
     """The answer to a sender that asks whether this server stores replicas."""
     if IDENTITY not in x.headers or not stores_replicas(x):
         return {}
-    return {IDENTITY: replica_protocol.identity(x.services.metadata.store_id, x.loaded_bucket.id)}
+    services = x.services
+    headers = {IDENTITY: replica_protocol.identity(services.metadata.store_id, x.loaded_bucket.id)}
+    if (processes := services.shared.get(Processes)) is not None:
+        start = replica_protocol.identity(
+            services.metadata.store_id + services.metadata.node, processes.started
+        )
+        headers[SERVER] = f"{start} {int(services.settings.lifecycle.day)}"
+    return headers
 
 
 async def status_header(x: Exchange, record: ObjectRecord) -> dict[str, str]:

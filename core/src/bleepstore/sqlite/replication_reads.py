@@ -26,6 +26,7 @@ from bleepstore.metadata.replication import (
     Copy,
     KeyHistory,
     KnownVersion,
+    LedgerEntry,
     QueuedVersion,
     ReplicationReads,
     Standing,
@@ -76,6 +77,9 @@ _BACKLOGS = f"""
         (SELECT target, rule, max(error_at) AS error_at, error, key FROM replication_queue
          WHERE bucket_id = ?1 AND error_at IS NOT NULL GROUP BY target, rule) USING (target, rule)"""
 _LEDGER = "FROM replication_ledger WHERE bucket_id = ? AND key = ? AND target = ?"
+_LAST_COPY = """
+    SELECT key, seq, version FROM replication_ledger
+    WHERE bucket_id = ? AND target = ? AND seq < ? AND version != '' ORDER BY {} LIMIT 1"""
 _OF_KEY = "bucket_id = ?1 AND key = ?2"
 _KEY_VERSIONS = " UNION ALL ".join(
     f"SELECT 'version', seq, version, modified, etag FROM {table} WHERE {_OF_KEY}"
@@ -168,6 +172,14 @@ class SqliteReplicationReads(ReplicationReads):
     async def is_copy(self, bucket: int, target: str, key: str, version: str) -> bool:
         query = f"SELECT 1 {_LEDGER} AND version = ? LIMIT 1"
         return bool(await self._reader.rows(query, (bucket, key.encode(), target, version)))
+
+    async def last_copies(self, bucket: int, target: str, *, before: int) -> Sequence[LedgerEntry]:
+        entries = {}
+        for order in ("key DESC, seq DESC", "seq DESC"):
+            query = _LAST_COPY.format(order)
+            for key, seq, version in await self._scan.rows_in_turn(query, (bucket, target, before)):
+                entries[key, seq] = LedgerEntry(key.decode(), seq, version)
+        return [*entries.values()]
 
     async def key_history(self, bucket: int, key: str) -> KeyHistory:
         query = _KEY_VERSIONS if self._reader.feature_level() < REPLICATION_LEVEL else _KEY_HISTORY

@@ -27,6 +27,16 @@ PROBLEMS = {
 }
 """The kinds of findings that make the exit code 1, with their words in the summary."""
 COUNTS = ("checked", *PROBLEMS, "excluded", "changed", "target_only", "target_only_latest")
+EXCLUSIONS = {
+    "filter": "outside the filters of the rules",
+    "older_than_rule": "older than the rule",
+    "sse_kms": "with SSE-KMS",
+    "delete_marker": "as delete markers",
+    "lifecycle_marker": "as delete markers of lifecycle rules",
+    "replica": "as replicas (see --replicas)",
+    "unknown": "for reasons that the server does not name",
+}
+"""The reasons for which versions are not compared, with their words in the summary."""
 REPAIRS = ("queued", "not_repairable")
 
 
@@ -36,6 +46,7 @@ class Total:
 
     target: str
     counts: Counter[str] = field(default_factory=Counter)
+    exclusions: Counter[str] = field(default_factory=Counter)
     error: str | None = None
 
     @property
@@ -73,9 +84,10 @@ def run(options: Namespace) -> int:
         if options.json:
             counts = {name: total.counts[name] for name in (*COUNTS, *REPAIRS)}
             state = {"equal": total.is_equal, "error": total.error}
-            print_json({"kind": "summary", "target": total.target, **state, **counts})
+            scope = {"prefix": options.prefix or "", "deep": options.deep, "exclusions": total.exclusions}
+            print_json({"kind": "summary", "target": total.target, **state, **counts, **scope})
         elif total.error is None:
-            print_result(f"{options.bucket} to {total.target}: {_summary(total, repair=options.repair)}")
+            print_result(f"{options.bucket} to {total.target}: {_summary(total, options)}")
         if total.error is not None:
             print_error(f"{options.bucket} cannot be compared with {total.target}: {total.error}")
     if any(total.error is not None for total in totals.values()):
@@ -106,6 +118,8 @@ def _pages(server: AdminClient, options: Namespace) -> Iterator[Json]:
 def _add(total: Total, page: Json, options: Namespace) -> None:
     """Print the findings of a page, and count them."""
     total.counts.update(page["counts"])
+    reasons = page.get("exclusions", {"unknown": page["counts"]["excluded"]})  # an earlier release has none
+    total.exclusions += Counter(reasons)
     total.error = page["error"]
     for finding in page["findings"]:
         total.counts.update([finding["kind"]] if finding["kind"] in PROBLEMS else [])
@@ -126,7 +140,7 @@ def _line(target: str, finding: Json, *, repair: bool) -> str:
     return f"{text} (queued again)" if finding["queued"] else text
 
 
-def _summary(total: Total, *, repair: bool) -> str:
+def _summary(total: Total, options: Namespace) -> str:
     counts = total.counts
 
     def numbers(words: dict[str, str]) -> str:
@@ -135,9 +149,15 @@ def _summary(total: Total, *, repair: bool) -> str:
     checked = f"{counts['checked']:,} version{'' if counts['checked'] == 1 else 's'} checked"
     latest = f" ({counts['target_only_latest']:,} latest)" if counts["target_only_latest"] else ""
     others = {
-        "excluded": "excluded",
         "changed": "changed during the check",
         "target_only": f"only at the target{latest}",
     }
-    repairs = numbers({"queued": "queued again", "not_repairable": "not repaired"}) if repair else ""
-    return "; ".join(filter(None, (f"{checked}, {numbers(PROBLEMS) or 'equal'}", repairs, numbers(others))))
+    repairs = numbers({"queued": "queued again", "not_repairable": "not repaired"}) if options.repair else ""
+    scope = f" with the prefix {options.prefix!r}" if options.prefix else ""
+    result = f"{checked}{scope}, {numbers(PROBLEMS) or 'equal'}"
+    return "; ".join(filter(None, (result, repairs, _exclusions(total), numbers(others))))
+
+
+def _exclusions(total: Total) -> str:
+    reasons = (f"{count:,} {EXCLUSIONS.get(name, name)}" for name, count in sorted(total.exclusions.items()))
+    return f"{total.counts['excluded']:,} excluded: {', '.join(reasons)}" if total.exclusions else ""

@@ -1,0 +1,47 @@
+"""The record that a target has lost copies and is being filled: a document of the source bucket.
+
+    replication-refill.TARGET    {"since": 1767225600000, "needs_comparison": true, "error": ""}
+
+So the work continues after a restart, and on another node. Earlier releases ignore the document.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import NamedTuple
+
+from bleepstore.exchange import Services
+from bleepstore.metadata.commands import PutBucketDocument
+from bleepstore.metadata.replication import TargetState
+
+PREFIX = "replication-refill."
+
+
+class Refill(NamedTuple):
+    since: int
+    """When the loss was noticed, in milliseconds since 1970."""
+    needs_comparison: bool
+    """``False``: the missing versions are queued, or the walk queues them."""
+    error: str = ""
+    """Why the last comparison has failed."""
+
+
+async def read_refill(services: Services, target: TargetState) -> Refill | None:
+    bucket, name = await services.metadata.bucket(target.bucket_name), PREFIX + target.target
+    if bucket is None or name not in bucket.documents:
+        return None
+    document = await services.metadata.bucket_document(target.bucket, name)
+    return None if document is None else Refill._make(map(json.loads(document).get, Refill._fields))
+
+
+async def write_refill(services: Services, target: TargetState, refill: Refill | None) -> None:
+    """``None`` deletes the record. Raises the errors of the engine."""
+    await services.metadata.apply(
+        PutBucketDocument(
+            id=services.new_id(),
+            at=services.clock(),
+            bucket=target.bucket,
+            name=PREFIX + target.target,
+            body=refill and json.dumps(refill._asdict()).encode(),
+        )
+    )
