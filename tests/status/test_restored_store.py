@@ -9,7 +9,7 @@ import pytest
 from aws import BUCKET, KEYS, bleepstore, settings
 from encrypting_server import key_file, run, wait_for
 from event_consumer import Consumer
-from job_server import ACCOUNT, DELETION, JobServer, deleting, generated
+from job_server import ACCOUNT, DELETION, TAGGING, JobServer, deleting, generated
 from release_code import environment_of
 from server_process import FIRST, SECOND
 from status_client import problems, status, wait_for_problem, wait_until_mended
@@ -128,6 +128,18 @@ def test_sequencers_and_versions_rise_across_two_restores_of_one_backup(new_serv
             assert server.stop() == 0
         assert len(consumer.order["key"]) == 30
         assert consumer.order["key"] == sorted(consumer.order["key"])
+
+
+def test_restored_store_takes_new_buckets_uploads_and_jobs(new_server):
+    """Their ids are sequence numbers, which need more than 32 bits now."""
+    old, new = new_server("old").start(), new_server("new", workers=2)
+    back_up(old)
+    restore(old, new)
+    bucket = new.start().bucket("a", versions=True)
+    new.upload(bucket, "parts", [bytes(100_000)], "s3")
+    assert new.outcomes(TAGGING, generated(bucket)) == {"a": "", "parts": ""}
+    assert (new.read(bucket, "parts"), new.tags(bucket, "a")) == (bytes(100_000), {"seen": "yes"})
+    assert "clean" in new.run("scrub")
 
 
 def test_due_rules_are_named_and_can_be_paused(new_server):
