@@ -9,7 +9,7 @@ from bleepstore.sqlite.disk_problems import disk_problems
 from bleepstore.sqlite.disk_reserve import nearly_full_below
 from botocore.exceptions import ClientError
 from encrypting_server import MIB, EncryptingServer, content
-from status_client import problems, wait_for_problem, wait_until_mended
+from status_client import problems, wait_until_mended
 
 GIB, TIB = 1024**3, 1024**4
 REPORTED_SPACE = """
@@ -90,17 +90,18 @@ if can_mount():  # other users have only the test above
 
     @pytest.mark.system
     def test_real_disk_is_nearly_full_then_full_until_objects_are_deleted(tmp_path):
-        server, keys, kinds = EncryptingServer(tmp_path), [], []
+        server, keys, seen = EncryptingServer(tmp_path), [], {}
         with small_disk(tmp_path / "data"):
             try:
                 server.start().s3.create_bucket(Bucket="vault")
+                assert problems(server) == []
                 with pytest.raises(ClientError, match="InsufficientStorage"):  # noqa: PT012
                     while True:
-                        kinds.append(" ".join(problem["kind"] for problem in problems(server)))
+                        seen |= {problem["kind"]: problem for problem in problems(server)}
                         keys.append(str(len(keys)))
                         server.s3.put_object(Bucket="vault", Key=keys[-1], Body=content(2 * MIB))
-                assert list(dict.fromkeys(kinds)) == ["", "disk-nearly-full", "disk-full"]
-                problem = wait_for_problem(server, "disk-full")
+                assert list(seen) == ["disk-nearly-full", "disk-full"]
+                problem = seen["disk-full"]
                 assert "The disk of the metadata and objects is full" in problem["text"]
                 assert "delete objects or other files, until 12.0 MiB are free" in problem["remedy"]
                 for key in keys:
