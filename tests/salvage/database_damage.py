@@ -42,3 +42,35 @@ def swap_pages(database: Path, first: int, second: int) -> None:
 
 def flip_bit(file: Path, at: int, bit: int = 0) -> None:
     write_at(file, at, bytes([file.read_bytes()[at] ^ 1 << bit]))
+
+
+def root_page(database: Path, name: str) -> int:
+    with opened(database) as connection:
+        return connection.execute("SELECT rootpage FROM sqlite_master WHERE name = ?", (name,)).fetchone()[0]
+
+
+def leaves_of(database: Path, name: str) -> list[int]:
+    """The leaves of a table, in the order of their keys."""
+    content = database.read_bytes()
+
+    def below(number: int) -> list[int]:
+        page = content[(number - 1) * PAGE : number * PAGE]
+        if page[0] in (10, 13):
+            return [number]
+        cells = (int.from_bytes(page[12 + 2 * n : 14 + 2 * n]) for n in range(int.from_bytes(page[3:5])))
+        return [leaf for at in (*cells, 8) for leaf in below(int.from_bytes(page[at : at + 4]))]
+
+    return below(root_page(database, name))
+
+
+def place_of(database: Path, table: str, data: bytes) -> int:
+    """The position of some bytes in a leaf of a table."""
+    content = database.read_bytes()
+    places = (content.find(data, (leaf - 1) * PAGE, leaf * PAGE) for leaf in leaves_of(database, table))
+    return next(at for at in places if at >= 0)
+
+
+def change(database: Path, statement: str) -> None:
+    """Change values as flipped bits would."""
+    with contextlib.closing(sqlite3.connect(database)) as connection, connection:
+        assert connection.execute(statement).rowcount

@@ -22,7 +22,7 @@ HARMLESS = (OBJECT_LOCK, ENCRYPTION, "tagging")
 """Documents whose older state gives no rights, deletes nothing and sends nothing."""
 MARKS = (TRACKED, ANNOTATED, NEEDS_OWNER)
 """Empty documents."""
-PRIVATE = "is private now: it has no policy, and ACLs are turned off (BucketOwnerEnforced)"
+NO_ACLS = f"its ACLs are turned off ({ENFORCED})"
 
 
 def repair_buckets(rows: Import, damaged: PageTrees) -> None:
@@ -94,7 +94,9 @@ def _add_missing(rows: Import, indexed: dict[int, list[Row]], *, has_index: bool
         name = rows.bucket_name(bucket)
         if bucket in older and bucket not in indexed:
             rows.report(Finding(OLDER, f"the bucket {DOUBTS[older[bucket]['source']]}", name))
-        elif bucket not in older:
+        elif bucket in older:
+            rows.report(Finding(LOST, "the ACL of the bucket is lost, and is private now", name))
+        else:
             lost = "ACL, region and date" if bucket in indexed else "name, ACL, region and date"
             rows.report(Finding(LOST, f"the {lost} of the bucket are lost", name))
     return missing
@@ -123,11 +125,13 @@ def _repair_documents(rows: Import, bucket: Row, *, is_remade: bool) -> None:
     for document in sorted(missing):
         _replace_document(rows, bucket, document, older.get(document))
     _add_implied(rows, bucket, missing)
-    if is_remade or any(
-        lost in (POLICY, OWNERSHIP, PUBLIC_ACCESS) or lost.startswith(POLICY_USERS) for lost in missing
-    ):
+    is_uncertain = is_remade and rows.tables["bucket_documents"].has_gap_within(bucket_id)
+    if is_uncertain or PUBLIC_ACCESS in missing or any(lost.startswith(POLICY) for lost in missing):
         _make_private(rows, bucket)
-    if is_remade and rows.tables["bucket_documents"].gaps:
+    elif OWNERSHIP in missing:
+        _put(rows, bucket, OWNERSHIP, ENFORCED.encode())
+        rows.report(Finding(CHANGED, NO_ACLS, name))
+    if is_uncertain:
         rows.report(Finding(LOST, "other settings of the bucket may be missing", name))
 
 
@@ -181,7 +185,9 @@ def _make_private(rows: Import, bucket: Row) -> None:
     db.execute(f"DELETE FROM {of_policy}", (bucket["id"],))
     db.execute("UPDATE buckets SET acl = NULL WHERE id = ?", (bucket["id"],))
     _put(rows, bucket, OWNERSHIP, ENFORCED.encode())
-    text = f"the bucket {PRIVATE}" + ("; the report has its policy" if policy else "")
+    text = f"the bucket is private now: it has no policy, and {NO_ACLS}" + (
+        "; the report has its policy" if policy else ""
+    )
     rows.report(
         Finding(CHANGED, text, bucket["name"], document=policy and policy[0].decode(errors="replace"))
     )

@@ -71,6 +71,12 @@ class TableRows:
         before = self.gaps[index - 1].before if index else FIRST
         return before is LAST or key < before
 
+    def has_gap_within(self, first: int) -> bool:
+        """Whether keys that begin with this value may be missing."""
+        return any(
+            after[:1] <= (first,) and (before is LAST or first <= before[0]) for after, before in self.gaps
+        )
+
     def _entries(self, piece: Piece) -> Iterator[Entry | None]:
         page = self._page(piece.page)
         if page is None:  # the disk has failed since the page was read first

@@ -143,6 +143,9 @@ class Import:
             for gap in table.gaps if is_named else table.gaps[:1]:
                 self.report(Finding(LOST, f"{content} may be missing{self._range(gap) if is_named else ''}"))
 
+        if self.tables["sinks"].gaps and self.exists("events"):
+            self.report(Finding(LOST, "targets may not get the events that waited for them"))
+
     def _range(self, gap: Gap) -> str:
         ends = [
             f"{word} {self._name(key)}" for word, key in zip(("after", "before"), gap, strict=True) if key

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from bleepstore.metadata.default_retention import OBJECT_LOCK
-from bleepstore.metadata.version_ids import version_id
+from bleepstore.metadata.version_ids import version_id, version_seq
 from bleepstore.sqlite.apply.key_versions import NO_ATTRIBUTES
 from bleepstore.sqlite.salvaging.findings import CHANGED, LOST, OLDER, Finding
 from bleepstore.sqlite.salvaging.page_trees import PageTrees
@@ -181,15 +181,26 @@ def hold_versions(rows: Import) -> None:
             rows.about(row, CHANGED, "its lock is lost or may be outdated, so it has a legal hold now")
 
 
+def _reattach_locks(rows: Import, locks: list[Row]) -> None:
+    """A lock loses its version if a bit in the key of either row has changed. Its ``seq`` still finds it."""
+    by_seq = {lock["seq"]: lock for lock in locks}
+    versions = f"SELECT * FROM {VERSIONS.format('bucket_id, key, seq, version')}"
+    for row in rows.select(versions) if locks else ():
+        lock = by_seq.pop(row["seq"], None) or by_seq.pop(version_seq(row["version"] or ""), None)
+        if lock is not None and rows.add("locks", lock | row):
+            rows.about(row, CHANGED, "its lock did not match its key or number, and is attached again")
+    for lock in by_seq.values():
+        rows.about(lock, LOST, "a version with an object lock is missing, or has lost its lock")
+
+
 def drop_dependent_rows(rows: Import) -> None:
-    """Delete the rows of versions and uploads that do not exist. Report locks: their key may be damaged."""
+    """Delete the rows of versions and uploads that do not exist."""
     db = rows.database
     orphaned = " AND ".join(
         f"NOT EXISTS (SELECT 1 FROM {own} v WHERE (v.bucket_id, v.key, v.seq) = (t.bucket_id, t.key, t.seq))"
         for own in ("current", "history")
     )
-    for row in rows.select(f"SELECT * FROM locks t WHERE {orphaned}"):
-        rows.about(row, LOST, "a version with an object lock is missing")
+    _reattach_locks(rows, list(rows.select(f"SELECT * FROM locks t WHERE {orphaned}")))
     for table in DEPENDENT:
         kept = " AND version NOT GLOB 'deleted *'" if table == "replicas" else ""
         db.execute(f"DELETE FROM {table} AS t WHERE {orphaned}{kept}")

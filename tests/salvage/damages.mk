@@ -1,0 +1,8 @@
+# Random damages of metadata.db, for scrub and salvage. `make test` runs the first five.
+
+COUNT ?= 100
+FIRST_SEED ?= 0
+
+.PHONY: damages
+damages: $(VENV)/.tests
+	$(BIN)/python tests/salvage/damages.py --count $(COUNT) --first $(FIRST_SEED)
