@@ -15,6 +15,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from bleepstore.metadata import Attributes, Encryption
+from bleepstore.objects.store import NewObject, NewPart
 from bleepstore.storage import Target
 
 VERSION = "1"
@@ -45,6 +46,14 @@ class Label(NamedTuple):
     part: Part | None
     encryption: Encryption | None
     """``None``: the blob has plain bytes."""
+
+
+def target_of_write(write: NewObject | NewPart, encryption: Encryption | None) -> Target:
+    """:func:`labelled_target` for the body of an object or a part."""
+    if isinstance(write, NewObject):
+        return labelled_target(write.bucket.name, write.key, write.attributes, encryption)
+    upload, part = write.upload, Part(write.upload.id, write.number)
+    return labelled_target(write.bucket.name, upload.key, upload.properties.attributes, encryption, part)
 
 
 def labelled_target(

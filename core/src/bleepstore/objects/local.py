@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from functools import cache
 from typing import TypeVar
 
 from bleepstore.kms import KeyUnavailable
@@ -154,7 +155,8 @@ class LocalObjects(ObjectStore):
             content = Content(size=len(data), blob=name, data=stored) if data else Content(size=0)
         else:
             await self.check_quota(target, body.length)
-            labelled = _labelled(target, key) if self.storage.keeps_labels else None
+            encryption = None if key is None else key.encryption
+            labelled = _labeller()(target, encryption) if self.storage.keeps_labels else None
             if key is None:
                 staged = await self.storage.stage(name, size=body.length, target=labelled)
             else:
@@ -350,16 +352,12 @@ class LocalObjects(ObjectStore):
         return replace(command, etag=(await self._unlock(encryption, None)).etag(command.etag))
 
 
-def _labelled(target: NewObject | NewPart, key: ObjectKey | None) -> Target:
-    import bleepstore.objects.labels as labels  # not needed in an idle server
+@cache
+def _labeller() -> Callable[[NewObject | NewPart, Encryption | None], Target]:
+    """An idle server does not need the module, and a PUT should not pay for an import statement."""
+    from bleepstore.objects.labels import target_of_write
 
-    encryption = None if key is None else key.encryption
-    if isinstance(target, NewObject):
-        return labels.labelled_target(target.bucket.name, target.key, target.attributes, encryption)
-    upload, part = target.upload, labels.Part(target.upload.id, target.number)
-    return labels.labelled_target(
-        target.bucket.name, upload.key, upload.properties.attributes, encryption, part
-    )
+    return target_of_write
 
 
 def _if_encrypted(encryption: Encryption | None) -> Encryption | None:

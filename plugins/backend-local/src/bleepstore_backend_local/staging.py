@@ -18,6 +18,7 @@ import os
 import sys
 import threading
 from collections.abc import Callable
+from functools import cache
 from pathlib import Path
 from typing import Any, ParamSpec, TypeVar
 
@@ -88,10 +89,8 @@ class BlobFolder:
 
     def label(self, file: int, name: str, label: bytes) -> None:
         """Label the file of a blob. The first failure is logged, and the write continues."""
-        import bleepstore_backend_local.label_attribute as attribute  # not needed in an idle server
-
         try:
-            attribute.write_label(file, name, label)
+            _label_writer()(file, name, label)
         except OSError as error:
             if not self.label_failed:
                 self.label_failed = True
@@ -255,6 +254,14 @@ class LocalStaged(StagedBlob):
             log.warning("blob %s is not removed before the next start: %s", self.name, error.strerror)
         else:
             self._leave()
+
+
+@cache
+def _label_writer() -> Callable[[int, str, bytes], None]:
+    """An idle server does not need the module, and a PUT should not pay for an import statement."""
+    from bleepstore_backend_local.label_attribute import write_label
+
+    return write_label
 
 
 def write_all(file: int, data: bytes) -> None:
