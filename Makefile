@@ -37,7 +37,7 @@ help:
 	@echo "make fuzz [SECONDS=120] [TARGETS=...]          run each fuzzing target for some seconds"
 	@echo "make crash [ROUNDS=500] [CUTS=500] [BACKEND=aws|gcp|azure]   test crashes and power failures"
 	@echo "make damages [COUNT=100] [FIRST_SEED=0]        test scrub and salvage with random damages of the database"
-	@echo "make torture [MINUTES=30] [LOG=postgres]       test failures of cluster nodes under load"
+	@echo "make torture [MINUTES=30] [SEED=...] [LOG=postgres]   test failures of cluster nodes under load"
 	@echo "make torture-log                               test a damaged log in each order of starts"
 	@echo "make bench [QUICK=1] [PEERS=\"--peer N=URL\"]    compare the speed with other servers"
 	@echo
@@ -93,7 +93,7 @@ test: $(VENV)/.tests
 test-isolated:
 	@$(MAKE) --no-print-directory test VENV=$(ISOLATED_VENV)
 
-test-system: $(VENV)/.development system-tools hostile-tools emulators .tools/axe/.installed
+test-system: $(VENV)/.development system-tools hostile-tools emulators porcupine .tools/axe/.installed
 	@$(BIN)/python $(PYTEST) $(PARALLEL) -m system $(OPTIONS)
 
 include tests/system.mk

@@ -6,8 +6,8 @@ import random
 import re
 import threading
 import xml.etree.ElementTree as ET
+from collections import defaultdict
 from collections.abc import Callable, Iterator
-from functools import partial
 from html import unescape
 from math import inf
 from typing import Any
@@ -23,6 +23,8 @@ SIZES = (100, 100, 1000, 40_000, 300_000)
 """Bytes of an object; some travel in the log, some are files."""
 PART = 5 * 1024 * 1024
 """Bytes of the first part where there are two."""
+CLIENTS = 2
+"""For each node."""
 STRONG = {"x-bleepstore-consistency": "strong"}
 EXPECTED = ("", "NoSuchKey", "PreconditionFailed", "SlowDown", "ServiceUnavailable", "InsufficientStorage")
 """Codes of errors that clients may see."""
@@ -46,6 +48,7 @@ class Client(threading.Thread):
         self._etags: dict[str, str | None] = {}
         """The last ETag of a key that this client knows of; ``None``: there was no object."""
         self._s3: S3Client | None = None
+        self.is_dismissed = False
 
     def run(self) -> None:
         """Ask until the traffic ends."""
@@ -54,8 +57,8 @@ class Client(threading.Thread):
             *(self.read, self.list_page, self.put, self.put_parts, self.copy, self.delete),
         )
         try:
-            until(lambda: self._ask("HEAD", "", headers=STRONG).status == 200, "bucket")
-            while not self._traffic.ending.is_set():
+            until(lambda: self.is_dismissed or self._ask("HEAD", "", headers=STRONG).status == 200, "bucket")
+            while not (self.is_dismissed or self._traffic.ending.is_set()):
                 (action,) = self._chance.choices(actions, (45, 5, 32, 5, 8, 5))
                 action(self._traffic.key(self._chance))
         except Exception as error:
@@ -76,12 +79,18 @@ class Client(threading.Thread):
         until(lambda: self._ask("PUT", "").status == 200, "bucket")
 
     def read_all(self) -> None:
-        """Read every key that ever was, alone and in listings, until each is answered."""
+        """Read every key that ever was, alone and in listings, until each is answered.
+
+        After an unexpected error the run has failed, and no request is repeated.
+        """
         keys = sorted(self._traffic.uses)
         for key in keys:
-            until(partial(self.read, key, strong=True), f"answer for {key}")
+            until(lambda key=key: self.read(key, strong=True) or self._traffic.faults, f"answer for {key}")
         for key in keys[::100]:
-            until(partial(self.list_page, key, strong=True), f"listing from {key}")
+            until(
+                lambda key=key: self.list_page(key, strong=True) or self._traffic.faults,
+                f"listing from {key}",
+            )
 
     def delete_all(self) -> None:
         """Delete every key, and what was begun of uploads."""
@@ -250,3 +259,30 @@ class Client(threading.Thread):
         if answer.status >= 500:
             self._traffic.ending.wait(0.1)
         return answer
+
+
+class Load:
+    """The clients of all members."""
+
+    def __init__(self, traffic: Traffic) -> None:
+        self.traffic = traffic
+        self._clients: dict[str, list[Client]] = defaultdict(list)
+
+    def add(self, node: Node) -> None:
+        """Start the clients of a node."""
+        for _ in range(CLIENTS):
+            client = Client(self.traffic, node, f"c{sum(map(len, self._clients.values()))}")
+            self._clients[node.name].append(client)
+            client.start()
+
+    def dismiss(self, node: Node) -> None:
+        """Let the clients of a node end after their current requests."""
+        for client in self._clients[node.name]:
+            client.is_dismissed = True
+
+    def end(self) -> None:
+        """Wait until all clients have ended."""
+        self.traffic.ending.set()
+        for clients in self._clients.values():
+            for client in clients:
+                client.join()

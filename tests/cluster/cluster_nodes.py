@@ -53,6 +53,8 @@ class Node(WarmServer):
         self.machine = machine
         self.disk = disk
         """Where it is not the machine's."""
+        self.shared_environ = environ
+        """The variables that all nodes have."""
         self.clock = directory / "clock"
         """How many seconds its clock is ahead."""
         cluster = {"bind_addr": f"{address}:{PORT}", "secret": "torture", **settings.pop("cluster")}
@@ -60,7 +62,7 @@ class Node(WarmServer):
             directory,
             settings={"metadata": {"engine": "raft"}, "cluster": cluster, **settings},
             environ={
-                **_install_plugins(directory / "plugins"),
+                **install_plugins(directory / "plugins"),
                 shifted_clock.VARIABLE: str(self.clock),
                 **environ,
             },
@@ -90,6 +92,21 @@ class Node(WarmServer):
     def wait_until_ready(self) -> None:
         """Wait for the first answer."""
         self.run(super().wait_until_ready)
+
+    def learn_port(self) -> None:
+        """Let clients reach a node that was launched, if it listens by now."""
+        self._announced()
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether it is not running, for whatever reason."""
+        return self.process is None or self.process.poll() is not None
+
+    @property
+    def address(self) -> str:
+        """``HOST:PORT`` for the other nodes."""
+        cluster: Any = self.settings["cluster"]
+        return str(cluster["bind_addr"])
 
     @property
     def name(self) -> str:
@@ -188,7 +205,7 @@ def _children(pid: int) -> Iterator[int]:
             yield from _children(int(child))
 
 
-def _install_plugins(folder: Path) -> dict[str, str]:
+def install_plugins(folder: Path) -> dict[str, str]:
     """Make plugins of this folder installed ones for who has the environment that is returned."""
     about = folder / "plugins_under_test-1.dist-info"
     about.mkdir(parents=True, exist_ok=True)
@@ -250,7 +267,7 @@ def running(
         loopback = f"127.{random.randint(1, 250)}.{random.randint(0, 250)}"
         places = [(f"{loopback}.{number}", None) for number in range(1, count + 1)]
     else:
-        places = [(machine.address, machine) for machine in network.machines]
+        places = [(machine.address, machine) for machine in network.machines[:count]]
     environ = {planted_faults.VARIABLE: planted, **(environ or {})}
     cluster = {"peers": [f"{address}:{PORT}" for address, _ in places], **settings.pop("cluster", {})}
     folders = [directory / f"node-{number}" for number in range(1, len(places) + 1)]
@@ -271,5 +288,5 @@ def running(
     finally:
         for node in nodes:
             node.kill()
-        for disk in filter(None, disks):
+        for disk in filter(None, (node.disk for node in nodes)):
             disk.close()

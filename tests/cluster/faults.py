@@ -6,10 +6,11 @@ import random
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from signal import SIGCONT, SIGSTOP
 from typing import TypeAlias
 
+from cluster_clients import Load
 from cluster_nodes import Node, until
 from postgres_process import PostgresProcess
 from virtual_network import Network
@@ -20,18 +21,33 @@ class Scene:
     """Where faults happen."""
 
     nodes: list[Node]
+    """The members."""
     network: Network | None
     postgres: PostgresProcess | None
     """What keeps the log, where that is not the nodes."""
     chance: random.Random
+    load: Load
+    former: list[Node] = field(default_factory=list)
+    """The nodes that were removed."""
+    victims: set[str] = field(default_factory=set)
+    """Names of the nodes that the current faults have hit. A second fault hits another node."""
+    remedies: Counter[str] = field(default_factory=Counter)
+    """The steps that an operator had to take."""
 
     def one(self) -> Node:
         """Any node."""
-        return self.chance.choice(self.nodes)
+        return self._hit(self.chance.choice(self._spared()))
 
     def leader(self) -> Node:
         """The node whose log's server leads."""
-        return max(self.nodes, key=lambda node: node.elected)
+        return self._hit(max(self._spared(), key=lambda node: node.elected))
+
+    def _spared(self) -> list[Node]:
+        return [node for node in self.nodes if node.name not in self.victims]
+
+    def _hit(self, node: Node) -> Node:
+        self.victims.add(node.name)
+        return node
 
 
 Fault: TypeAlias = Callable[[Scene], AbstractContextManager[str]]
@@ -98,7 +114,8 @@ def are_whole(nodes: Sequence[Node]) -> bool:
     status = nodes[0].status()
     in_service = [node["id"] for node in status.get("nodes", ()) if node["in_service"]]
     members = len((status.get("log") or {}).get("members", ()))
-    return len(in_service) == len(nodes) and members == (1 if nodes[0].uses_postgres else len(nodes))
+    keepers = 3 if len(nodes) == 4 else min(len(nodes), 5)
+    return len(in_service) == len(nodes) and members == (1 if nodes[0].uses_postgres else keepers)
 
 
 def alone(nodes: Sequence[Node]) -> set[str]:
@@ -150,9 +167,11 @@ def slow_disk(scene: Scene) -> Iterator[str]:
 
 
 @contextmanager
-def _network(scene: Scene, what: str, **change: object) -> Iterator[str]:
+def _network(scene: Scene, what: str, cut: Sequence[tuple[int, int]] = (), **change: float) -> Iterator[str]:
+    """``cut``: pairs of places in ``scene.nodes``."""
     assert scene.network is not None
-    scene.network.set(**change)  # type: ignore[arg-type]
+    places = [scene.network.machines.index(node.machine) for node in scene.nodes]
+    scene.network.set(cut=[(places[a], places[b]) for a, b in cut], **change)
     yield what
     scene.network.set()
 
@@ -178,6 +197,30 @@ def bad_links(scene: Scene) -> AbstractContextManager[str]:
     """All links are slow and lose packets."""
     loss, delay = scene.chance.choice((0.01, 0.05, 0.2)), scene.chance.choice((0.0, 0.01, 0.1))
     return _network(scene, f"{loss:.0%} lost, {delay * 1000:.0f} ms", loss=loss, delay=delay)
+
+
+def second_fault(scene: Scene) -> Fault:
+    """A fault that needs no operator, to happen during another one."""
+    choices = [kill_one, kill_leader, pause, jump_clock]
+    choices += LINKS if scene.network else ()
+    choices += DISKS if scene.nodes[0].disk else ()
+    choices += POSTGRES if scene.postgres else ()
+    return scene.chance.choice(choices)
+
+
+@contextmanager
+def during(fault: Fault, scene: Scene) -> Iterator[str]:
+    """The fault, with its name before its victims."""
+    with fault(scene) as what:
+        yield f"{fault.__name__} {what}"
+
+
+@contextmanager
+def two_at_once(scene: Scene) -> Iterator[str]:
+    """A node dies, hangs or loses its disk, and something else fails before it is back."""
+    first = scene.chance.choice((kill_one, kill_leader, pause, restart, replace_disk))
+    with during(first, scene) as one, during(second_fault(scene), scene) as other:
+        yield f"{one} and {other}"
 
 
 NODES: tuple[Fault, ...] = (kill_one, kill_leader, kill_all, pause, restart, replace_disk, jump_clock)

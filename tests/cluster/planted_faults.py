@@ -11,10 +11,14 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import Refused
 from bleepstore.metadata.commands import Command, CommitObject
 from bleepstore.plugin import hookimpl
+from bleepstore.storage import Blob
 from bleepstore_metadata_raft.files import repair_schedule
+from bleepstore_metadata_raft.files.copy_search import CopySearch
+from bleepstore_metadata_raft.files.repair import Repair
 from bleepstore_metadata_raft.follower import Follower
 from bleepstore_metadata_raft.in_service import Service
 from bleepstore_metadata_raft.log_entry import Entry
+from bleepstore_metadata_raft.membership import Member
 from bleepstore_metadata_raft.replica import Applied, Replica
 
 VARIABLE = "PLANTED_FAULT"
@@ -48,6 +52,19 @@ def forgotten_writes() -> None:
     Replica._execute = forget  # type: ignore[method-assign]
 
 
+def careless_repair() -> None:
+    """A node deletes its copy of a file that moves to another node, which never fetches it."""
+
+    async def holds_all(search: CopySearch, member: Member, blobs: Sequence[Blob], **_: bool) -> set[str]:
+        return {blob.name for blob in blobs}
+
+    async def misses_nothing(repair: Repair, blobs: Sequence[Blob]) -> dict[str, int]:
+        return {}
+
+    CopySearch.held = holds_all  # type: ignore[method-assign]
+    Repair._copies_of_missing = misses_nothing  # type: ignore[method-assign]
+
+
 def quick_repair() -> None:
     """No fault: rounds of repair follow each other at once, so that a test need not wait for them."""
     repair_schedule.PAUSES, repair_schedule.MAX_PAUSE = (1.0, 1.0), 1.0
@@ -56,6 +73,7 @@ def quick_repair() -> None:
 FAULTS: dict[str, Callable[[], None]] = {
     "early answers": early_answers,
     "forgotten writes": forgotten_writes,
+    "careless repair": careless_repair,
     "quick repair": quick_repair,
 }
 

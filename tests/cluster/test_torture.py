@@ -10,6 +10,7 @@ from cluster_nodes import running
 from faults import DISKS, LINKS, NODES, kill_one, restart
 from linearizability import violations
 from node_disk import why_no_disk
+from porcupine import running_porcupine
 from torture import torture
 from traffic import Traffic
 from virtual_network import make_network
@@ -59,3 +60,5 @@ def test_judge_notices_nodes_that_break_a_promise(tmp_path: Path, planted: str, 
         for client in clients:
             client.close()
     assert kinds & {violation.kind for violation in violations(traffic.history)}, traffic.answers
+    with running_porcupine() as porcupine:
+        assert porcupine.verdicts(traffic.history) == {"key": "failed"}

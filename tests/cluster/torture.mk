@@ -1,11 +1,22 @@
-# Three nodes under load that fail in turn, and a judgement of all that clients saw; `make test-system` has two minutes of it.
+# Nodes under load that fail, and a check of all answers to clients; `make test-system` runs two minutes of it.
 
 MINUTES ?= 30
 LOG ?= nats
+PORCUPINE := .tools/porcupine
+PORCUPINE_SOURCE := tests/cluster/porcupine_program
 
-.PHONY: torture
-torture: $(VENV)/.development
-	$(BIN)/python tests/cluster/torture.py --minutes $(MINUTES) --log $(LOG)
+.PHONY: torture porcupine
+torture: $(VENV)/.development porcupine
+	$(BIN)/python tests/cluster/torture.py --minutes $(MINUTES) --log $(LOG) \
+		$(if $(SEED),--seed '$(SEED)') $(if $(FAULTS),--only $(FAULTS))
+
+porcupine: $(PORCUPINE)/.installed
+
+$(PORCUPINE)/.installed: $(wildcard $(PORCUPINE_SOURCE)/*)
+	@command -v go > /dev/null || { echo "$(@D): Porcupine is a Go module: install Go" >&2; exit 1; }
+	mkdir -p $(@D)
+	cd $(PORCUPINE_SOURCE) && CGO_ENABLED=0 go build -buildvcs=false -o $(abspath $(@D))/porcupine .
+	@touch $@
 
 # A log that has lost entries, in each order in which the nodes start.
 .PHONY: torture-log

@@ -1,24 +1,26 @@
 #!/usr/bin/env python3
-"""Three nodes under load that fail in turn, and a judgement of all that clients saw.
+"""Nodes under load that fail, and a check of all answers that their clients got.
 
     python tests/cluster/torture.py [--minutes N] [--log postgres] [--seed TEXT] [--only FAULT...]
 
-Ends with status 1 when a promise of ``specs/clustering.md`` was broken; the files of the nodes are kept then.
+Each fault happens at least once. The output ends with the counts for ``docs/reliability.md``. The exit code
+is 1 if a promise of that page was broken, or if Porcupine could not decide. The files of the nodes are then
+kept. ``--planted`` runs nodes with a known fault, which must make the run fail.
 """
 
 from __future__ import annotations
 
 import argparse
 import random
+import shlex
 import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 import time
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack
-from dataclasses import dataclass, field
+from contextlib import ExitStack, closing
 from itertools import pairwise
 from math import inf
 from pathlib import Path
@@ -27,17 +29,21 @@ from typing import Any
 TESTS = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(TESTS / name) for name in ("cluster", "durability", "e2e", "wire")]
 
-from cluster_clients import Client  # noqa: E402
+import planted_faults  # noqa: E402
+from cluster_clients import Client, Load  # noqa: E402
 from cluster_nodes import Node, running, until  # noqa: E402
-from faults import DISKS, LINKS, NODES, POSTGRES, Fault, Scene  # noqa: E402
-from linearizability import Violation, violations  # noqa: E402
+from faults import DISKS, LINKS, NODES, POSTGRES, Fault, Scene, two_at_once  # noqa: E402
+from linearizability import violations  # noqa: E402
+from log_faults import LOG_FILES  # noqa: E402
+from member_faults import MEMBERS, MOST_MEMBERS  # noqa: E402
 from node_disk import why_no_disk  # noqa: E402
+from operator_steps import wait_until_safe  # noqa: E402
+from porcupine import running_porcupine  # noqa: E402
 from postgres_process import PostgresProcess  # noqa: E402
+from torture_report import Report  # noqa: E402
 from traffic import Traffic  # noqa: E402
 from virtual_network import Network, make_network  # noqa: E402
 
-CLIENTS = 2
-"""Through each node."""
 LASTS = (1.0, 4.0, 12.0)
 """Seconds of a fault: shorter and longer than a node may be silent and stay in service."""
 CALM = 3.0
@@ -46,38 +52,6 @@ QUIET = 300.0
 """Seconds in which nodes have to agree, and to tidy up, when nobody asks them any more: a few are usual."""
 SHOWN = 5
 """Violations that are printed with all that happened to their key."""
-
-
-@dataclass
-class Report:
-    """What a run has shown."""
-
-    operations: int = 0
-    answers: dict[str, int] = field(default_factory=dict)
-    pauses: dict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
-    """By fault: for how long no write was acknowledged by any node."""
-    violations: list[Violation] = field(default_factory=list)
-    faults: list[str] = field(default_factory=list)
-    """What else should not have been."""
-
-    def __str__(self) -> str:
-        answers = ", ".join(f"{count} {answer}" for answer, count in self.answers.items())
-        lines = [f"{self.operations} operations: {answers}"]
-        for name, pauses in self.pauses.items():
-            lines.append(
-                f"  {name:12} {len(pauses):3} times, writes stood still for {max(pauses):4.1f} s at most"
-            )
-        kinds = defaultdict(int)
-        for violation in self.violations:
-            kinds[violation.kind] += 1
-        lines += [f"FAILED: {count} times: {kind}" for kind, count in kinds.items()]
-        lines += [f"FAILED: {fault}" for fault in self.faults]
-        return "\n".join([*lines, *["every promise was kept"] * self.is_good])
-
-    @property
-    def is_good(self) -> bool:
-        """Whether all promises were kept."""
-        return not self.violations and not self.faults
 
 
 def torture(
@@ -90,57 +64,80 @@ def torture(
     lasts: Sequence[float] = LASTS,
     calm: float = CALM,
     postgres: PostgresProcess | None = None,
+    asks_status: bool = False,
     **store: Any,
 ) -> Report:
     """Let faults happen by turns, in an order by chance, and judge; each happens at least once.
 
     ``lasts``: seconds of a fault, by chance. ``calm``: seconds between two. ``store``: see ``running``.
+    ``asks_status``: ``bleepstore status`` must become green at the end.
     """
-    report, chance = Report(), random.Random(seed)
+    report = Report()
     if postgres is not None:
         store["cluster"] = {"log": "postgres", "dsn": postgres.dsn}
     with running(folder, network, upkeep={"interval": 1}, **store) as nodes:
         traffic = Traffic()
-        readers = [Client(traffic, node, "last") for node in nodes]
-        nodes[0].run(readers[0].create_bucket)
-        clients = [Client(traffic, node, f"c{n}") for n, node in enumerate(nodes * CLIENTS)]
-        for client in clients:
-            client.start()
-        end = time.monotonic() + seconds
-        turns: list[Fault] = []
+        scene = Scene(nodes, network, postgres, random.Random(seed), Load(traffic))
+        with closing(Client(traffic, nodes[0], "first")) as client:
+            nodes[0].run(client.create_bucket)
         try:
-            while turns or time.monotonic() < end:
-                turns = turns or chance.sample(faults, len(faults))
-                fault = turns.pop()
-                scene = Scene(nodes, network, postgres, chance)
-                pause = _suffer(fault, scene, traffic, chance.choice(lasts), calm)
+            for node in nodes:
+                scene.load.add(node)
+            for fault in _turns(faults, scene.chance, seconds):
+                pause = _suffer(fault, scene, scene.chance.choice(lasts), calm)
                 report.pauses[fault.__name__].append(pause)
+            if asks_status:
+                wait_until_safe(scene)
+                report.is_safe = True
         except (AssertionError, RuntimeError) as error:  # what clients saw until then is judged all the same
             traffic.faults.append(f"the run ended early: {error}")
         finally:
-            traffic.ending.set()
-            for client in clients:
-                client.join()
-        report.operations = len(traffic.history)
-        report.answers = dict(sorted(traffic.answers.items()))
-        for node, reader in zip(nodes, readers, strict=True):
-            node.run(reader.read_all)
-        report.violations = list(violations(traffic.history))
-        report.faults = [*traffic.faults, *_differences(nodes)]
-        report.faults += [f"{node.name} printed {text}" for node in nodes for text in node.tracebacks]
-        if report.is_good:  # else the nodes stay as they are, to be looked at
-            nodes[0].run(readers[0].delete_all)
-            report.faults += _leftovers(nodes)
-        for reader in readers:
-            reader.close()
+            scene.load.end()
+        _judge(scene, report)
     return report
 
 
-def _suffer(fault: Fault, scene: Scene, traffic: Traffic, seconds: float, calm: float) -> float:
+def _turns(faults: Sequence[Fault], chance: random.Random, seconds: float) -> Iterator[Fault]:
+    """Rounds of all faults: one, and more until the time is over."""
+    end = time.monotonic() + seconds
+    while True:
+        yield from reversed(chance.sample(faults, len(faults)))
+        if time.monotonic() >= end:
+            return
+
+
+def _judge(scene: Scene, report: Report) -> None:
+    traffic, nodes = scene.load.traffic, scene.nodes
+    print(f"{traffic.now():7.1f} reading all keys through each node, and checking the answers", flush=True)
+    report.answers, report.remedies = dict(sorted(traffic.answers.items())), scene.remedies
+    for node in nodes:
+        with closing(Client(traffic, node, "last")) as reader:
+            try:
+                node.run(reader.read_all)
+            except AssertionError as error:
+                traffic.faults.append(f"{node.name}: {error}")
+    report.history, report.faults = traffic.history, list(traffic.faults)
+    report.violations = list(violations(traffic.history))
+    with running_porcupine() as porcupine:
+        report.verdicts = porcupine.verdicts(traffic.history)
+    if report.is_good:  # a failed run need not wait for nodes that never agree
+        report.faults += _differences(nodes)
+    everyone = (*nodes, *scene.former)
+    report.faults += [f"{node.name} printed {text}" for node in everyone for text in node.tracebacks]
+    if report.is_good:  # else the nodes stay as they are, to be looked at
+        print(f"{traffic.now():7.1f} deleting all keys, and waiting until no file is left", flush=True)
+        with closing(Client(traffic, nodes[0], "last")) as client:
+            nodes[0].run(client.delete_all)
+        report.faults += _leftovers(nodes)
+
+
+def _suffer(fault: Fault, scene: Scene, seconds: float, calm: float) -> float:
     """Let a fault last so long; returns for how many seconds no write was acknowledged."""
+    traffic = scene.load.traffic
     began = traffic.now()
+    scene.victims.clear()
     with fault(scene) as what:
-        print(f"{began:7.1f} {fault.__name__}: {what}", flush=True)
+        print(f"{traffic.now():7.1f} {fault.__name__}: {what}", flush=True)
         time.sleep(seconds)
     for node in scene.nodes:
         node.wait_until_ready()
@@ -181,19 +178,36 @@ def _leftovers(nodes: Sequence[Node]) -> Iterator[str]:
                 yield f"{node.name} has {len(files)} files of an empty store, such as {files[0]}"
 
 
-def main() -> int:
-    """Run from the command line."""
+def _options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--minutes", type=float, default=30)
     parser.add_argument("--seed", default=str(time.time_ns()))
-    names = [fault.__name__ for fault in (*NODES, *LINKS, *DISKS, *POSTGRES)]
-    parser.add_argument("--only", nargs="+", choices=names, default=names)
+    names = [f.__name__ for f in (*NODES, *LINKS, *DISKS, *POSTGRES, *LOG_FILES, *MEMBERS, two_at_once)]
+    parser.add_argument("--only", nargs="+", choices=names, default=[])
     parser.add_argument("--log", choices=["nats", "postgres"], default="nats")
-    options = parser.parse_args()
+    parser.add_argument("--planted", choices=planted_faults.FAULTS, default="")
+    return parser.parse_args()
+
+
+def _make_command(options: argparse.Namespace) -> str:
+    words = [f"make torture MINUTES={options.minutes:g} SEED={shlex.quote(options.seed)}"]
+    words += [f"LOG={options.log}"] if options.log != "nats" else []
+    words += [f"FAULTS={shlex.quote(' '.join(options.only))}"] if options.only else []
+    return " ".join(words)
+
+
+def _commit() -> str:
+    command = ["git", "describe", "--always", "--dirty", "--exclude=*"]
+    return subprocess.run(command, cwd=TESTS, capture_output=True, text=True, check=False).stdout.strip()
+
+
+def main() -> int:
+    """Run from the command line."""
+    options = _options()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that no node outlives this
-    folder = Path(tempfile.mkdtemp(prefix="torture-"))
+    folder, commit = Path(tempfile.mkdtemp(prefix="torture-")), _commit()
     print(f"seed {options.seed}, files in {folder}")
     postgres, network, no_disk = None, None, why_no_disk(folder)
     with ExitStack() as ending:
@@ -202,10 +216,10 @@ def main() -> int:
             ending.callback(postgres.kill)
             postgres.start()
         else:
-            network, no_network = make_network()
+            network, no_network = make_network(MOST_MEMBERS)
             if network is not None:
                 ending.callback(network.close)
-        chosen = [*NODES, *(POSTGRES if postgres else ())]
+        chosen = [*NODES, *(POSTGRES if postgres else LOG_FILES), *MEMBERS, two_at_once]
         for faults, why in ((LINKS, no_network), (DISKS, no_disk)):
             if why:
                 print(f"NOT TESTED: {', '.join(fault.__name__ for fault in faults)}: {why}")
@@ -215,17 +229,19 @@ def main() -> int:
             folder,
             network,
             seconds=options.minutes * 60,
-            faults=[fault for fault in chosen if fault.__name__ in options.only],
+            faults=[fault for fault in chosen if not options.only or fault.__name__ in options.only],
             seed=options.seed,
             postgres=postgres,
+            asks_status=True,
             own_disks=not no_disk,
+            planted=options.planted,
         )
-    print(report)
+    print(f"\n`{_make_command(options)}` at commit `{commit}`:\n\n{report}")
     for violation in report.violations[:SHOWN]:
         print(f"\n{violation}")
-    if report.is_good:
+    if report.is_proven:
         shutil.rmtree(folder)
-    return not report.is_good
+    return not report.is_proven
 
 
 if __name__ == "__main__":

@@ -25,10 +25,12 @@ def run_command(
     env: Mapping[str, str] | None = None,
     cwd: Path | None = None,
     timeout: float = PATIENCE,
+    prelude: str = "",
 ) -> subprocess.CompletedProcess[str]:
     """Run ``bleepstore ARGUMENTS`` in its own process, like ``subprocess.run`` with captured text.
 
     ``env`` is the whole environment. Variables that Python reads at its start have no effect.
+    ``prelude`` is Python that the forked process runs first.
     """
     words, environ = [*map(str, arguments)], dict(environment() if env is None else env)
     if "BLEEPSTORE_COMMAND" in os.environ:
@@ -38,7 +40,7 @@ def run_command(
         output, errors = Path(folder, "output"), Path(folder, "errors")
         output.touch()
         errors.touch()
-        prelude = PRELUDE.format(environ=environ, folder=str(cwd or Path.cwd()), errors=str(errors))
+        prelude += PRELUDE.format(environ=environ, folder=str(cwd or Path.cwd()), errors=str(errors))
         process = fork(output, words, {}, prelude)
         try:
             status = process.wait(timeout)
