@@ -12,6 +12,8 @@ from pathlib import Path
 
 import pytest
 from bleepstore.cli.main import main
+from bleepstore.problems import Problem, Problems
+from bleepstore.sqlite.integrity import damaged_metadata
 from bleepstore_backend_local.salvage import source_files
 from cluster_nodes import client, running
 from damages import tree_digest
@@ -81,6 +83,23 @@ def test_loss_is_a_problem_of_the_new_store_until_it_is_acknowledged(
     assert [problem["is_loss"] for problem in problems(new, "salvage-loss")] == [True]
     acknowledge(new, "salvage-loss")
     assert problems(new, "salvage-loss") == []
+
+
+def test_earlier_losses_are_kept_and_the_damage_is_not(old: WarmServer, new: WarmServer) -> None:
+    old.stop()
+    loss = Problem(kind="earlier", severity="critical", text="Lost.", remedy="Acknowledge it.", is_loss=True)
+    for problem in (loss, damaged_metadata("malformed")):
+        Problems(data(old)).record(problem)
+    salvage(old, new, status=0)
+    assert [problem.kind for problem in Problems(data(new)).recorded()] == ["earlier"]
+
+
+def test_damaged_backup_can_be_salvaged(old: WarmServer, new: WarmServer) -> None:
+    backup = old.directory / "backup"
+    assert run_command("backup", data(old), backup).returncode == 0
+    zero_page(backup / "metadata.db", 1)
+    assert run_command("salvage", backup, data(new)).returncode == 0
+    assert read_all(new.start()) == OBJECTS
 
 
 def test_list_with_a_wrong_offset_is_not_returned(old: WarmServer, new: WarmServer) -> None:

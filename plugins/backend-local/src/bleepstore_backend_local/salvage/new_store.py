@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import shutil
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -31,8 +31,14 @@ from bleepstore_backend_local.salvage.source_files import SourceFiles
 from bleepstore_backend_local.staging import sync_file, sync_folder
 
 UNFINISHED, WORK = f"unfinished-{DATABASE}", "unfinished-salvage.db"
-SALVAGE_LOSS = "salvage-loss"
-"""The kind of the problem."""
+SALVAGE_LOSS = Problem(
+    kind="salvage-loss",
+    severity="critical",
+    text="This store was salvaged. Some data or settings are lost or may be outdated.",
+    remedy=f"Read {REPORT} in the data directory, write again what is missing, and run "
+    "`bleepstore status --acknowledge salvage-loss`.",
+    is_loss=True,
+)
 
 
 class Outcome(NamedTuple):
@@ -60,8 +66,7 @@ def build(old: OldStore, new: Path, configuration: ServerConfiguration, *, as_js
             precautions = after_restore(database)
             leave_cluster(database)  # this commits
         (new / WORK).unlink()
-        if report.has_loss:
-            _record_loss(new)
+        _record_losses(new, [*old.losses, SALVAGE_LOSS] if report.has_loss else old.losses)
         _publish(new)
     return Outcome(report, precautions)
 
@@ -102,18 +107,10 @@ def _make_objects(objects: Path, store: str) -> None:
         (objects / name).mkdir(mode=0o700)
 
 
-def _record_loss(new: Path) -> None:
-    Problems(new).record(
-        Problem(
-            kind=SALVAGE_LOSS,
-            severity="critical",
-            text="This store was salvaged. Some data or settings are lost or may be outdated.",
-            remedy=f"Read {REPORT} in the data directory, write again what is missing, and run "
-            f"`bleepstore status --acknowledge {SALVAGE_LOSS}`.",
-            is_loss=True,
-        )
-    )
-    if not Problems(new).recorded(SALVAGE_LOSS):
+def _record_losses(new: Path, losses: Sequence[Problem]) -> None:
+    for loss in losses:
+        Problems(new).record(loss)
+    if len(Problems(new).recorded()) < len({loss.id for loss in losses}):
         raise CommandFailed(f"{new}: the list of problems cannot be written: is the disk full?")
 
 

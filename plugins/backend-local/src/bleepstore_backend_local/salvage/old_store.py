@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from bleepstore.problems import Problem, Problems
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.sqlite.salvaging.page_file import PageFile
 from bleepstore.sqlite.salvaging.page_trees import PageTrees
@@ -27,6 +28,8 @@ class OldStore(NamedTuple):
     is_node: bool
     backup: PageTrees | None
     backup_objects: Path | None
+    losses: Sequence[Problem]
+    """Earlier losses that the operator has not acknowledged."""
 
 
 @contextlib.contextmanager
@@ -49,7 +52,8 @@ def opened(database: Path, objects: Path, nodes: Sequence[Path], backup: Path | 
         trees = PageTrees(stack.enter_context(contextlib.closing(PageFile(database))))
         _check_database(database, trees, store)
         is_node = any(row["name"].startswith("cluster") for row in TableRows(trees, "notes").rows())
-        yield OldStore(store, trees, roots, is_node, saved, backup and backup / OBJECTS)
+        losses = [problem for problem in Problems(database.parent).recorded() if problem.is_loss]
+        yield OldStore(store, trees, roots, is_node, saved, backup and backup / OBJECTS, losses)
 
 
 def _id_of(objects: Path) -> str:
