@@ -17,7 +17,7 @@ from bleepstore.sqlite.integrity import damaged_metadata
 from bleepstore_backend_local.salvage import source_files
 from cluster_nodes import client, running
 from damages import tree_digest
-from database_damage import PAGE, change, root_page, zero_page
+from database_damage import PAGE, change, flip_bit, root_page, zero_page
 from server_process import environment
 from status_client import acknowledge, problems
 from warm_command import run_command
@@ -180,6 +180,17 @@ def test_export_and_start_name_salvage(old: WarmServer, tmp_path: Path) -> None:
     assert "bleepstore salvage" in run_command("serve", data(old), "--port", "0").stderr
     os.truncate(database, PAGE // 2)
     assert "bleepstore salvage" in run_command("serve", data(old), "--port", "0").stderr
+
+
+def test_schema_with_invalid_text_is_refused_and_salvaged(old: WarmServer, new: WarmServer) -> None:
+    old.stop()
+    database = data(old) / "metadata.db"
+    flip_bit(database, database.read_bytes().index(b"CREATE TABLE buckets") + 7, 7)
+    for command in (["serve", data(old), "--port", "0"], ["scrub", data(old)]):
+        done = run_command(*command)
+        assert (done.returncode, "bleepstore salvage" in done.stderr) == (2, True), done.stderr
+    salvage(old, new, status=0)
+    assert read_all(new.start()) == OBJECTS
 
 
 @pytest.mark.system

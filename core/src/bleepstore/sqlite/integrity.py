@@ -45,6 +45,8 @@ def damaged_metadata(finding: str) -> Problem:
 
 def with_remedy(error: BaseException) -> str:
     """The message of an error, and the command that helps if it means damage."""
+    if isinstance(error, UnicodeDecodeError):  # SQLite's message has quoted damaged text
+        return f"the database is malformed; {SALVAGE}"
     return f"{error}; {SALVAGE}" if is_damage(error) else str(error)
 
 

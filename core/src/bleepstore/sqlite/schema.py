@@ -519,7 +519,7 @@ def open_writer(path: Path, *, durable: bool, new_store_id: Callable[[], str]) -
             _migrate(connection)
         if not durable:
             connection.execute("PRAGMA synchronous = NORMAL")
-    except sqlite3.Error as error:
+    except (sqlite3.Error, UnicodeDecodeError) as error:
         if connection is not None:
             connection.close()
         raise MetadataFailed(f"{path}: {with_remedy(error)}") from error

@@ -73,7 +73,7 @@ class SnapshotEngine(SqliteReads):
             ((self.store_id,),) = await self._reader.rows("SELECT store_id FROM state")
         except OSError as error:
             raise MetadataFailed(f"{error.filename or self._path}: {error.strerror}") from error
-        except (sqlite3.Error, MetadataUnavailable) as error:
+        except (sqlite3.Error, UnicodeDecodeError, MetadataUnavailable) as error:
             raise MetadataFailed(f"{self._path}: {with_remedy(error)}") from error
         self.attached = True
         return True

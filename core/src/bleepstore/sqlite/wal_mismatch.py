@@ -108,6 +108,6 @@ def _seq_of_file(path: Path) -> int | None:
             row = connection.execute("SELECT seq FROM state").fetchone()
         finally:
             connection.close()
-    except sqlite3.Error:
+    except (sqlite3.Error, UnicodeDecodeError):  # a message can quote a damaged schema
         return None
     return row[0] if row is not None and isinstance(row[0], int) else None
