@@ -85,6 +85,24 @@ def test_random_damages_are_reported_and_give_no_wrong_byte(sample: SampleStore,
     assert damages.totals["objects with the right bytes"] > 1000
 
 
+@pytest.mark.parametrize(
+    ("statement", "finding"),
+    [
+        ("UPDATE segments SET offset = 1 WHERE start = 0 AND length = blob_size", "list of its parts"),
+        ("UPDATE segments SET offset = 1 WHERE start = 0 AND blob_size - length = 16", "list of its parts"),
+        ("UPDATE segments SET start = start + 1 WHERE start > 0", "list of its parts"),
+        ("UPDATE keys SET id = 'f' || id", "its data key is missing"),
+        ("UPDATE history SET attributes = 'Z' || substr(attributes, 2)", "its attributes are damaged"),
+    ],
+)
+def test_scrub_reports_rows_that_cannot_give_their_bytes(
+    salvage: Salvage, statement: str, finding: str
+) -> None:
+    change(salvage.database, statement)
+    done = run_command("scrub", salvage.data)
+    assert (done.returncode, finding in done.stdout) == (1, True), done.stdout + done.stderr
+
+
 def test_zeroed_leaf_costs_only_its_rows_and_names_the_range(salvage: Salvage) -> None:
     zero_page(salvage.database, place_of(salvage.database, "current", key_of(101).encode()) // PAGE + 1)
     salvage.run()

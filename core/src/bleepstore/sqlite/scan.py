@@ -161,9 +161,12 @@ class Scan:
 
     async def find_damage(self) -> Sequence[str]:
         """The findings of a check of the whole database. Raises MetadataUnavailable."""
+        from bleepstore.sqlite.row_checks import find_broken_versions
+
         try:
             with closing(self._connect()) as connection:
-                return await in_thread(connection, find_damage, connection)
+                findings = await in_thread(connection, find_damage, connection)
+                return findings or await in_thread(connection, find_broken_versions, connection)
         except sqlite3.Error as error:
             if is_damage(error):
                 return [str(error)]
