@@ -6,11 +6,16 @@ import asyncio
 import itertools
 import shutil
 from collections.abc import Sequence
+from dataclasses import asdict
 from pathlib import Path
 from signal import SIGCONT, SIGSTOP
 
 import asyncpg
 import pytest
+from bleepstore_metadata_raft.internal_http.client import Client
+from bleepstore_metadata_raft.log import Generation
+from bleepstore_metadata_raft.log_recovery import ask_position
+from bleepstore_metadata_raft.membership import Member, Membership
 from cluster_nodes import Node, client, running, until
 from log_damage import block_sizes, cut_blocks, log_folder
 from postgres_process import PostgresProcess
@@ -26,6 +31,7 @@ from shortened_log import (
     start,
     wait_for_result,
 )
+from signed_wire import Wire
 from status_client import wait_until_mended
 
 pytestmark = pytest.mark.system
@@ -63,7 +69,8 @@ def fill(node: Node) -> None:
 
 def test_node_that_was_only_frozen_writes_nothing_to_the_short_log(tmp_path: Path) -> None:
     with running(tmp_path, None) as nodes:
-        intact, damaged, behind = nodes
+        # The frozen node leads the log, so it may have an entry that the others never got.
+        intact, damaged, behind = sorted(nodes, key=lambda node: node.elected)
         client(intact).create_bucket(Bucket="bucket")
         behind.signal(SIGSTOP)
         sizes = block_sizes(damaged)
@@ -72,6 +79,8 @@ def test_node_that_was_only_frozen_writes_nothing_to_the_short_log(tmp_path: Pat
         damaged.kill()
         cut_blocks(damaged, sizes)
         behind.signal(SIGCONT)
+        # Like any node out of service, it answers from its old metadata until it counts as cut off.
+        until(lambda: Wire(behind).ask("GET", f"/bucket/{KEYS[-1]}").status == 503, "refusal")
         start(damaged)
         wait_for_result((damaged, behind))
         start(intact)
@@ -83,7 +92,8 @@ def test_node_with_empty_disk_joins_a_restarted_log_of_nodes_with_workers(tmp_pa
     with damaged_cluster(tmp_path, "cut") as named:
         intact, damaged, behind = nodes = list(named.values())
         for node in nodes:
-            node.workers = 2
+            node.workers = 2  # the plugin that the other tests need works only in the writer process
+            node.environ = {**node.environ, "BLEEPSTORE_PLUGINS_DISABLED": "service-header"}
         start(damaged, behind)
         wait_for_result((damaged, behind))
         assert restart_log(damaged, "--force")[0] == 0
@@ -101,10 +111,31 @@ def test_cluster_whose_logs_are_all_deleted_continues_after_the_command(tmp_path
         for node in nodes:
             node.kill()
         for node in nodes:
-            shutil.rmtree(log_folder(node))
+            shutil.rmtree(log_folder(node), ignore_errors=True)  # the second of two nodes has none
         start(*nodes)
         until(lambda: all(map(has_stopped, nodes)), "stop", TIMEOUT)
         recover(nodes)
+        check_all_writes(nodes)
+
+
+def test_restarted_log_begins_without_a_node_that_fails_during_the_restart(tmp_path: Path) -> None:
+    with damaged_cluster(tmp_path, "cut") as named:
+        intact, damaged, behind = nodes = list(named.values())
+        start(damaged, behind)
+        wait_for_result((damaged, behind))
+        host, secret = damaged.settings["cluster"]["bind_addr"], damaged.settings["cluster"]["secret"]
+
+        async def begin_with_three_copies() -> None:
+            asking = Client(Membership(Member("tests", "")), secret.encode())
+            position = await ask_position(asking, Member("", host))
+            generation = Generation(number=1, first=position.applied + 1, seq=position.seq, copies=3)
+            await asking.ask(Member(position.id, host), "POST", "/log", asdict(generation))
+            asking.close()
+
+        asyncio.run(begin_with_three_copies())
+        until(lambda: Wire(behind).ask("GET", f"/bucket/{KEYS[-1]}").status == 200, "new log", TIMEOUT)
+        until(lambda: Wire(behind).ask("DELETE", "/bucket/missing").status == 204, "write", TIMEOUT)
+        start(intact)
         check_all_writes(nodes)
 
 

@@ -88,6 +88,19 @@ async def test_majority_waits_at_its_start_for_a_node_that_is_ahead(check: LogCh
     assert not await is_confirmed(check, log)
 
 
+async def test_node_applies_nothing_between_a_loss_and_the_next_majority(
+    check: LogCheck, log: KeptLog
+) -> None:
+    check.process_message("c", 9, has_passed=False)
+    assert not await is_confirmed(check, log)
+    applying = asyncio.create_task(check.passed())
+    check.process_message("c", 3, has_passed=False)
+    assert not await is_confirmed(check, log)
+    assert not applying.done()
+    check.process_message("c", 3, has_passed=True)
+    await applying
+
+
 async def test_result_from_before_the_loss_does_not_count(check: LogCheck, log: KeptLog) -> None:
     check.process_message("b", 9, has_passed=True)
     assert not await is_confirmed(check, log)

@@ -58,6 +58,9 @@ class LogCheck:
         """The reason why this node has failed the check. Empty if it has not, or has passed since."""
         self.is_witness = True
         """Whether this node counts for the majority. It does not if it has lost its database."""
+        self.has_seen_loss = False
+        """Another node is ahead of the log. Servers may then return entries of two different histories, so
+        this node applies none before the log is confirmed."""
         self._passed_connection: int | None = None
         self._confirmed_until = 0
         self._short_answers = 0
@@ -76,7 +79,7 @@ class LogCheck:
 
     async def passed(self) -> None:
         """Wait until this node may apply entries."""
-        while not self.has_passed:
+        while not self.has_passed or self.has_seen_loss:
             await self._next_check()
 
     async def confirmed(self) -> None:
@@ -99,7 +102,7 @@ class LogCheck:
     def reset(self) -> None:
         """Forget all results, because the log or the database was replaced."""
         self.doubt()
-        self.finding, self._short_answers = "", 0
+        self.finding, self._short_answers, self.has_seen_loss = "", 0, False
 
     def process_message(self, node: str, applied: int, *, has_passed: bool) -> None:
         """Note the result of another node."""
@@ -136,13 +139,16 @@ class LogCheck:
         if is_news:
             self._report_pass()
         ahead = {node for node, report in reports.items() if report.applied > status.last}
-        if not self._was_confirmed and any(not reports[node].has_passed for node in ahead):
+        is_doubted = any(not reports[node].has_passed for node in ahead)
+        self.has_seen_loss |= is_doubted
+        if is_doubted and not self._was_confirmed:
             return  # a majority whose databases also lack these entries would lose them
         passed = {node for node, report in reports.items() if report.has_passed} - ahead
         if self.is_witness:
             passed.add(self._replica.name)
         if _is_majority(len(passed.intersection(status.keepers)), status):
             self._confirmed_until, self._was_confirmed = clock() + TRUST, True
+            self.has_seen_loss = False
 
     async def _contains(self, status: LogStatus, index: int, digest: str) -> bool:
         """Whether the log has this entry. If the entry is deleted, heartbeats compare the hashes later."""

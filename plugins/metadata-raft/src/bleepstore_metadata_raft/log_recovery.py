@@ -16,6 +16,8 @@ from pathlib import Path
 from time import monotonic
 from typing import Any
 
+from bleepstore.problems import Problems
+from bleepstore.sqlite.integrity import DAMAGED_METADATA
 from bleepstore.storage import StorageFault, Unavailable
 
 from bleepstore_metadata_raft.clock_check import clock
@@ -54,7 +56,7 @@ class LogPosition:
     applied: int
     in_service: bool
     has_failed: bool
-    """It has stopped for another reason than a damaged log, and cannot begin a new one."""
+    """It cannot begin a new log, because its database is damaged or it cannot apply entries."""
     is_ahead: bool
     """It has applied entries that the log lacks."""
     needs_new_log: bool
@@ -124,7 +126,7 @@ class LogRecovery:
             seq=writer.replica.seq,
             applied=writer.service.applied,
             in_service=writer.service.is_serving(clock()),
-            has_failed=writer.has_failed,
+            has_failed=writer.has_failed or bool(Problems(self._database.parent).recorded(DAMAGED_METADATA)),
             is_ahead=bool(writer.check.finding),
             needs_new_log=bool(self.reason) or self.lacks_source,
         )
@@ -187,6 +189,7 @@ class LogRecovery:
         elif not self.others_serve:
             ahead = (p.id for p in self._positions.values() if p.is_ahead and p.generation == generation)
             self._ahead = self._ahead or next(ahead, "")
+            writer.check.has_seen_loss |= bool(self._ahead)
         self.reason = (
             writer.check.finding
             or (self._ahead and OTHER_AHEAD.format(node=self._ahead))

@@ -20,6 +20,7 @@ from bleepstore.sqlite.integrity import find_damage, is_damage
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage import StorageFault, Unavailable
 
+from bleepstore_metadata_raft.cluster_status import ask_status
 from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.membership import Member
 
@@ -100,6 +101,7 @@ async def _fetch_any(
 
 
 async def _fetch(client: Client, member: Member, path: str, target: Path) -> None:
+    await ask_status(client, member)  # a node that hangs would hold this one up for COPY_TIMEOUT
     call = await client.call(member, "GET", path)
     call.timeout = COPY_TIMEOUT
     try:

@@ -49,6 +49,8 @@ PAUSE = 0.2
 """Seconds between two attempts to read the log."""
 OVERDUE = 3.0
 """Seconds after which a node asks the leader for an entry that other servers do not return."""
+GATHERING = 20.0
+"""Seconds after which a restarted log begins with two copies, if a third server is missing."""
 BATCH = 32
 """Maximum number of entries that are read together."""
 SERVER_SILENCE = 3_000_000_000
@@ -76,6 +78,7 @@ class NatsLog(Log):
         """
         self.generation = generation
         self._server = server
+        self._started = 0.0
         self._switching = asyncio.Lock()
         """Held while the server is stopped or started."""
         self._servers = servers
@@ -102,6 +105,7 @@ class NatsLog(Log):
         """Start the server, and start to connect."""
         if self._server is not None:
             await self._server.start()
+        self._started = time.monotonic()
         self._connection.start()
 
     @property
@@ -307,6 +311,12 @@ class NatsLog(Log):
                 await asyncio.sleep(min(missing, PAUSE))
                 is_open = missing < SILENCE
 
+    @property
+    def _first_copies(self) -> int:
+        """The maximum number of copies for a new stream. NATS needs a running server for each."""
+        is_late = self.generation.number and time.monotonic() > self._started + GATHERING
+        return min(self.generation.copies, 2) if is_late else self.generation.copies
+
     async def _open(self, after: int) -> None:
         """Create the log if it is missing. Raises LogTruncated if it begins after the next entry."""
         stream = self._jetstream()
@@ -318,7 +328,7 @@ class NatsLog(Log):
                     name=STREAM,
                     subjects=[SUBJECT],
                     storage=StorageType.FILE,
-                    num_replicas=min(self._copies, self.generation.copies),
+                    num_replicas=min(self._copies, self._first_copies),
                     first_seq=self.generation.first if self.generation.number else None,
                     duplicate_window=DUPLICATES,
                     allow_direct=True,

@@ -9,15 +9,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 
 from bleepstore.settings import Settings
-from bleepstore.storage import StorageFault
 from bleepstore.terminal import DONE, CommandFailed, print_result
 
 from bleepstore_metadata_raft.cli.cluster_client import POLL_INTERVAL, client_of, status_of
 from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus
 from bleepstore_metadata_raft.internal_http.client import Client
+from bleepstore_metadata_raft.internal_http.faults import OtherRelease
 from bleepstore_metadata_raft.log import Generation
 from bleepstore_metadata_raft.log_recovery import LogPosition, ask_position
-from bleepstore_metadata_raft.membership import Member
 
 SERVICE_TIMEOUT = 300.0
 """Seconds for which the command waits until the nodes have copied the database and are in service."""
@@ -57,7 +56,7 @@ async def _restart(settings: Settings, *, force: bool) -> None:
         for node, position in positions.items():
             role = "begins the new log" if node is source else f"copies the metadata of {source.id}"
             print_result(f"{node.id}: has {position.seq} changes up to entry {position.applied}, {role}")
-        await _wait_for_service(client, known, [n.id for n, p in positions.items() if not p.has_failed])
+        await _wait_for_service(client, nodes)
     print_result("the cluster accepts writes again")
 
 
@@ -79,9 +78,10 @@ def _answering(status: ClusterStatus, *, force: bool) -> Sequence[NodeStatus]:
 
 
 async def _position(client: Client, node: NodeStatus) -> LogPosition:
+    """Raises StorageFault."""
     try:
         return await ask_position(client, node.member)
-    except StorageFault as fault:
+    except OtherRelease as fault:
         raise CommandFailed(f"all nodes must run with this release: {fault}") from fault
 
 
@@ -103,14 +103,23 @@ def choose_source(positions: Mapping[NodeStatus, LogPosition]) -> NodeStatus:
     source = max(positions, key=progress)
     if positions[source].has_failed:
         raise CommandFailed(
-            f"{source.id}: has the most changes, but has failed: {source.refusal}; mend or stop it"
+            f"{source.id}: has the most changes, but has failed or is damaged; see `bleepstore status`"
         )
     return source
 
 
-async def _wait_for_service(client: Client, known: Sequence[Member], nodes: Sequence[str]) -> None:
+async def _wait_for_service(client: Client, nodes: Sequence[NodeStatus]) -> None:
+    """Wait until a node is in service, and each of the others is too or has failed."""
     end = time.monotonic() + SERVICE_TIMEOUT
-    while waiting := {*nodes} - {member.id for member in (await status_of(client, known)).serving}:
+    while True:
+        answers = await asyncio.gather(*(_position(client, node) for node in nodes), return_exceptions=True)
+        positions = [answer for answer in answers if isinstance(answer, LogPosition)]  # a node may be busy
+        waiting = {node.id for node in nodes} - {position.id for position in positions if position.in_service}
+        failed = [position.id for position in positions if position.has_failed]
+        if len(waiting) < len(nodes) and waiting.issubset(failed):
+            for node in sorted(waiting):
+                print_result(f"{node}: is not in service; `bleepstore status` names the remedy")
+            return
         if time.monotonic() > end:
             raise CommandFailed(
                 f"the new log has begun, but {', '.join(sorted(waiting))} did not enter service yet; "
