@@ -17,7 +17,7 @@ from bleepstore_metadata_raft.log import Generation
 from bleepstore_metadata_raft.log_recovery import ask_position
 from bleepstore_metadata_raft.membership import Member, Membership
 from cluster_nodes import Node, client, running, until
-from log_damage import block_sizes, cut_blocks, log_folder
+from log_damage import block_sizes, cut_blocks, flip_bit, log_folder
 from postgres_process import PostgresProcess
 from release_code import environment_of
 from shortened_log import (
@@ -82,7 +82,13 @@ def test_node_that_was_only_frozen_writes_nothing_to_the_short_log(tmp_path: Pat
         # Like any node out of service, it answers from its old metadata until it counts as cut off.
         until(lambda: Wire(behind).ask("GET", f"/bucket/{KEYS[-1]}").status == 503, "refusal")
         start(damaged)
-        wait_for_result((damaged, behind))
+        # These two may elect no leader at all. In any case they must accept no write.
+        until(
+            lambda: has_stopped(damaged) or "writes are refused" in damaged.log.read_text(),
+            "refusal",
+            TIMEOUT,
+        )
+        assert Wire(behind).ask("PUT", f"/bucket/{KEYS[-1]}", b"second", if_none_match="*").status == 503
         start(intact)
         recover(nodes)
         check_all_writes(nodes)
@@ -139,9 +145,30 @@ def test_restarted_log_begins_without_a_node_that_fails_during_the_restart(tmp_p
         check_all_writes(nodes)
 
 
+def test_forced_command_replaces_a_log_without_a_leader(tmp_path: Path) -> None:
+    with running(tmp_path, None) as nodes:
+        client(nodes[0]).create_bucket(Bucket="bucket")
+        fill(nodes[0])
+        for node in nodes:
+            node.stop()
+        for path in (path for node in nodes for path in log_folder(node).rglob("snap.*")):
+            flip_bit(path, path.stat().st_size // 2)
+        start(*nodes)
+        until(
+            lambda: all(node["version"] for node in nodes[0].status().get("nodes", [{"version": ""}])),
+            "answers",
+        )
+        code, text = restart_log(nodes[0])
+        assert (code, "use --force" in text) == (2, True), text
+        code, text = restart_log(nodes[0], "--force")
+        assert code == 0, text
+        check_all_writes(nodes)
+
+
 def test_command_names_the_node_of_an_earlier_release(tmp_path: Path) -> None:
-    with damaged_cluster(tmp_path, "cut", codes=[environment_of("d012972", tmp_path / "code")]) as named:
+    with damaged_cluster(tmp_path, "cut") as named:
         intact, damaged, behind = nodes = list(named.values())
+        intact.code = environment_of("d012972", tmp_path / "code")
         start(damaged, behind)
         wait_for_result((damaged, behind))
         start(intact)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
 
 from cluster_nodes import Node, client, running, until
 from log_damage import block_sizes, cut_blocks, flip_blocks
@@ -19,9 +18,11 @@ TIMEOUT = 120.0
 
 
 @contextmanager
-def damaged_cluster(folder: Path, damage: str, **settings: Any) -> Iterator[dict[str, Node]]:
+def damaged_cluster(folder: Path, damage: str) -> Iterator[dict[str, Node]]:
     """Stopped nodes by name. The node ``behind`` lacks all of :data:`KEYS`."""
-    with running(folder, None, **settings) as nodes:
+    with running(folder, None) as nodes:
+        # The leader stays intact: a server with cut files and a snapshot of its election elects no leader.
+        nodes.sort(key=lambda node: node.elected, reverse=True)
         intact, damaged, behind = nodes
         s3 = client(intact)
         s3.create_bucket(Bucket="bucket")

@@ -73,7 +73,8 @@ def _outage(engine: RaftEngine, writer: LogWriter) -> Iterator[Problem]:
     if writer.service.is_cut_off(clock()):
         remedy = (
             "Start the nodes that are down, and check the network. With `cluster.log: postgres`, check the "
-            "database. If most nodes are lost permanently, see `bleepstore cluster leave --help`."
+            "database. If most nodes are lost permanently, see `bleepstore cluster leave --help`. If all "
+            "nodes run and reach each other, see `bleepstore cluster restart-log --help`."
         )
         yield Problem(
             kind="log-unavailable",

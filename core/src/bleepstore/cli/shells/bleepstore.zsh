@@ -708,7 +708,7 @@ _shtab_bleepstore_cluster_remove_defaults_added=0
 _shtab_bleepstore_cluster_restart_log_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--force[continue if most, but not all nodes answer\; writes that only the other nodes have are lost]"
+  "--force[continue if only most nodes answer, or if the log elects no leader\; writes that are in the metadata of none of these nodes are lost]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
 )
 

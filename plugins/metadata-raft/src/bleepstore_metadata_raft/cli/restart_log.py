@@ -30,7 +30,10 @@ def configure(parser: ArgumentParser) -> None:
         "node with the most changes in its metadata begins a new log, and the other nodes copy its metadata. "
         "The command changes nothing while a node is in service."
     )
-    text = "continue if most, but not all nodes answer; writes that only the other nodes have are lost"
+    text = (
+        "continue if only most nodes answer, or if the log elects no leader; writes that are in the metadata "
+        "of none of these nodes are lost"
+    )
     parser.add_argument("--force", action="store_true", help=text)
 
 
@@ -45,7 +48,7 @@ async def _restart(settings: Settings, *, force: bool) -> None:
         status = await status_of(client, known)
         nodes = _answering(status, force=force)
         positions = {node: await _position(client, node) for node in nodes}
-        source = choose_source(positions)
+        source = choose_source(positions, force=force)
         generation = Generation(
             number=1 + max(position.generation for position in positions.values()),
             first=1 + max((status.log or {}).get("last", 0), *(p.applied for p in positions.values())),
@@ -85,15 +88,18 @@ async def _position(client: Client, node: NodeStatus) -> LogPosition:
         raise CommandFailed(f"all nodes must run with this release: {fault}") from fault
 
 
-def choose_source(positions: Mapping[NodeStatus, LogPosition]) -> NodeStatus:
+def choose_source(positions: Mapping[NodeStatus, LogPosition], *, force: bool) -> NodeStatus:
     """The node with the most advanced database. Raises CommandFailed if the log must not be replaced."""
     if serving := [position.id for position in positions.values() if position.in_service]:
         raise CommandFailed(
             f"the log works, and these nodes are in service: {', '.join(serving)}; `bleepstore status` names "
             "the remedy for the others"
         )
-    if not any(position.needs_new_log for position in positions.values()):
-        raise CommandFailed("no node has found that the log lacks entries; see `bleepstore status`")
+    if not force and not any(position.needs_new_log for position in positions.values()):
+        raise CommandFailed(
+            "no node has found that the log lacks entries; if all nodes have run for minutes and the log has "
+            "no leader, use --force"
+        )
 
     def progress(node: NodeStatus) -> tuple[int, int, bool, int]:
         # Heartbeats also have indexes, so the number of changes comes first.
