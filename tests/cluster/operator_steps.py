@@ -24,7 +24,9 @@ def command(node: Node, *words: object) -> CompletedProcess[str]:
     """Run ``bleepstore WORDS`` on the machine of a node, with its configuration."""
     environ = {name: value for name, value in environment().items() if not name.startswith("AWS_")}
     prelude = node.machine.entering if node.machine else ""
-    return run_command(*words, "--config", node.configure(), env=environ, timeout=TIMEOUT, prelude=prelude)
+    # Not ``configure()``, which would write the file while a starting node reads it.
+    configuration = node.directory / "bleepstore.yaml"
+    return run_command(*words, "--config", configuration, env=environ, timeout=TIMEOUT, prelude=prelude)
 
 
 def cluster_action(scene: Scene, *words: str) -> CompletedProcess[str]:
@@ -39,6 +41,8 @@ def repeat_action(scene: Scene, *words: str) -> None:
 
 def wait_until_safe(scene: Scene) -> None:
     """Wait until ``bleepstore status`` exits with 0. Raises AssertionError."""
+    for member in scene.nodes:  # a node that a fault has restarted has a new port
+        member.wait_until_ready()
     node = scene.nodes[0]
     _repeat(lambda: command(node, "status", "--endpoint", node.url))
 
@@ -56,8 +60,6 @@ def follow_remedies(scene: Scene) -> None:
         return result
 
     _repeat(check_and_mend)
-    for node in scene.nodes:
-        node.wait_until_ready()
     wait_until_safe(scene)
 
 
