@@ -12,6 +12,7 @@ Each seed is one damage of ``sample_store``. Every second salvage gets the backu
 from __future__ import annotations
 
 import argparse
+import contextlib
 import hashlib
 import json
 import os
@@ -102,12 +103,11 @@ class Damages:
         return [f"seed {seed}, {kind} ({place}): {failure}" for failure in failures]
 
     def _scrub(self, damaged: Path, kind: str) -> Iterator[str]:
-        try:
+        is_whole = is_same = False
+        with contextlib.suppress(sqlite3.Error, UnicodeDecodeError):
             with opened(damaged / "metadata.db") as database:
                 is_whole = database.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
             is_same = is_whole and all_rows(damaged / "metadata.db") == self._rows
-        except (sqlite3.Error, UnicodeDecodeError):
-            is_whole = is_same = False
         done = run_command("scrub", damaged, "--config", self._sample.config)
         if "Traceback" in done.stderr:
             yield f"scrub crashed: {done.stderr[-300:]}"
