@@ -41,7 +41,7 @@ def server(consumer) -> Iterator[Server]:
 
 def client_of(server: Server):
     with server.environment():
-        return boto3.client("s3")
+        return boto3.Session().client("s3")
 
 
 def follow(client, bucket: str) -> None:

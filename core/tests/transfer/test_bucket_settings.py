@@ -27,7 +27,8 @@ def s3(shared_server, monkeypatch):
     for name, value in (("ACCESS_KEY_ID", "bleepstore"), ("SECRET_ACCESS_KEY", "bleepstore-secret")):
         monkeypatch.setenv(f"AWS_{name}", value)
     monkeypatch.delenv("AWS_PROFILE", raising=False)
-    client = boto3.client(
+    # Not the default session, which keeps the keys that an earlier test has found.
+    client = boto3.Session().client(
         "s3", endpoint_url=f"http://127.0.0.1:{shared_server.port}", region_name="us-east-1"
     )
     yield client
@@ -104,7 +105,7 @@ def test_different_setting_is_replaced_only_with_overwrite(run, place, s3, bucke
 
 def test_refused_setting_is_a_finding_and_the_others_are_copied(run, place, s3, bucket):
     owner = s3.get_bucket_acl(Bucket=bucket)["Owner"]["ID"]
-    iam = boto3.client("iam", endpoint_url=s3.meta.endpoint_url, region_name="us-east-1")
+    iam = boto3.Session().client("iam", endpoint_url=s3.meta.endpoint_url, region_name="us-east-1")
     user = iam.create_user(UserName=f"{bucket}-{owner[:4]}")["User"]["Arn"]
     iam.close()
     s3.put_bucket_policy(Bucket=bucket, Policy=policy(bucket, Principal={"AWS": user}))

@@ -39,7 +39,7 @@ def url(shared_server, monkeypatch) -> Iterator[str]:
 
 
 def client_of(url: str) -> Any:
-    return boto3.client(
+    return boto3.Session().client(
         "s3", endpoint_url=url, region_name="us-east-1", config=Config(s3={"addressing_style": "path"})
     )
 
