@@ -36,6 +36,8 @@ def test_nodes_with_short_log_stop_until_the_command_restarts_it(tmp_path: Path)
         code, text = restart_log(behind)
         assert code == 0, text
         check_all_writes([intact, damaged, behind])
+        kept = [any(node.directory.rglob("metadata.db-replaced")) for node in (intact, damaged, behind)]
+        assert (sum(kept), kept[2]) == (2, True)
         wait_until_mended(behind)
         code, text = restart_log(behind)
         assert (code, "the log works" in text) == (2, True), text

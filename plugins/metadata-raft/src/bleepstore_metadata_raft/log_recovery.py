@@ -25,7 +25,7 @@ from bleepstore_metadata_raft.cluster_status import ANSWER_TIMEOUT
 from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.log import Generation, Log, LogUnavailable
 from bleepstore_metadata_raft.membership import Member
-from bleepstore_metadata_raft.metadata_copy import fetch_copy
+from bleepstore_metadata_raft.metadata_copy import fetch_copy, keep_replaced
 from bleepstore_metadata_raft.writer import LogWriter
 
 INTERVAL = 0.5
@@ -214,6 +214,7 @@ class LogRecovery:
             copy = await fetch_copy(self._client, sources, self._database, wait=False, of_new_log=True)
         async with follower.paused():
             if copy is not None:
+                await asyncio.to_thread(keep_replaced, self._database)
                 await follower.replace_database(copy)
             await self._renew_log()
 

@@ -51,6 +51,19 @@ def _copy(database: Path, target: Path) -> None:
         raise Unavailable(f"the metadata cannot be copied: {error}") from error
 
 
+def keep_replaced(database: Path) -> None:
+    """Keep a copy of a database that a new log replaces, because it may have writes of its own."""
+    partial, kept = _new_path(database), database.with_name(f"{database.name}-replaced")
+    try:
+        copy_database(database, partial)
+        partial.replace(kept)
+    except (sqlite3.Error, OSError) as error:
+        partial.unlink(missing_ok=True)
+        log.warning("the metadata of this node is replaced, and no copy can be kept: %s", error)
+    else:
+        log.warning("the metadata of this node is replaced; delete its copy %s if no write is missing", kept)
+
+
 async def read_copy(database: Path) -> AsyncIterator[bytes]:
     """Copy the database as it is now, and yield the bytes of the copy."""
     target = _new_path(database)
