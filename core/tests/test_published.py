@@ -114,7 +114,7 @@ def test_the_versions_section_names_what_is_published(api_snapshot, plugin_api):
 
 def test_the_kit_lets_plugins_import_what_is_published_and_no_more(api_snapshot):
     published = {name.partition(".")[0] for name in api_snapshot.PUBLISHED}
-    assert published | {"sqlite", *RENAMED} == PUBLISHED
+    assert published | {"sqlite", "backups", *RENAMED} == PUBLISHED
 
 
 @pytest.mark.parametrize("old", RENAMED)

@@ -32,7 +32,7 @@ from bleepstore.storage import StorageBackend
 PUBLISHED = {
     *("plugin", "hookspecs", "settings", "secret", "access", "exchange", "errors", "events", "terminal"),
     *("notifications", "kms", "shares", "problems", "certificate_expiry"),
-    *("client", "storage", "metadata", "objects", "sqlite", "testing", "pytest_plugin"),
+    *("client", "storage", "metadata", "objects", "sqlite", "backups", "testing", "pytest_plugin"),
     *RENAMED,
 }
 """The modules of the core that plugins may import, including old names of renamed modules."""
