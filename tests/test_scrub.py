@@ -312,7 +312,7 @@ def test_scrub_of_a_folder_without_a_store_creates_none(store: Store, tmp_path: 
     assert list((tmp_path / "objects").iterdir()) == []
 
 
-def test_damaged_metadata_is_one_line_and_code_2(store: Store) -> None:
+def test_damaged_metadata_is_a_finding_that_names_salvage(store: Store) -> None:
     database = sqlite3.connect(store.data / "metadata.db")
     query = "SELECT rootpage FROM sqlite_master WHERE name = 'current'"
     (page,) = database.execute(query).fetchone()
@@ -322,8 +322,8 @@ def test_damaged_metadata_is_one_line_and_code_2(store: Store) -> None:
         file.seek((page - 1) * size)
         file.write(b"\xa5" * size)
     done = store.run("--trash", "--quarantine")
-    assert done.returncode == 2
-    assert re.fullmatch(r"bleepstore: the metadata cannot be read: .*malformed.*\n", done.stderr)
+    assert (done.returncode, done.stderr) == (1, "")
+    assert re.match(r"damaged metadata: .*bleepstore salvage", done.stdout)
     assert not (store.objects / "trash").exists()
 
 

@@ -37,6 +37,7 @@ async def services(tmp_path):
     engine = SqliteEngine(tmp_path / "metadata.db", durable=False, token="one")
     await engine.start()
     yield SimpleNamespace(
+        directory=tmp_path,
         metadata=engine,
         storage=MemoryBackend(),
         problems=Problems(tmp_path),
