@@ -39,9 +39,9 @@ def url(shared_server, monkeypatch) -> Iterator[str]:
 
 
 def client_of(url: str) -> Any:
-    return boto3.Session().client(
-        "s3", endpoint_url=url, region_name="us-east-1", config=Config(s3={"addressing_style": "path"})
-    )
+    keys = {name.lower(): value for name, value in PAIR.items()}
+    config = Config(s3={"addressing_style": "path"})
+    return boto3.client("s3", endpoint_url=url, region_name="us-east-1", config=config, **keys)
 
 
 @pytest.fixture
