@@ -115,8 +115,12 @@ class Checkpoints:
         self._due = 0
         """How often the writer still tries to checkpoint the rest. Readers of older states can prevent it."""
         self._failing = False
-        self._scarce = False
+        self._scarce = self._has_little_room()
         """Whether the disk has little free space."""
+        if self._scarce and self._growth() > 0:
+            # A killed server has left its log, and its reserve was deleted. Deletions must not fill that
+            # space with more log, or the database could never grow enough for a checkpoint.
+            self._fold(self._connection)
         self._news = threading.Event()
         self._ended = threading.Event()
         self._thread = threading.Thread(target=self._run, name="bleepstore-checkpoints", daemon=True)
