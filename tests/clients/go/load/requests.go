@@ -1,0 +1,192 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	random "math/rand/v2"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+var ctx = context.Background()
+
+// The shares are the defaults of `warp mixed`: 45 % GET, 30 % HEAD, 15 % PUT and 10 % DELETE.
+var mix = []string{
+	"put", "get", "head", "get", "head", "get", "put", "get", "head", "delete",
+	"get", "head", "get", "put", "get", "head", "get", "head", "get", "delete",
+}
+
+// Requests sends the requests of all clients. All objects have the same random content.
+type Requests struct {
+	core      *minio.Core
+	body      []byte
+	bodyHash  string
+	options   minio.PutObjectOptions
+	run       string      // part of new keys, so that a PUT never replaces an object
+	deletable chan string // keys that the mixed load has written
+}
+
+func prepare() (*Requests, error) {
+	if !slices.Contains([]string{"fill", "get", "head", "put", "mixed"}, *operation) {
+		return nil, fmt.Errorf("unknown operation %q, see -help", *operation)
+	}
+	address, err := url.Parse(*endpoint)
+	if err != nil {
+		return nil, err
+	}
+	secure := address.Scheme == "https"
+	r := &Requests{body: make([]byte, *size), run: rand.Text()[:8], deletable: make(chan string, 1<<16)}
+	rand.Read(r.body)
+	if err := r.chooseKind(secure); err != nil {
+		return nil, err
+	}
+	transport, err := newTransport()
+	if err != nil {
+		return nil, err
+	}
+	r.core, err = minio.NewCore(address.Host, &minio.Options{
+		Creds:           credentials.NewStaticV4(*accessKey, *secretKey, ""),
+		Secure:          secure,
+		Transport:       transport,
+		Region:          "us-east-1",
+		MaxRetries:      1,
+		TrailingHeaders: r.options.Checksum.IsSet(),
+		CustomSHA256:    chunkHashers(r.body),
+	})
+	if err == nil && *operation == "fill" {
+		if exists, _ := r.core.BucketExists(ctx, *bucket); !exists {
+			err = r.core.MakeBucket(ctx, *bucket, minio.MakeBucketOptions{})
+		}
+	}
+	return r, err
+}
+
+// chooseKind sets the options with which the SDK sends bodies as -kind says.
+func (r *Requests) chooseKind(secure bool) error {
+	switch *kind {
+	case "chunks", "chunks-trailer":
+		if secure && *operation != "get" && *operation != "head" {
+			return errors.New("minio-go signs chunks only over HTTP, choose another -kind")
+		}
+		if *kind == "chunks-trailer" {
+			r.options.Checksum = minio.ChecksumCRC32C
+		}
+	case "hash":
+		hash := sha256.Sum256(r.body)
+		r.bodyHash = hex.EncodeToString(hash[:])
+		r.options.DisableContentSha256 = true
+		r.options.UserMetadata = map[string]string{minio.ChecksumCRC32.Key(): minio.ChecksumCRC32.ChecksumBytes(r.body).Encoded()}
+	case "trailer":
+		r.options.DisableContentSha256 = true
+		r.options.Checksum = minio.ChecksumCRC32
+	case "unsigned":
+		r.options.DisableContentSha256 = true
+	default:
+		return fmt.Errorf("unknown kind %q, see -help", *kind)
+	}
+	return nil
+}
+
+// newTransport returns a transport for HTTP/1.1 that keeps one connection for each client.
+func newTransport() (*http.Transport, error) {
+	transport := &http.Transport{
+		MaxConnsPerHost:       *clients,
+		MaxIdleConnsPerHost:   *clients,
+		DisableCompression:    true,
+		ResponseHeaderTimeout: 30 * time.Second,
+		TLSHandshakeTimeout:   30 * time.Second,
+	}
+	if *certificate != "" {
+		text, err := os.ReadFile(*certificate)
+		if err != nil {
+			return nil, err
+		}
+		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
+		transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(text)
+	}
+	return transport, nil
+}
+
+// send sends one request, checks the reply, and returns the length of its body.
+func (r *Requests) send(number int64, buffer []byte) (int64, error) {
+	name := *operation
+	if name == "mixed" {
+		name = mix[number%int64(len(mix))]
+	}
+	switch name {
+	case "fill":
+		return 0, r.put(filledKey(number))
+	case "get":
+		return r.get(filledKey(random.Int64N(*objects)), buffer)
+	case "head":
+		info, err := r.core.StatObject(ctx, *bucket, filledKey(random.Int64N(*objects)), minio.StatObjectOptions{})
+		if err != nil {
+			return 0, err
+		}
+		return 0, checkLength(info.Size)
+	case "delete":
+		select {
+		case key := <-r.deletable:
+			return 0, r.core.RemoveObject(ctx, *bucket, key, minio.RemoveObjectOptions{})
+		default: // The first PUTs are not complete, so this request becomes another one.
+		}
+	}
+	key := fmt.Sprintf("%s/%d/new-%s/%07d", *prefix, *size, r.run, number)
+	err := r.put(key)
+	if err == nil && *operation == "mixed" {
+		select {
+		case r.deletable <- key:
+		default:
+		}
+	}
+	return 0, err
+}
+
+func (r *Requests) put(key string) error {
+	info, err := r.core.PutObject(ctx, *bucket, key, bytes.NewReader(r.body), *size, "", r.bodyHash, r.options)
+	if err == nil && info.ETag == "" {
+		return errors.New("the reply to a PUT has no ETag")
+	}
+	return err
+}
+
+func (r *Requests) get(key string, buffer []byte) (int64, error) {
+	body, _, _, err := r.core.GetObject(ctx, *bucket, key, minio.GetObjectOptions{})
+	if err != nil {
+		return 0, err
+	}
+	defer body.Close()
+	var received int64
+	for err == nil {
+		var count int
+		count, err = body.Read(buffer)
+		received += int64(count)
+	}
+	if err != io.EOF {
+		return 0, err
+	}
+	return received, checkLength(received)
+}
+
+func filledKey(number int64) string { return fmt.Sprintf("%s/%d/%07d", *prefix, *size, number) }
+
+func checkLength(length int64) error {
+	if length != *size {
+		return fmt.Errorf("the object has %d bytes instead of %d", length, *size)
+	}
+	return nil
+}
