@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from bleepstore.auth import sigv4
+from bleepstore.auth import signer_cache, sigv4
 from bleepstore.auth.sigv4 import SKEW
 from bleepstore.errors import S3Error
 from hypothesis import HealthCheck, given, settings
@@ -94,14 +94,33 @@ async def test_signer_cache_has_a_maximum_size(
     authenticator: Any, ask: Any, signed: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A client chooses the headers that it signs."""
-    monkeypatch.setattr(sigv4, "MAX_SIGNERS", 3)
+    monkeypatch.setattr(signer_cache, "MAX_BYTES", 6000)
     for n in range(10):
         headers = signed("GET", "/b/k", {f"x-amz-meta-{n}": "a"})
         assert await authenticator.authenticate(ask("GET", "/b/k", headers))
         assert 0 < len(authenticator._signers) <= 3
     known = dict(authenticator._signers)
-    headers = signed("GET", "/b/k", {"x-amz-meta-" + "a" * sigv4.MAX_CACHED_LENGTH: "a"})
+    headers = signed("GET", "/b/k", {"x-amz-meta-" + "a" * signer_cache.MAX_CACHED_LENGTH: "a"})
     assert await authenticator.authenticate(ask("GET", "/b/k", headers))
+    assert authenticator._signers == known
+
+
+async def test_wrong_signatures_do_not_change_the_cache(
+    authenticator: Any, ask: Any, signed: Any, presigned: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """An access key is not a secret: each presigned URL shows one."""
+    monkeypatch.setattr(signer_cache, "MAX_BYTES", 6000)
+    assert await authenticator.authenticate(ask("GET", "/b/k", signed("GET", "/b/k")))
+    known, key = dict(authenticator._signers), ("second", "wrong")
+    for n in range(10):
+        headers = signed("GET", "/b/k", {f"x-amz-meta-{n}": "a"}, key=key)
+        target = presigned("GET", "/b/k", {f"h{n}": ""}, key=key)
+        for x in (ask("GET", "/b/k", headers), ask("GET", target, HOST)):
+            assert await verdict(authenticator, x) == "SignatureDoesNotMatch"
+    form = {"policy": "e30=", "x-amz-algorithm": "AWS4-HMAC-SHA256", "x-amz-date": "20130524T000000Z"}
+    form |= {"x-amz-credential": "second/20130524/us-east-1/s3/aws4_request", "x-amz-signature": "0"}
+    with pytest.raises(S3Error, match="SignatureDoesNotMatch"):
+        await authenticator.authenticate_form(ask("POST", "/b"), form)
     assert authenticator._signers == known
 
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from bleepstore.access import Accounts, Decision
 from bleepstore.auth.actions import OF_VERSIONS, POLICY, POLICY_ACTIONS, POLICY_USERS
 from bleepstore.auth.controls import ENFORCED, ownership, public_access
+from bleepstore.auth.policy_cache import PolicyCache
 from bleepstore.auth.required_actions import required_actions
 from bleepstore.exchange import Access, Authorizer
 
@@ -19,8 +20,6 @@ if TYPE_CHECKING:
     from bleepstore.auth.policy_language import Policy
     from bleepstore.metadata import BucketRecord
 
-MAX_POLICIES = 256
-"""Maximum number of compiled policies in the cache of a process."""
 _ABSTAIN = Decision.ABSTAIN  # read at every request: most buckets have no policy
 
 
@@ -29,7 +28,7 @@ class PolicyAuthorizer(Authorizer):
 
     def __init__(self, accounts: Accounts, *, acls: bool) -> None:
         self._accounts = accounts
-        self._policies: dict[tuple[int, bytes, tuple[str, ...]], Policy] = {}
+        self._policies = PolicyCache()
         self._acls = acls
 
     async def authorize(self, access: Access) -> Decision:
@@ -84,9 +83,7 @@ class PolicyAuthorizer(Authorizer):
 
             binding = await binding_of(metadata, bucket, document) if bindings else None
             policy = compile_policy(document, bucket.name, self._accounts, binding)
-            if len(known) >= MAX_POLICIES:
-                del known[next(iter(known))]
-            known[key] = policy
+            known.add(key, policy, document)
         return policy
 
     async def _obstacle(self, access: Access, bucket: BucketRecord, policy: Policy) -> str | None:

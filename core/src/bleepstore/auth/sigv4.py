@@ -18,6 +18,7 @@ from bleepstore.auth.canonical import ALGORITHM, UNSIGNED, sign, signing_key
 from bleepstore.auth.chunks import RunningSignature
 from bleepstore.auth.presigned_headers import customer_key_headers
 from bleepstore.auth.regions import CLASSIC_REGION
+from bleepstore.auth.signer_cache import SignerCache
 from bleepstore.auth.signers import find_signer
 from bleepstore.auth.sigv4_verification import Claim, Signer, verify
 from bleepstore.errors import S3Error, invalid_argument
@@ -39,10 +40,6 @@ STREAMING = frozenset(
 )
 _SIGNED_STREAMING = frozenset(name for name in STREAMING if "HMAC" in name)
 _HEX_DIGITS = "0123456789abcdefABCDEF"
-MAX_SIGNERS = 1024
-"""Maximum number of signers in the cache."""
-MAX_CACHED_LENGTH = 1024
-"""Maximum length of region and signed headers together, in characters, for a signer in the cache."""
 MAX_REPEATED_NAMES = 8
 """Repetitions in SignedHeaders. Each adds the whole value of a header to the canonical request."""
 _REQUIRED = ("X-Amz-Credential", "X-Amz-Date", "X-Amz-Expires", "X-Amz-SignedHeaders", "X-Amz-Signature")
@@ -61,7 +58,7 @@ class SignatureV4(Authenticator):
         self._accounts = accounts
         self._version_2 = version_2
         self._region = region
-        self._signers: dict[tuple[str, str], Signer] = {}
+        self._signers = SignerCache()
 
     async def authenticate(self, x: Exchange) -> Authentication | None:
         """Return who signed; ``None`` for an anonymous request. Raises S3Error."""
@@ -86,6 +83,8 @@ class SignatureV4(Authenticator):
         _check_signed(x, claim)
         plus_is_space = verify(x, claim)
         signer, chunks = claim.signer, None
+        if not signer.cached:
+            self._signers.add(signer)
         if claim.payload in _SIGNED_STREAMING:
             chunks = RunningSignature(signer.key, claim.date, signer.scope, claim.signature)
         return Authentication(
@@ -135,6 +134,8 @@ class SignatureV4(Authenticator):
                 StringToSign=fields["policy"],
                 SignatureProvided=fields["x-amz-signature"][:256],
             )
+        if not signer.cached:
+            self._signers.add(signer)
         return signer.identity
 
     # --- the Authorization header -----------------------------------------------------------------
@@ -215,7 +216,7 @@ class SignatureV4(Authenticator):
         names, service = tuple(signed.split(";")), x.operation.service
         if len(names) - len(set(names)) > MAX_REPEATED_NAMES:
             raise fault("SignedHeaders repeats names of headers.")
-        signer = Signer(
+        return Signer(
             identity=identity,
             key=signing_key(secret.reveal(), day, region, service),
             day=day,
@@ -225,12 +226,6 @@ class SignatureV4(Authenticator):
             names=names,
             known=frozenset(names),
         )
-        # The service of a cached signer is not checked again, so only signers for S3 are cached.
-        if service == "s3" and len(signed) + len(region) < MAX_CACHED_LENGTH:
-            if len(self._signers) >= MAX_SIGNERS:
-                self._signers.clear()
-            self._signers[credential, signed] = signer
-        return signer
 
 
 def _read_credential(credential: str, expected: str, fault: Callable[..., S3Error]) -> tuple[str, str, str]:

@@ -46,6 +46,7 @@ class Signer:
     names: tuple[str, ...]
     known: frozenset[str]
     """``names`` as a set."""
+    cached: bool = False
 
 
 @dataclass(slots=True)

@@ -16,7 +16,7 @@ from bleepstore.problems import Problem
 from bleepstore.secret import Secret
 
 if TYPE_CHECKING:
-    from bleepstore.auth.iam_records import Entity, UserRecord
+    from bleepstore.auth.iam_records import Entity, GroupRecord, UserRecord
 
 DAY = 86_400_000
 """Milliseconds."""
@@ -45,6 +45,8 @@ class StoredUsers:
         self._writes: set[asyncio.Task[None]] = set()
         self._without_key = IamCache[frozenset[str], Sequence[str]]()
         """The users who cannot sign, by the names of the keys in the file."""
+        self._group_documents: dict[str, str] = {}
+        """The name of each group's document by the id of the group, when all groups were last read."""
 
     async def credentials(self, access_key: str) -> tuple[User, Secret] | None:
         # Imported here: most servers have no users.
@@ -84,13 +86,9 @@ class StoredUsers:
 
     async def _policies(self, user: UserRecord) -> tuple[PolicyText, ...]:
         """The policies of a user and its groups, both inline and managed."""
-        from bleepstore.auth.iam_records import GroupRecord, all_of
-
         holders: list[Entity] = [user]
         if user.groups:
-            holders += [
-                group async for group in all_of(GroupRecord, self._metadata) if group.id in user.groups
-            ]
+            holders += await self._groups(set(user.groups))
         texts = [
             PolicyText(f"policy {name} of {holder.kind} {holder.name}", document)
             for holder in holders
@@ -102,6 +100,24 @@ class StoredUsers:
             managed = [await attached_policy(item, self._metadata) for item in attached]
             texts += [text for text in managed if text is not None]
         return tuple(texts)
+
+    async def _groups(self, ids: set[str]) -> list[GroupRecord]:
+        """The groups with these ids, sorted by name. Reads all groups only if one is new or renamed."""
+        from bleepstore.auth.iam_records import GroupRecord, all_of
+
+        groups = []
+        for name in sorted({self._group_documents[id_] for id_ in ids if id_ in self._group_documents}):
+            if (document := await self._metadata.iam_document(name)) is not None:
+                groups.append(GroupRecord.load(document.body))
+        if {group.id for group in groups} == ids:
+            return groups
+        groups, documents = [], {}
+        async for group in all_of(GroupRecord, self._metadata):
+            documents[group.id] = group.document(group.name)
+            if group.id in ids:
+                groups.append(group)
+        self._group_documents = documents
+        return groups
 
     async def unable_to_sign(self) -> str | None:
         """A log line with the users who cannot sign, because the key file lacks their key."""

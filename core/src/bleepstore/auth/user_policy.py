@@ -6,12 +6,12 @@ Authority: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_e
 from __future__ import annotations
 
 import re
-from functools import lru_cache
 from typing import Any
 
 from bleepstore.access import Decision, PolicyText, User
 from bleepstore.auth.actions import ARN
 from bleepstore.auth.condition_keys import KEYS
+from bleepstore.auth.policy_cache import PolicyCache
 from bleepstore.auth.policy_conditions import MISMATCH, Subject
 from bleepstore.auth.policy_language import (
     EVERYONE,
@@ -32,6 +32,7 @@ SERVICES = frozenset({"*", "s3", "iam", "sts", "bleepstore"})
 _ACTION = re.compile(r"\*|[a-zA-Z0-9-]+:[a-zA-Z0-9*?]+")
 _RESOURCE = re.compile(r"\*|arn:[^:]*:[^:]*:[^:]*:[^:]*:.+", re.DOTALL)
 _USER_NAME = re.compile(r"\$\{aws:username\}", re.IGNORECASE)
+_compiled = PolicyCache()
 
 
 async def user_decision(access: Access, user: User, resource: str | None = None) -> Decision:
@@ -59,10 +60,23 @@ async def user_decision(access: Access, user: User, resource: str | None = None)
     return decision if limit is Decision.ALLOW else limit
 
 
-@lru_cache(maxsize=256)
 def _policy(texts: tuple[PolicyText, ...], name: str) -> Policy:
-    policies = [read_user_policy(text.document, name, text.origin) for text in texts]
-    return Policy(tuple(statement for policy in policies for statement in policy.statements))
+    """All these policies of a user as one."""
+    if len(texts) == 1:
+        return _cached_policy(texts[0], name)
+    statements: list[Statement] = []
+    for text in texts:
+        statements += _cached_policy(text, name).statements
+    return Policy(tuple(statements))
+
+
+def _cached_policy(text: PolicyText, name: str) -> Policy:
+    """A policy is compiled once for all users who have it, unless it contains the name of the user."""
+    policy = _compiled.get(text) or _compiled.get((text, name))
+    if policy is None:
+        policy = read_user_policy(text.document, name, text.origin)
+        _compiled.add((text, name) if _USER_NAME.search(text.document) else text, policy, text.document)
+    return policy
 
 
 def read_user_policy(document: str, name: str, origin: str = "") -> Policy:

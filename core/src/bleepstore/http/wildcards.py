@@ -28,6 +28,8 @@ LONG_TEXT = 1200
 """Length above which a text is searched by bits. The ARNs of objects are shorter."""
 LONG_PIECE = 256
 """A literal piece of more characters is always found by a regular expression. A policy has few of them."""
+MAX_CACHED_LENGTH = 128
+"""Maximum length of a pattern that :func:`wildcard` caches."""
 
 
 class Wildcard:
@@ -51,6 +53,13 @@ class Wildcard:
     def fixed(self) -> bool:
         """Whether the pattern has no wildcards, and so matches only one text."""
         return self._last is None and "?" not in self.text
+
+    def memory(self) -> int:
+        """An estimate in bytes, with the regular expressions that later matches compile."""
+        size = 400 + 2 * len(self.text)
+        if self._middle or "?" in self.text:
+            size += 500 * (len(self._middle) + 1) + 20 * len(self.text) + 100 * self.text.count("*")
+        return size
 
     def matches(self, text: str) -> bool:
         """Whether the pattern matches the whole ``text``."""
@@ -199,7 +208,9 @@ class Names:
         return places & self._gaps
 
 
-@lru_cache(maxsize=1024)
+_cached_wildcard = lru_cache(maxsize=1024)(Wildcard)
+
+
 def wildcard(text: str) -> Wildcard:
-    """The compiled pattern of a text."""
-    return Wildcard(text)
+    """The compiled pattern of a text. Policies share short patterns, such as the names of actions."""
+    return _cached_wildcard(text) if len(text) <= MAX_CACHED_LENGTH else Wildcard(text)

@@ -87,8 +87,10 @@ INTENTS = f"SELECT {INTENT_COLUMNS} FROM intents i JOIN buckets b ON b.id = i.bu
 _BUCKET_WIDTH = len(BUCKET_COLUMNS.split(", "))
 _OBJECT_WIDTH = len(OBJECT_COLUMNS.split(", "))
 _INLINE = OBJECT_COLUMNS.split(", ").index("c.inline")
-MAX_BUCKETS = MOST_BUCKETS = 1024  # with its old name
-"""Maximum number of cached buckets."""
+MAX_BUCKETS = MOST_BUCKETS = 16_384  # with its old name
+"""Maximum number of cached buckets. Each user may have a bucket."""
+MAX_BUCKET_BYTES = 16 * 1024 * 1024
+"""Maximum size of the ACLs and the names of documents of all cached buckets."""
 
 
 class Reader:
@@ -99,6 +101,7 @@ class Reader:
         self._records_damage = records_damage
         self._horizon = horizon
         self._buckets: dict[str, BucketRecord] = {}
+        self._bucket_bytes = 0
         self._buckets_of = 0
         """The ``bucket_seq`` for which the cache is valid."""
         self.prefetcher = PagePrefetcher(path)
@@ -161,9 +164,11 @@ class Reader:
             row = self._one(_BUCKET, (name,))
             if row is None:
                 return None
-            if len(known) >= MAX_BUCKETS:
+            if not known or len(known) >= MAX_BUCKETS or self._bucket_bytes >= MAX_BUCKET_BYTES:
                 known.clear()
+                self._bucket_bytes = 0
             found = known[name] = bucket_record(row)
+            self._bucket_bytes += len(found.acl or b"") + 200 * len(found.documents)
         return found
 
     def bucket_document(self, bucket: int, name: str) -> bytes | None:
