@@ -9,7 +9,6 @@ from __future__ import annotations
 import importlib
 import sys
 from collections.abc import Sequence
-from importlib.abc import Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec
 from types import ModuleType
 
@@ -74,11 +73,16 @@ RENAMED = {
 }
 
 
-class RenamedModules(MetaPathFinder, Loader):
+class RenamedModules:
+    """A finder and loader. It does not inherit from ``importlib.abc``, which imports 20 modules."""
+
     def find_spec(
         self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        return ModuleSpec(fullname, self) if fullname in RENAMED else None
+        return ModuleSpec(fullname, self) if fullname in RENAMED else None  # type: ignore[arg-type]
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        return None
 
     def exec_module(self, module: ModuleType) -> None:
         # The import system returns what ``sys.modules`` holds after this call.

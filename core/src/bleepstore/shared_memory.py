@@ -21,7 +21,6 @@ import json
 import mmap
 import os
 import struct
-import tempfile
 import threading
 import zlib
 from collections.abc import Iterator
@@ -45,6 +44,8 @@ def create_file() -> int:
     if hasattr(os, "memfd_create"):
         file = os.memfd_create("bleepstore")
     else:
+        import tempfile
+
         with tempfile.TemporaryFile() as temporary:
             file = os.dup(temporary.fileno())
     os.ftruncate(file, PAGE)

@@ -7,11 +7,12 @@ which escape characters that start a line or control the terminal.
 from __future__ import annotations
 
 import contextlib
-import shutil
 import sys
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from itertools import pairwise
 from typing import Any, TextIO
+
+from bleepstore.terminal_size import terminal_width
 
 DONE, FOUND, FAILED, INTERRUPTED = 0, 1, 2, 130
 """Exit codes: success; the command found a problem; the command failed; Ctrl-C stopped it."""
@@ -128,7 +129,7 @@ class Line:
     def show(self, text: str) -> None:
         """Replace the progress line. The text is cut to one line, because a second line would remain."""
         if self.shown:
-            width = shutil.get_terminal_size().columns - 1
+            width = terminal_width() - 1
             _write(sys.stderr, f"\r{printable(text)[:width]}\x1b[K")
 
     def say(self, text: str) -> None:

@@ -10,12 +10,13 @@ import re
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from functools import cache
-from typing import Any, Protocol
+from typing import Any
 
 import pluggy
 
 from bleepstore import hookspecs
 from bleepstore.app.built_in_names import added_in, is_built_in
+from bleepstore.app.entry_points import PluginPoint, installed_plugins
 from bleepstore.app.hook_results import WrongContribution, one_line
 from bleepstore.app.name_claims import Claims
 from bleepstore.app.plugin_manager import Manager
@@ -31,25 +32,6 @@ OLD_NAMES = {
     "upkeep": ("upkeep", "access_log", "analytics", "inventory", "lifecycle"),
 }
 """Names in ``plugins.disabled`` of earlier releases, and the plugins that do their work now."""
-
-
-class PluginPoint(Protocol):
-    """The attributes of an entry point that are used here."""
-
-    @property
-    def name(self) -> str:
-        """The plugin's name."""
-
-    @property
-    def module(self) -> str:
-        """The module that contains it."""
-
-    @property
-    def dist(self) -> Any:
-        """The distribution that contains it, if known."""
-
-    def load(self) -> Any:
-        """Import the plugin."""
 
 
 class DiscoveryError(CommandFailed):
@@ -97,11 +79,7 @@ def discover(
     messages. Raises :class:`DiscoveryError` for the first plugin that cannot be used. With ``lenient`` the
     inventory has the reason instead, and the other plugins are imported.
     """
-    if found is None:
-        from importlib_metadata import entry_points  # a slow import, which callers with ``found`` do not need
-
-        found = entry_points(group=PROJECT)
-    points = sorted(found, key=_order)
+    points = sorted(installed_plugins() if found is None else found, key=_order)
     names = [point.name for point in points]
     full_names = [f"{_distribution(point)}:{point.name}" for point in points]
     aliases = [

@@ -12,13 +12,22 @@ import os
 import sys
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from functools import partial
 from importlib import import_module
 from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from bleepstore import __version__
-from bleepstore.terminal import DONE, FAILED, INTERRUPTED, CommandFailed, print_error, printable
+from bleepstore.terminal import (
+    DONE,
+    FAILED,
+    INTERRUPTED,
+    CommandFailed,
+    print_error,
+    printable,
+    terminal_width,
+)
 
 if TYPE_CHECKING:
     from bleepstore.plugin import CommandSpec
@@ -26,6 +35,11 @@ if TYPE_CHECKING:
 
 class Parser(argparse.ArgumentParser):
     """Escapes errors, because they can repeat arguments such as object names."""
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        # Without a width, argparse imports ``shutil`` for the first option.
+        options.setdefault("formatter_class", partial(argparse.HelpFormatter, width=terminal_width() - 2))
+        super().__init__(*arguments, **options)
 
     def error(self, message: str) -> NoReturn:
         super().error(printable(message))
@@ -112,25 +126,23 @@ def _has_command(specs: Sequence[CommandSpec], given: Sequence[str] | None) -> b
 
 def _feature_commands() -> Sequence[CommandSpec]:
     """They do not depend on the configuration, because they can be meant for another server."""
-    from importlib_metadata import entry_points
-
     from bleepstore.app.discovery import FEATURES
-    from bleepstore.plugin import PROJECT
+    from bleepstore.app.entry_points import installed_plugins
 
-    features = [point.load() for point in entry_points(group=PROJECT) if point.module.startswith(FEATURES)]
+    features = [point.load() for point in installed_plugins() if point.module.startswith(FEATURES)]
     return [spec for feature in features for spec in feature.commands]
 
 
 def _replacing_commands(given: Sequence[str] | None) -> Sequence[CommandSpec]:
     """The commands of earlier plugins that replace built-in ones, if ``given`` could mean one of them."""
     from bleepstore.app.built_in_names import added_in, is_built_in
-    from bleepstore.plugin import OLDEST_API_VERSION, PROJECT
+    from bleepstore.plugin import OLDEST_API_VERSION
 
     if given and given[0] not in ("-h", "--help") and added_in("command", given[0]) == OLDEST_API_VERSION:
         return ()
-    from importlib_metadata import entry_points
+    from bleepstore.app.entry_points import installed_plugins
 
-    if all(is_built_in(point.module) for point in entry_points(group=PROJECT)):
+    if all(is_built_in(point.module) for point in installed_plugins()):
         return ()
     from bleepstore.cli.options import discover_plugins
 

@@ -13,8 +13,6 @@ from dataclasses import field, replace
 from pathlib import Path
 from typing import Any
 
-import importlib_metadata
-
 from bleepstore.config.bucket_references import check_bucket_references
 from bleepstore.config.environment import FILE, PREFIX, is_of_kubernetes, variables
 from bleepstore.config.expansion import Expansion
@@ -259,6 +257,8 @@ def _check_choice(settings: Settings, at: KeyPath, names: Collection[str] | None
 
 
 def _how_to_install(name: str, package: str) -> str:
+    import importlib_metadata
+
     try:
         version = importlib_metadata.version(package)
     except importlib_metadata.PackageNotFoundError:

@@ -28,7 +28,6 @@ from bleepstore.server.autoscaler import Autoscaler
 from bleepstore.server.open_files import raise_limit
 from bleepstore.server.reaper import has_foreign_children, serve_in_child
 from bleepstore.server.sighup import HangUp
-from bleepstore.server.supervisor import Supervisor
 from bleepstore.server.worker_limits import MAX_PROCESSES, SERVER_EXIT_TIMEOUT, processors
 from bleepstore.settings import Settings
 from bleepstore.sqlite import directory_locks
@@ -67,6 +66,8 @@ def run(
         if workers == "auto" or workers == 1:
             serve = partial(_serve, settings, plugins, sockets, on_ready, hang_up, console)
             return serve_in_child(serve, (*sockets, *console)) if has_foreign_children() else serve()
+        from bleepstore.server.supervisor import Supervisor
+
         return Supervisor(workers, settings, plugins, sockets, on_ready, hang_up, console).run()
 
 

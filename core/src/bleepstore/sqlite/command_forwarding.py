@@ -25,7 +25,6 @@ import logging
 import os
 import socket
 import struct
-import tempfile
 from collections import deque
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -85,6 +84,8 @@ def _short(path: Path) -> Iterator[str]:
         finally:
             os.close(folder)
         return
+    import tempfile
+
     with tempfile.TemporaryDirectory(prefix="bleepstore") as place:  # macOS has no /proc/self/fd
         link = Path(place, "data")
         link.symlink_to(path.parent.absolute())

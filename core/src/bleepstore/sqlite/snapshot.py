@@ -10,9 +10,7 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import os
-import shutil
 import sqlite3
-import tempfile
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -61,6 +59,8 @@ class SnapshotEngine(SqliteReads):
 
     async def attach(self) -> bool:
         """Open the database for reading. Raises MetadataFailed if a server or a backup is writing to it."""
+        import tempfile  # each server imports this module, for ``why_read_only``
+
         try:
             self._hold()
             scratch = Path(self._open.enter_context(tempfile.TemporaryDirectory(prefix="bleepstore-")))
@@ -95,6 +95,8 @@ class SnapshotEngine(SqliteReads):
         log = self._path.with_name(f"{self._path.name}-wal")
         if not log.exists() or not log.stat().st_size:
             return self._path
+        import shutil
+
         copy = scratch / "metadata.db"
         shutil.copyfile(self._path, copy)
         shutil.copyfile(log, copy.with_name(f"{copy.name}-wal"))
