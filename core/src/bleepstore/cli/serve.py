@@ -26,6 +26,7 @@ from bleepstore.config.data_directory import local_objects, missing_database, no
 from bleepstore.config.loader import Configuration
 from bleepstore.config.setting_values import Place, bucket
 from bleepstore.server import logs
+from bleepstore.server.heap_trimmer import use_one_heap
 from bleepstore.server.sockets import bind_with_retries
 from bleepstore.server.startup import run as run_server
 from bleepstore.settings import Settings
@@ -61,6 +62,7 @@ def configure(parser: ArgumentParser) -> None:
 
 def run(options: Namespace) -> int:
     gc.disable()  # until the server is ready: objects from the start are not garbage
+    use_one_heap()
     given = {f"server.{name}": value for name in OPTIONS if (value := getattr(options, name)) is not None}
     if (console_address := options.console_address) is not None:
         given["console.enabled"] = console_address != "off"

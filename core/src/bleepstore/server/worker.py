@@ -12,7 +12,6 @@ import asyncio
 import contextlib
 import gc
 import os
-import pickle
 import signal
 import socket
 import subprocess
@@ -26,6 +25,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from bleepstore import settings as settings_module
 from bleepstore.app.discovery import Plugins, discover
 from bleepstore.server import logs
+from bleepstore.server.heap_trimmer import use_one_heap
 from bleepstore.server.rebalancer import POLL_INTERVAL, Rebalancer
 from bleepstore.settings import Settings
 from bleepstore.shared_memory import server_file
@@ -56,6 +56,8 @@ def start_worker(
     settings: Settings, digest: bytes, sockets: Sequence[socket.socket]
 ) -> subprocess.Popen[bytes]:
     """Start a worker on ``sockets``. Raises OSError or RuntimeError if no process, file or thread is free."""
+    import pickle  # most servers never start a worker
+
     descriptors = [listening.fileno() for listening in sockets]
     shared = [] if (memory := server_file()) is None else [memory]
     # A terminal sends SIGINT and SIGHUP to all processes. Block them until the worker has its handlers.
@@ -97,6 +99,9 @@ async def exit_when_idle(server: HttpServer) -> None:
 
 def main() -> int:
     gc.disable()  # as in ``cli.serve``
+    use_one_heap()
+    import pickle
+
     from bleepstore.server.http_server import run_loop, serve
 
     pipe = sys.stdin.buffer

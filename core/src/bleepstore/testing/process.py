@@ -22,8 +22,8 @@ gc.disable()  # until the server is ready: imports create no garbage
 
 from bleepstore import features  # noqa: E402
 from bleepstore.app.discovery import Plugins, discover  # noqa: E402
-from bleepstore.plugin import PROJECT  # noqa: E402
 from bleepstore.secret import Secret  # noqa: E402
+from bleepstore.server.heap_trimmer import use_one_heap  # noqa: E402
 from bleepstore.server.http_server import run_loop, serve  # noqa: E402
 from bleepstore.server.sockets import bind  # noqa: E402
 from bleepstore.settings import AuthSettings, MetadataSettings, ServerSettings, Settings  # noqa: E402
@@ -59,8 +59,7 @@ OF_TESTS = (
 
 def configured(file: Path) -> tuple[Settings, Plugins]:
     """Return the settings in a file and the installed plugins. Raises CommandFailed."""
-    from importlib_metadata import entry_points
-
+    from bleepstore.app.entry_points import installed_plugins
     from bleepstore.config.loader import Choices, disabled_plugins, load
 
     # The file can name variables. Those that would override it belong to other servers.
@@ -68,13 +67,14 @@ def configured(file: Path) -> tuple[Settings, Plugins]:
         name: text for name, text in os.environ.items() if not name.startswith(("BLEEPSTORE_", "MINIO_"))
     }
     disabled = disabled_plugins(file, environ)
-    found = (*entry_points(group=PROJECT), *OF_TESTS)
+    found = (*installed_plugins(), *OF_TESTS)
     plugins = discover(disabled.names, found, source=disabled.source)
     return load(file, environ=environ, choices=Choices.of(plugins.manager.hook)).settings, plugins
 
 
 def main(folder: str, access_key: str, secret_key: str) -> int:
     """Serve until standard input closes, and return the exit code."""
+    use_one_heap()
     sockets = bind("127.0.0.1", 0)
     # No older release will open this store, so the warning about its feature level would only be noise.
     logging.getLogger("bleepstore.sqlite").addFilter(lambda record: record.module != "feature_levels")
