@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping
 
 from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.exchange import Handler, Load, Operation
+from bleepstore.s3.lazy_handler import LazyHandler
 
 SERVICE, BUCKET, OBJECT = Scope.SERVICE, Scope.BUCKET, Scope.OBJECT
 READ, WRITE = AclRight.READ, AclRight.WRITE
@@ -29,13 +30,13 @@ def row(
     data: bool = False,
     copies: bool = False,
     per_key: bool = False,
-    handler: Handler | None = None,
+    handler: Handler | str | None = None,
     aliases: tuple[str, ...] = (),
 ) -> Operation:
     """Create a row. Without ``right``, only the owner is allowed. Without ``handler``, the reply is a 501.
 
     ``data``: the handler needs the inline bytes of the object. ``copies``: the request has a copy source,
-    which the client must be allowed to read.
+    which the client must be allowed to read. A ``handler`` can be the name of a :class:`LazyHandler`.
     """
     if right is SIGNED:
         on, loads = SERVICE, Load.NOTHING
@@ -53,7 +54,7 @@ def row(
         source=Permission(action="s3:GetObject", right=READ, on=OBJECT) if copies else None,
         per_key=per_key,
         loads=loads,
-        handler=handler,
+        handler=LazyHandler(handler) if isinstance(handler, str) else handler,
         aliases=aliases,
     )
 

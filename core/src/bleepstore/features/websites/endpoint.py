@@ -30,12 +30,13 @@ from bleepstore.s3.authorization import REQUESTER_PAYS, may
 from bleepstore.s3.endpoints import HostEndpoint
 from bleepstore.s3.error_replies import FAULTS, s3_error
 from bleepstore.s3.object import get
+from bleepstore.s3.table import READ_ROWS
 from bleepstore.xml.shapes import WebsiteConfiguration
 
 REDIRECT = "x-amz-website-redirect-location"
 NOT_READABLE = (403, 404)
 """Statuses that get the error document."""
-_READS = {row.method: row for row in get.ROWS}
+_READS = {row.method: row for row in READ_ROWS}
 _ANONYMOUS = Authentication(identity=ANONYMOUS)
 _SELECTING = ("range", "if-")
 """Headers that refer to the requested object, and not to a document that is read in its place."""

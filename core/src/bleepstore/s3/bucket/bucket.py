@@ -10,7 +10,6 @@ from bleepstore.auth.regions import CLASSIC_REGION, location_of, region_of
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.metadata.commands import DeleteBucket
 from bleepstore.s3.documents import XML_TYPE, document
-from bleepstore.s3.router import BUCKET, READ, row
 from bleepstore.xml.shapes import LocationConstraint
 
 
@@ -37,10 +36,3 @@ async def get_bucket_location(x: Exchange) -> Reply:
     """The region, or an empty element for us-east-1."""
     region = location_of(x.services.settings, x.loaded_bucket)
     return document(LocationConstraint(location_constraint=None if region == CLASSIC_REGION else region))
-
-
-ROWS = (
-    row("DeleteBucket", "DELETE", BUCKET, handler=delete_bucket),
-    row("HeadBucket", "HEAD", BUCKET, right=READ, action="ListBucket", handler=head_bucket),
-    row("GetBucketLocation", "GET", BUCKET, "location", handler=get_bucket_location),
-)

@@ -9,7 +9,6 @@ from bleepstore.auth.controls import acl_document, reject_disabled_acls, request
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.s3.bucket.configuration import put_bucket_document
 from bleepstore.s3.documents import document, read_body
-from bleepstore.s3.router import BUCKET, READ_ACP, WRITE_ACP, row
 
 
 async def get_bucket_acl(x: Exchange) -> Reply:
@@ -23,9 +22,3 @@ async def put_bucket_acl(x: Exchange) -> Reply:
     body = await read_body(x)
     await put_bucket_document(x, "acl", await requested_acl(x, body))
     return Reply()
-
-
-ROWS = (
-    row("GetBucketAcl", "GET", BUCKET, "acl", right=READ_ACP, handler=get_bucket_acl),
-    row("PutBucketAcl", "PUT", BUCKET, "acl", right=WRITE_ACP, handler=put_bucket_acl),
-)

@@ -31,7 +31,6 @@ from bleepstore.s3.bucket.namespace import check_namespace
 from bleepstore.s3.bucket.object_lock import documents_at_creation
 from bleepstore.s3.bucket.ownership import check_available
 from bleepstore.s3.documents import read_body
-from bleepstore.s3.router import BUCKET, SIGNED, row
 from bleepstore.s3.tags import bucket_tags
 from bleepstore.settings import Settings
 from bleepstore.xml.shapes import CreateBucketConfiguration
@@ -177,6 +176,3 @@ def _check_location(constraint: str | None, region: str) -> None:
         f"The {constraint or 'unspecified'} location constraint is incompatible for the region specific "
         "endpoint this request was sent to.",
     )
-
-
-ROWS = (row("CreateBucket", "PUT", BUCKET, right=SIGNED, handler=create_bucket),)

@@ -14,7 +14,6 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.s3.documents import document, read_body
-from bleepstore.s3.router import BUCKET, row
 from bleepstore.xml.shapes import PolicyStatus
 
 
@@ -90,6 +89,3 @@ async def get_bucket_policy_status(x: Exchange) -> Reply:
 
     policy = compile_policy(stored, x.loaded_bucket.name, x.services.accounts)
     return document(PolicyStatus(is_public=policy.public))
-
-
-ROWS = (row("GetBucketPolicyStatus", "GET", BUCKET, "policyStatus", handler=get_bucket_policy_status),)

@@ -19,7 +19,6 @@ from bleepstore.metadata import BucketRecord, Listing, MetadataEngine, MetadataU
 from bleepstore.s3.arguments import integer
 from bleepstore.s3.documents import document
 from bleepstore.s3.listing.paging import make_token, read_token
-from bleepstore.s3.router import SERVICE, SIGNED, row
 from bleepstore.xml.shapes import Bucket, ListAllMyBucketsResult, Owner
 
 MAX_BUCKETS = 10_000
@@ -68,6 +67,3 @@ async def _page(metadata: MetadataEngine, account: Account, **page: Any) -> List
         with suppress(MetadataUnavailable):  # some engines cannot list the buckets of all accounts
             return await metadata.all_buckets(**page)
     return await metadata.list_buckets(account.id, **page)
-
-
-ROWS = (row("ListBuckets", "GET", SERVICE, right=SIGNED, action="ListAllMyBuckets", handler=list_buckets),)

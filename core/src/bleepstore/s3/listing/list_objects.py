@@ -26,7 +26,6 @@ from bleepstore.s3.listing.paging import (
     page_size,
     read_token,
 )
-from bleepstore.s3.router import BUCKET, READ, row
 from bleepstore.xml import Fragment, escape, is_plain
 from bleepstore.xml.shapes import CommonPrefix, ListBucketResult, Object
 
@@ -158,17 +157,3 @@ def owner_writer(x: Exchange, *, owners: bool) -> Callable[[str], str]:
         return f"<Owner><ID>{escape(canonical_id)}</ID>{name}</Owner>"
 
     return write
-
-
-ROWS = (
-    row("ListObjects", "GET", BUCKET, right=READ, action="ListBucket", handler=list_objects),
-    row(
-        "ListObjectsV2",
-        "GET",
-        BUCKET,
-        "list-type=2",
-        right=READ,
-        action="ListBucket",
-        handler=list_objects_v2,
-    ),
-)

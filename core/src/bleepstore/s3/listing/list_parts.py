@@ -14,7 +14,6 @@ from bleepstore.s3.documents import document
 from bleepstore.s3.encryption_headers import key_of_upload
 from bleepstore.s3.lifecycle_headers import abort_headers
 from bleepstore.s3.listing.paging import SHORT_PAGE, initiator_element, owner_element, page_size
-from bleepstore.s3.router import OBJECT, WRITE, row
 from bleepstore.s3.upload.part import pending_upload
 from bleepstore.turns import next_turn
 from bleepstore.xml.shapes import ListPartsResult, Part
@@ -61,16 +60,3 @@ async def list_parts(x: Exchange) -> Reply:
     reply.headers |= metadata_headers(upload.properties.attributes.metadata)
     reply.headers |= await abort_headers(x, upload.created)
     return reply
-
-
-ROWS = (
-    row(
-        "ListParts",
-        "GET",
-        OBJECT,
-        "uploadId",
-        right=WRITE,
-        action="ListMultipartUploadParts",
-        handler=list_parts,
-    ),
-)

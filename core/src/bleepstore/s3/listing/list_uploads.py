@@ -10,7 +10,6 @@ from bleepstore.http.dates import iso_time
 from bleepstore.s3.documents import document
 from bleepstore.s3.listing.list_objects import common_prefixes
 from bleepstore.s3.listing.paging import at_its_turn, initiator_element, name_writer, owner_element, page_size
-from bleepstore.s3.router import BUCKET, READ, row
 from bleepstore.xml.shapes import ListMultipartUploadsResult, MultipartUpload
 
 
@@ -58,16 +57,3 @@ async def list_multipart_uploads(x: Exchange) -> Reply:
             encoding_type=query.get("encoding-type") or None,
         )
     )
-
-
-ROWS = (
-    row(
-        "ListMultipartUploads",
-        "GET",
-        BUCKET,
-        "uploads",
-        right=READ,
-        action="ListBucketMultipartUploads",
-        handler=list_multipart_uploads,
-    ),
-)

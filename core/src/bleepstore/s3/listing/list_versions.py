@@ -28,7 +28,6 @@ from bleepstore.s3.listing.list_objects import (
 )
 from bleepstore.s3.listing.paging import name_writer
 from bleepstore.s3.requested_version import is_version_id
-from bleepstore.s3.router import BUCKET, READ, row
 from bleepstore.xml import Fragment, escape
 from bleepstore.xml.shapes import ListVersionsResult, ObjectVersion
 
@@ -93,16 +92,3 @@ def _versions(x: Exchange, page: Listing[VersionEntry], write: Write) -> tuple[O
             f"<LastModified>{iso_time(entry.modified)}</LastModified>{owner(entry.owner)}</{name}>"
         )
     return cast(tuple[ObjectVersion, ...], Fragment("".join(written)))
-
-
-ROWS = (
-    row(
-        "ListObjectVersions",
-        "GET",
-        BUCKET,
-        "versions",
-        right=READ,
-        action="ListBucketVersions",
-        handler=list_object_versions,
-    ),
-)

@@ -27,7 +27,6 @@ from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.listing.paging import make_token, page_size, read_token
 from bleepstore.s3.lock_headers import bypasses
 from bleepstore.s3.object.object_changes import change_object
-from bleepstore.s3.router import OBJECT, row
 from bleepstore.s3.version_headers import VERSION_ID, read_version
 from bleepstore.xml.shapes import AnnotationEntry, ListObjectAnnotationsOutput, PutObjectAnnotationOutput
 
@@ -173,11 +172,3 @@ def _headers(x: Exchange, annotation: Annotation) -> dict[str, str]:
     if algorithm := encryption_headers(x, annotation.encryption).get(ALGORITHM):
         headers[ALGORITHM] = algorithm
     return headers
-
-
-ROWS = (
-    row("GetObjectAnnotation", "GET", OBJECT, "annotation", "annotationName", handler=get_object_annotation),
-    row("ListObjectAnnotations", "GET", OBJECT, "annotation", handler=list_object_annotations),
-    row("PutObjectAnnotation", "PUT", OBJECT, "annotation", handler=put_object_annotation),
-    row("DeleteObjectAnnotation", "DELETE", OBJECT, "annotation", handler=delete_object_annotation),
-)

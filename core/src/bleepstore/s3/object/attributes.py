@@ -17,7 +17,6 @@ from bleepstore.s3.checksum_headers import checksum_fields
 from bleepstore.s3.documents import document
 from bleepstore.s3.encryption_headers import key_of_read
 from bleepstore.s3.listing.paging import PAGE
-from bleepstore.s3.router import OBJECT, READ, row
 from bleepstore.s3.version_headers import read_version
 from bleepstore.storage import BlobMissing
 from bleepstore.xml.shapes import (
@@ -109,6 +108,3 @@ async def _parts(x: Exchange, record: ObjectRecord) -> GetObjectAttributesParts:
 def _number(x: Exchange, header: str, default: int) -> int:
     message = f"Provided {header} not an integer or within integer range"
     return integer(x.headers.get(header) or str(default), header, 0, MAX_INTEGER, message)
-
-
-ROWS = (row("GetObjectAttributes", "GET", OBJECT, "attributes", right=READ, handler=get_object_attributes),)

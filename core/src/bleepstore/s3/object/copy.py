@@ -38,7 +38,6 @@ from bleepstore.s3.encryption_headers import ALGORITHM, encryption_headers, requ
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.lock_headers import lock_from_headers
 from bleepstore.s3.object.put import reject_part_number
-from bleepstore.s3.router import OBJECT, WRITE, row
 from bleepstore.s3.tags import tag_pairs, tags_from_header
 from bleepstore.s3.version_headers import written_version
 from bleepstore.xml.shapes import CopyObjectResult
@@ -194,6 +193,3 @@ def _kind(attributes: Attributes) -> tuple[str, str | None, str | None, bool] | 
     if encryption is None:
         return None
     return encryption.algorithm, encryption.kms_key, encryption.salt, encryption.bucket_key
-
-
-ROWS = (row("CopyObject", "PUT", OBJECT, right=WRITE, action="PutObject", copies=True, handler=copy_object),)

@@ -31,7 +31,6 @@ from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.lock_headers import bypasses, wants_bypass
 from bleepstore.s3.replica_headers import REPLICATE_DELETE, requested_replica
 from bleepstore.s3.requested_version import check_version_id, version_id
-from bleepstore.s3.router import BUCKET, OBJECT, WRITE, row
 from bleepstore.s3.version_headers import DELETE_MARKER, VERSION_ID
 from bleepstore.storage import AccessRefused
 from bleepstore.turns import in_turns, next_turn
@@ -184,18 +183,3 @@ async def _delete(
 
 def _failed(entry: ObjectIdentifier, error: S3Error) -> Error:
     return Error(key=entry.key, version_id=entry.version_id, code=error.code, message=error.message)
-
-
-ROWS = (
-    row("DeleteObject", "DELETE", OBJECT, right=WRITE, handler=delete_object),
-    row(
-        "DeleteObjects",
-        "POST",
-        BUCKET,
-        "delete",
-        right=WRITE,
-        action="DeleteObject",
-        per_key=True,
-        handler=delete_objects,
-    ),
-)

@@ -25,7 +25,6 @@ from bleepstore.s3.encryption_headers import encryption_headers, key_of_read
 from bleepstore.s3.lifecycle_headers import expiration_headers
 from bleepstore.s3.lock_headers import is_locked, lock_headers
 from bleepstore.s3.replica_headers import status_header
-from bleepstore.s3.router import OBJECT, READ, row
 from bleepstore.s3.tags import tag_count
 from bleepstore.s3.upload.part import part_number
 from bleepstore.s3.version_headers import read_version
@@ -200,9 +199,3 @@ async def _part(x: Exchange, record: ObjectRecord, number: int, whole: _Selectio
     composite = whole.checksum is not None and whole.checksum.type == "COMPOSITE"
     checksum = replace(part.checksum, type="COMPOSITE") if part.checksum and composite else None
     return _Selection(Span(start, part.size), part.size > 0, checksum, record.parts)
-
-
-ROWS = (
-    row("GetObject", "GET", OBJECT, right=READ, data=True, handler=get_object),
-    row("HeadObject", "HEAD", OBJECT, right=READ, action="GetObject", handler=get_object),
-)

@@ -5,19 +5,15 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObjectLegalHol
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.metadata import ObjectRecord
 from bleepstore.metadata.commands import LockVersion
-from bleepstore.s3.authorization import SET_HOLD
 from bleepstore.s3.documents import document, read_document
 from bleepstore.s3.lock_headers import HOLDS
 from bleepstore.s3.object.object_changes import authorize_facts, change_object
 from bleepstore.s3.object.retention import check_bucket
 from bleepstore.s3.replica_headers import is_replicated_change
-from bleepstore.s3.router import OBJECT, row
 from bleepstore.xml.shapes import LegalHold
 
 
@@ -51,12 +47,3 @@ async def put_object_legal_hold(x: Exchange) -> Reply:
 
     await change_object(x, command)
     return Reply()
-
-
-ROWS = (
-    row("GetObjectLegalHold", "GET", OBJECT, "legal-hold", handler=get_object_legal_hold),
-    replace(
-        row("PutObjectLegalHold", "PUT", OBJECT, "legal-hold", handler=put_object_legal_hold),
-        permission=SET_HOLD,
-    ),
-)

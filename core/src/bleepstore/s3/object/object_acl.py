@@ -9,7 +9,6 @@ from bleepstore.auth.controls import acl_document, reject_disabled_acls, request
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.s3.documents import document, read_body
 from bleepstore.s3.object.object_changes import authorize_facts, put_object_document
-from bleepstore.s3.router import OBJECT, READ_ACP, WRITE_ACP, row
 
 
 async def get_object_acl(x: Exchange) -> Reply:
@@ -36,9 +35,3 @@ async def put_object_acl(x: Exchange) -> Reply:
 
     await put_object_document(x, "acl", allowed_acl)
     return Reply()
-
-
-ROWS = (
-    row("GetObjectAcl", "GET", OBJECT, "acl", right=READ_ACP, handler=get_object_acl),
-    row("PutObjectAcl", "PUT", OBJECT, "acl", right=WRITE_ACP, handler=put_object_acl),
-)

@@ -9,7 +9,6 @@ from bleepstore.auth.condition_keys import request_tag_facts
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.s3.documents import document, read_document
 from bleepstore.s3.object.object_changes import authorize_facts, put_object_document
-from bleepstore.s3.router import OBJECT, row
 from bleepstore.s3.tags import object_tags, tag_pairs, tagging
 from bleepstore.s3.version_headers import read_version
 from bleepstore.xml.shapes import Tagging
@@ -44,10 +43,3 @@ async def delete_object_tagging(x: Exchange) -> Reply:
 def _versioned(x: Exchange, reply: Reply) -> Reply:
     reply.headers |= read_version(x, x.loaded_object)
     return reply
-
-
-ROWS = (
-    row("GetObjectTagging", "GET", OBJECT, "tagging", handler=get_object_tagging),
-    row("PutObjectTagging", "PUT", OBJECT, "tagging", handler=put_object_tagging),
-    row("DeleteObjectTagging", "DELETE", OBJECT, "tagging", handler=delete_object_tagging),
-)

@@ -21,7 +21,6 @@ from bleepstore.objects.name_rules import check_key
 from bleepstore.s3.authorization import authorize, authorize_again
 from bleepstore.s3.documents import XML_TYPE, in_time
 from bleepstore.s3.object.put import put_object
-from bleepstore.s3.router import BUCKET, WRITE, row
 from bleepstore.s3.tags import object_tags
 from bleepstore.shares import ACCOUNT
 from bleepstore.xml.shapes import PostResponse, Tagging
@@ -151,6 +150,3 @@ def _reply(x: Exchange, reply: Reply, fields: dict[str, str]) -> Reply:
 
 
 # Key and signature are in the body, so the handler authorizes the request.
-ROWS = (
-    row("PostObject", "POST", BUCKET, right=WRITE, action="PutObject", per_key=True, handler=post_object),
-)

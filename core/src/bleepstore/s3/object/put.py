@@ -20,7 +20,6 @@ from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.lock_headers import lock_from_headers
 from bleepstore.s3.replica_headers import reject_existing_replica, requested_replica
 from bleepstore.s3.replica_protocol import REPLICA
-from bleepstore.s3.router import OBJECT, WRITE, row
 from bleepstore.s3.tags import tags_from_header
 from bleepstore.s3.version_headers import written_version
 
@@ -87,6 +86,3 @@ def reject_part_number(x: Exchange) -> None:
     if "partNumber" in x.query:
         message = "This operation does not accept partNumber without uploadId."
         raise invalid_argument(message, "partNumber", x.query["partNumber"])
-
-
-ROWS = (row("PutObject", "PUT", OBJECT, right=WRITE, handler=put_object),)

@@ -20,7 +20,6 @@ from bleepstore.metadata.rename_commands import SOURCE_HEADER, RenameCondition, 
 from bleepstore.s3.authorization import authorize_again
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.object.object_changes import MAX_ATTEMPTS
-from bleepstore.s3.router import OBJECT, WRITE, row
 from bleepstore.s3.version_headers import VERSION_ID
 
 TOKEN = "x-amz-client-token"  # noqa: S105 - the name of a header
@@ -128,10 +127,3 @@ def _condition(x: Exchange, prefix: str) -> RenameCondition:
         if_modified_since=seconds("if-modified-since"),
         if_unmodified_since=seconds("if-unmodified-since"),
     )
-
-
-ROWS = (
-    row(
-        "RenameObject", "PUT", OBJECT, "renameObject", right=WRITE, action="PutObject", handler=rename_object
-    ),
-)

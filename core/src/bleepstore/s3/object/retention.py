@@ -6,8 +6,6 @@ Whether a retention may be changed is decided in ``sqlite.apply.version_locks``.
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from bleepstore.auth.condition_keys import remaining_days
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
@@ -15,13 +13,11 @@ from bleepstore.http.dates import iso_time
 from bleepstore.metadata import ObjectRecord
 from bleepstore.metadata.commands import LockVersion
 from bleepstore.metadata.default_retention import MODES
-from bleepstore.s3.authorization import SET_RETENTION
 from bleepstore.s3.documents import document, read_document
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.lock_headers import bypasses, is_locked, retention_end
 from bleepstore.s3.object.object_changes import authorize_facts, change_object
 from bleepstore.s3.replica_headers import is_replicated_change
-from bleepstore.s3.router import OBJECT, row
 from bleepstore.xml.shapes import Retention
 
 
@@ -75,12 +71,3 @@ def check_bucket(x: Exchange) -> None:
     """Raises S3Error InvalidRequest if the bucket has no object lock."""
     if not is_locked(x):
         raise S3Error("InvalidRequest", "Bucket is missing Object Lock Configuration")
-
-
-ROWS = (
-    row("GetObjectRetention", "GET", OBJECT, "retention", handler=get_object_retention),
-    replace(
-        row("PutObjectRetention", "PUT", OBJECT, "retention", handler=put_object_retention),
-        permission=SET_RETENTION,
-    ),
-)

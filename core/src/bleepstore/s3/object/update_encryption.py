@@ -18,7 +18,6 @@ from bleepstore.s3.authorization import authorize_again
 from bleepstore.s3.documents import read_document
 from bleepstore.s3.encryption_headers import KMS_KEY
 from bleepstore.s3.object.object_changes import authorize_facts
-from bleepstore.s3.router import OBJECT, row
 from bleepstore.s3.slow_reply import keep_alive_until
 from bleepstore.xml.shapes import ObjectEncryption
 
@@ -83,6 +82,3 @@ async def _check_lock(x: Exchange, record: ObjectRecord) -> None:
     if lock is not None and (lock.hold or (lock.until or 0) > x.services.clock()):
         message = "The encryption type for the specified object can't be updated because that object is "
         raise S3Error("AccessDenied", f"{message}protected by S3 Object Lock.")
-
-
-ROWS = (row("UpdateObjectEncryption", "PUT", OBJECT, "encryption", handler=update_object_encryption),)

@@ -26,7 +26,6 @@ from bleepstore.s3.documents import document, read_body
 from bleepstore.s3.encryption_headers import encryption_headers, key_of_upload
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.replica_headers import requested_replica
-from bleepstore.s3.router import OBJECT, WRITE, row
 from bleepstore.s3.slow_reply import keep_alive_until
 from bleepstore.s3.upload.part import MAX_PARTS
 from bleepstore.s3.version_headers import written_version
@@ -217,16 +216,3 @@ async def _reply(x: Exchange, upload: UploadRecord, committed: Committed) -> Rep
     )
     reply.headers |= await written_version(x, committed, upload.properties.tags)
     return reply
-
-
-ROWS = (
-    row(
-        "CompleteMultipartUpload",
-        "POST",
-        OBJECT,
-        "uploadId",
-        right=WRITE,
-        action="PutObject",
-        handler=complete_multipart_upload,
-    ),
-)

@@ -17,7 +17,6 @@ from bleepstore.objects.store import DEFAULT_ALGORITHM, NewPart
 from bleepstore.s3.arguments import integer
 from bleepstore.s3.authorization import authorize_received, may_have_changed
 from bleepstore.s3.encryption_headers import encryption_headers, key_of_upload
-from bleepstore.s3.router import OBJECT, WRITE, row
 from bleepstore.storage import BlobMissing
 
 MAX_PARTS = 10_000
@@ -90,17 +89,3 @@ def _check_algorithm(x: Exchange, upload: UploadRecord) -> str:
             f"actual checksum Type: {declared.lower() if declared else 'null'}",
         )
     return expected
-
-
-ROWS = (
-    row(
-        "UploadPart",
-        "PUT",
-        OBJECT,
-        "uploadId",
-        "partNumber",
-        right=WRITE,
-        action="PutObject",
-        handler=upload_part,
-    ),
-)

@@ -17,7 +17,6 @@ from bleepstore.s3.checksum_headers import checksum_fields
 from bleepstore.s3.copy_operations import check_size, copy_reply, read_source, source_state
 from bleepstore.s3.documents import document
 from bleepstore.s3.encryption_headers import encryption_headers, key_of_upload
-from bleepstore.s3.router import OBJECT, WRITE, row
 from bleepstore.s3.upload.part import part_number, pending_upload
 from bleepstore.xml.shapes import CopyPartResult
 
@@ -63,18 +62,3 @@ async def _copy_part(x: Exchange, source: CopySource) -> Reply:
             e_tag=f'"{committed.etag}"', last_modified=iso_time(committed.modified), **checksum_fields(shown)
         )
     )
-
-
-ROWS = (
-    row(
-        "UploadPartCopy",
-        "PUT",
-        OBJECT,
-        "uploadId",
-        "partNumber",
-        right=WRITE,
-        action="PutObject",
-        copies=True,
-        handler=upload_part_copy,
-    ),
-)

@@ -20,7 +20,6 @@ from bleepstore.s3.encryption_headers import encryption_headers, requested_encry
 from bleepstore.s3.lifecycle_headers import abort_headers
 from bleepstore.s3.lock_headers import lock_from_headers
 from bleepstore.s3.replica_headers import reject_existing_replica
-from bleepstore.s3.router import OBJECT, WRITE, row
 from bleepstore.s3.tags import tags_from_header
 from bleepstore.s3.upload.part import pending_upload
 from bleepstore.xml.shapes import InitiateMultipartUploadResult
@@ -85,17 +84,3 @@ async def abort_multipart_upload(x: Exchange) -> Reply:
     command = AbortUpload(**x.services.stamp(), bucket=bucket.id, key=upload.key, upload=upload.id)
     await x.services.objects.abort_upload(bucket, upload, command)
     return Reply(status=204)
-
-
-ROWS = (
-    row(
-        "CreateMultipartUpload",
-        "POST",
-        OBJECT,
-        "uploads",
-        right=WRITE,
-        action="PutObject",
-        handler=create_multipart_upload,
-    ),
-    row("AbortMultipartUpload", "DELETE", OBJECT, "uploadId", right=WRITE, handler=abort_multipart_upload),
-)
