@@ -19,15 +19,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from bleepstore import __version__
-from bleepstore.terminal import (
-    DONE,
-    FAILED,
-    INTERRUPTED,
-    CommandFailed,
-    print_error,
-    printable,
-    terminal_width,
-)
+from bleepstore.terminal import DONE, FAILED, INTERRUPTED, CommandFailed, print_error, printable
+from bleepstore.terminal_size import terminal_width
 
 if TYPE_CHECKING:
     from bleepstore.plugin import CommandSpec
