@@ -11,14 +11,13 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-import uvicorn
 from bleepstore.exchange import Exchange, Reply, ReplyObserver, Services
 from bleepstore.http.connection_limit import Timeouts
-from bleepstore.http.protocol import server_options
+from bleepstore.http.protocol import HttpProtocol
 from bleepstore.http.request_body import RequestBody
+from bleepstore.http.server_state import ServerState
 from bleepstore.s3.entry import S3Entry
 from bleepstore.settings import Settings
-from uvicorn.server import ServerState
 
 Answer = Callable[[Exchange], Awaitable[Reply]]
 
@@ -86,25 +85,17 @@ def serve(request: pytest.FixtureRequest) -> Callable[..., AbstractAsyncContextM
         settings = settings or Settings()
         settings = replace(settings, server=replace(settings.server, http=request.param))
         entry = S3Entry(answer, services_of(settings), plain_routes, observers=observers)
-        options = server_options(settings, timeouts)
-        options["http"].entry = entry
-        config = uvicorn.Config(entry, log_config=None, **options)
-        config.load()
-        state = ServerState()
-        state.default_headers = [(b"date", b"Fri, 02 Jan 2026 03:04:05 GMT"), *config.encoded_headers]
+        state = ServerState(settings, timeouts)
+        state.app = state.entry = entry
+        state.renew_date(1_767_323_045_000)  # Fri, 02 Jan 2026 03:04:05 GMT
         loop = asyncio.get_running_loop()
-        server = await loop.create_server(
-            lambda: config.http_protocol_class(config=config, server_state=state, app_state={}),  # type: ignore
-            "127.0.0.1",
-            0,
-            ssl=certificate,
-        )
+        server = await loop.create_server(lambda: HttpProtocol(state), "127.0.0.1", 0, ssl=certificate)
         try:
             yield Wire(server.sockets[0].getsockname()[1], state, tls=certificate is not None)
         finally:
             server.close()
             for connection in list(state.connections):
-                connection.transport.abort()  # type: ignore[union-attr]
+                connection.transport.abort()
             while state.connections or state.tasks:
                 await asyncio.sleep(0)
 

@@ -140,8 +140,7 @@ async def test_budget_is_as_before_after_an_upload(serve: Any, end: str) -> None
     begun, ended = asyncio.Event(), asyncio.Event()
 
     async def store(x: Exchange) -> Reply:
-        (connection,) = wire.state.connections
-        budgets.append(connection.entry.budget)
+        budgets.append(wire.state.entry.budget)
         try:
             async for _ in x.body:
                 assert budgets[0].pieces > 0

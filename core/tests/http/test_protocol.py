@@ -363,7 +363,7 @@ async def test_a_surplus_connection_ends_with_its_next_reply_and_the_others_stay
     async with serve(echo) as wire, asyncio.timeout(60):
         one, other = [await asyncio.open_connection("127.0.0.1", wire.port) for _ in range(2)]
         assert b"Connection: close" not in await ask(*one)
-        type(next(iter(wire.state.connections))).surplus = 1
+        wire.state.surplus = 1
         assert b"Connection: close" in await ask(*one)
         assert await one[0].read() == b""
         assert b"Connection: close" not in await ask(*other)
@@ -382,7 +382,7 @@ async def test_an_idle_connection_is_closed_after_keep_alive(serve: Any) -> None
         writer.write(b"GET / HTTP/1.1\r\n" + HOST + b"\r\n")
         await reader.readuntil(b"GET / ")
         # Only now: before its request the connection is idle too.
-        next(iter(wire.state.connections)).timeout_keep_alive = 0
+        wire.state.keep_alive = 0
         assert await asyncio.wait_for(reader.read(), 60) == b""
         writer.close()
 

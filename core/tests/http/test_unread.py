@@ -42,7 +42,7 @@ async def test_clients_that_read_nothing_are_cut_and_one_that_reads_slowly_is_no
         writer.write(GET)
         await reader.readuntil(b"\r\n\r\n")
         (slow,) = wire.state.connections
-        replies = type(slow).unread_replies
+        replies = wire.state.unread_replies
         replies.limit = LIMIT
         received = 0
         for _ in range(CLIENTS):

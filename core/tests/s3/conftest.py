@@ -9,14 +9,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import uvicorn
 from bleepstore.access import Account, Authentication, Decision, Identity
 from bleepstore.auth.accounts import ConfiguredAccounts
 from bleepstore.auth.acl_authorizer import AclAuthorizer
 from bleepstore.auth.policy_authorizer import PolicyAuthorizer
 from bleepstore.exchange import Access, Authenticator, Authorizer, Exchange, Services
 from bleepstore.http.address import Addressing
-from bleepstore.http.protocol import server_options
+from bleepstore.http.protocol import HttpProtocol
+from bleepstore.http.server_state import ServerState
 from bleepstore.metadata.commands import CreateBucket
 from bleepstore.objects.encryption.keyring import Keyring
 from bleepstore.objects.encryption.object_keys import ObjectKeys
@@ -31,7 +31,6 @@ from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.storage import Blob, BlobReader, Buffer, Damaged, StagedBlob, StorageFault
 from bleepstore.testing.memory import MemoryBackend, MemoryReader, MemoryStaged
 from built_in_operations import ROWS
-from uvicorn.server import ServerState
 
 
 class Fragile(MemoryBackend):
@@ -235,15 +234,9 @@ async def house(
         pipeline = Pipeline(services, OperationTable(ROWS), addressing, control=S3Control(()).answer)
         nothing: Any = None
         entry = S3Entry(pipeline.answer, services, nothing, addressing=addressing)
-        config = uvicorn.Config(entry, log_config=None, **server_options(settings))
-        config.load()
-        state = ServerState()
-        state.default_headers = [(b"date", b"Fri, 02 Jan 2026 03:04:05 GMT"), *config.encoded_headers]
-        make: Any = config.http_protocol_class
-        make.entry = entry
-        server = await asyncio.get_running_loop().create_server(
-            lambda: make(config=config, server_state=state, app_state={}), "127.0.0.1", 0
-        )
+        state = ServerState(settings)
+        state.app = state.entry = entry
+        server = await asyncio.get_running_loop().create_server(lambda: HttpProtocol(state), "127.0.0.1", 0)
         house = House(services, engine, storage, entry, server.sockets[0].getsockname()[1])
         try:
             yield house
@@ -252,7 +245,7 @@ async def house(
             for writer in house.opened:
                 writer.close()
             for connection in list(state.connections):
-                connection.transport.abort()  # type: ignore[union-attr]
+                connection.transport.abort()
             async with asyncio.timeout(60):
                 while state.connections or state.tasks:
                     await asyncio.sleep(0)

@@ -210,6 +210,7 @@ def test_hanging_request_is_aborted_after_the_shutdown_grace(launch):
         assert server.end() == 0
         with contextlib.suppress(ConnectionResetError):
             assert connection.recv(1) == b""
+    assert "ERROR uvicorn.error: Cancel 1 running task(s), timeout graceful shutdown exceeded" in server.err
 
 
 def test_server_exits_within_25_seconds_after_sigterm():

@@ -11,7 +11,8 @@ from typing import Any
 from bleepstore.errors import S3Error
 from bleepstore.http.budget import BodyBudget
 from bleepstore.http.cycle import RequestCycle, Work
-from bleepstore.http.protocol import server_options
+from bleepstore.http.protocol import HttpProtocol
+from bleepstore.http.server_state import ServerState
 from bleepstore.settings import Settings
 from bleepstore.turns import MAX_TURN, in_turns
 
@@ -24,14 +25,16 @@ HEADER_BYTES = 64 * 1024
 
 
 class _Entry:
-    """Leaves all valid requests to the application."""
+    """Leaves all valid requests to the application. It renews the date, because no timer does so here."""
 
-    def __init__(self) -> None:
+    def __init__(self, state: ServerState) -> None:
+        self._state = state
         self.budget = BodyBudget(0)
 
     def work(
         self, raw_path: bytes, query: bytes, headers: Sequence[tuple[bytes, bytes]], client: str, scheme: str
     ) -> Work | None:
+        self._state.renew_date()
         return None
 
     def refusal(self, error: S3Error, raw_path: bytes, client: str, scheme: str) -> Work:
@@ -40,15 +43,25 @@ class _Entry:
             cycle.begin(error.status, b"Content-Type: text/plain; charset=utf-8\r\n", len(text))
             await cycle.end(text)
 
+        self._state.renew_date()
         return refuse
 
 
 def page_options(settings: Settings) -> dict[str, Any]:
     """Arguments for ``uvicorn.Config``. The application's ``receive`` raises S3Error for a broken body."""
-    options = server_options(settings)
-    attributes = {
-        "entry": _Entry(),
-        "header_bytes": HEADER_BYTES,
-        "eof_received": lambda _: None,  # a browser that closes its side has left
-    }
-    return {**options, "http": type("PageProtocol", (options["http"],), attributes), "headers": []}
+    state = ServerState(settings, name=None)
+    state.entry = _Entry(state)
+    state.header_bytes = HEADER_BYTES
+
+    class PageProtocol(HttpProtocol):
+        """A connection that uvicorn's server creates, and drains when it stops."""
+
+        def __init__(self, config: Any, server_state: Any, **_: Any) -> None:
+            state.app = config.loaded_app
+            state.connections, state.tasks = server_state.connections, server_state.tasks
+            super().__init__(state)
+
+        def eof_received(self) -> None:
+            """A browser that closes its side has left."""
+
+    return {"http": PageProtocol, "ws": "none", "proxy_headers": False, "access_log": False}

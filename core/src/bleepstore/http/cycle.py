@@ -19,9 +19,6 @@ from collections.abc import Awaitable, Callable, MutableMapping
 from http import HTTPStatus
 from typing import Any, Protocol, TypeAlias
 
-from uvicorn.protocols.utils import get_remote_addr
-from uvicorn.server import ServerState
-
 from bleepstore.errors import S3Error
 from bleepstore.http.receiver import MIN_IN_PLACE, PieceMemory, Receiver
 from bleepstore.http.standstill import Standstill
@@ -52,6 +49,9 @@ MAX_PIECES = 1024
 SAFE_METHODS = frozenset(("GET", "HEAD", "OPTIONS"))
 _STATUS_LINES = {s.value: f"HTTP/1.1 {s.value} {s.phrase}\r\n".encode() for s in HTTPStatus}
 
+log = logging.getLogger("uvicorn.error")
+"""The logger of connections. The name is from releases that ran on uvicorn: operators may filter on it."""
+
 
 class ClientGone(OSError):
     """The client closed the connection before the reply was complete."""
@@ -62,16 +62,25 @@ class ReplyBroken(Exception):
     client notices that the reply is incomplete."""
 
 
+class SharedState(Protocol):
+    """The attributes of ``server_state.ServerState`` that a cycle uses."""
+
+    common_headers: bytes
+    standstill: Standstill | None
+
+
 class Connection(Protocol):
     """The attributes of a connection that a cycle uses."""
 
     transport: asyncio.Transport
     flow: Flow
     receiver: Receiver
-    logger: logging.Logger
-    server_state: ServerState
-    standstill: Standstill | None
+    peer: str
     headers: list[tuple[bytes, bytes]]
+
+    @property
+    def state(self) -> SharedState:
+        """The state of the server."""
 
     def on_response_complete(self) -> None:
         """Called when the reply is written."""
@@ -82,15 +91,9 @@ class RequestCycle:
 
     __slots__ = (
         "_chunked",
-        "_default_headers",
-        "_flow",
+        "_connection",
         "_head",
         "_left",
-        "_logger",
-        "_on_response",
-        "_receiver",
-        "_standstill",
-        "_transport",
         "_waiter",
         "bodiless",
         "body_left",
@@ -115,7 +118,7 @@ class RequestCycle:
 
     def __init__(
         self,
-        protocol: Connection,
+        connection: Connection,
         method: str,
         *,
         length: int | None,
@@ -124,20 +127,14 @@ class RequestCycle:
         http10: bool = False,
     ) -> None:
         """``length``: the Content-Length, ``None`` for a chunked body."""
-        self._transport = protocol.transport
-        self._flow = protocol.flow
-        self._receiver = protocol.receiver
-        self._logger = protocol.logger
-        self._default_headers = protocol.server_state.default_headers
-        self._on_response: Callable[[], None] = protocol.on_response_complete
-        self._standstill = protocol.standstill
+        self._connection = connection
         self._waiter: asyncio.Future[None] | None = None
         self._head = b""
         """The head of the reply, until it is sent together with the first piece of the body."""
         self._chunked = False
         self._left: int | None = None
         """Bytes of the reply's body that are not written yet. ``None`` without a Content-Length."""
-        self.message = protocol.headers
+        self.message = connection.headers
         """The header list of the request. The connection compares it by identity to recognize the request."""
         self.method = method
         self.http10 = http10
@@ -184,18 +181,16 @@ class RequestCycle:
                 await self.check_client()
             await work(self)
             if not self.response_complete and not self.disconnected:
-                self._logger.error("The application returned without completing its reply.")
-                self._transport.abort()
+                log.error("The application returned without completing its reply.")
+                self._connection.transport.abort()
         except (ClientGone, ReplyBroken):
-            self._transport.abort()
+            self._connection.transport.abort()
         except asyncio.CancelledError:
-            self._transport.abort()
+            self._connection.transport.abort()
             raise
         except Exception:
-            self._logger.exception("Exception in the application")
-            self._transport.abort()
-        finally:
-            self._on_response = _nothing
+            log.exception("Exception in the application")
+            self._connection.transport.abort()
 
     def half_close(self) -> None:
         """The client has closed its sending side. It may still read, or it has given up."""
@@ -207,23 +202,25 @@ class RequestCycle:
     @property
     def may_be_gone(self) -> bool:
         """Whether :meth:`check_client` must be called before a write is applied."""
-        if self.half_closed or self.disconnected:
-            return True
-        return self._standstill is not None and self._standstill.is_recent()
+        return self.half_closed or self.disconnected or self._was_paused()
+
+    def _was_paused(self) -> bool:
+        standstill = self._connection.state.standstill
+        return standstill is not None and standstill.is_recent()
 
     @property
     def tls(self) -> tuple[str, str] | None:
         """TLS version, as ``1.3``, and address of the peer; ``None`` for a connection without TLS."""
-        encrypted = self._transport.get_extra_info("ssl_object")
+        encrypted = self._connection.transport.get_extra_info("ssl_object")
         if encrypted is None:
             return None
-        version, peer = encrypted.version() or "", get_remote_addr(self._transport)
-        return "1.0" if version == "TLSv1" else version.removeprefix("TLSv"), peer[0] if peer else ""
+        version = encrypted.version() or ""
+        return "1.0" if version == "TLSv1" else version.removeprefix("TLSv"), self._connection.peer
 
     @property
     def cipher(self) -> str:
         """Name of the cipher suite; ``-`` for a connection without TLS."""
-        used = self._transport.get_extra_info("cipher")
+        used = self._connection.transport.get_extra_info("cipher")
         return str(used[0]) if used else "-"
 
     async def check_client(self) -> None:
@@ -231,7 +228,7 @@ class RequestCycle:
 
         The client may have sent a newer write that was already answered. This one must not replace it.
         """
-        recent = self._standstill is not None and self._standstill.is_recent()
+        recent = self._was_paused()
         if recent:
             for _ in range(POLL_ROUNDS):
                 await asyncio.sleep(0)
@@ -244,16 +241,16 @@ class RequestCycle:
 
     async def _probe(self) -> None:
         for piece in PROBE:
-            if not self._transport.is_closing():
-                self._transport.write(piece)
+            if not self._connection.transport.is_closing():
+                self._connection.transport.write(piece)
                 await asyncio.sleep(PROBE_DELAY)
 
     # --- the request ------------------------------------------------------------------------------
 
     async def receive(self) -> Any:
         """The next ASGI message. The first call sends ``100 Continue`` if the client waits for it."""
-        if self.waiting_for_100_continue and not self._transport.is_closing():
-            self._transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
+        if self.waiting_for_100_continue and not self._connection.transport.is_closing():
+            self._connection.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
             self.waiting_for_100_continue = False
         while True:
             if len(self.pieces) > MAX_PIECES:
@@ -270,7 +267,7 @@ class RequestCycle:
             if self.disconnected or self.response_complete or (self.half_closed and self.more_body):
                 return {"type": "http.disconnect"}
             if self.more_body:
-                self._flow.resume_reading()
+                self._connection.flow.resume_reading()
             self._waiter = asyncio.get_running_loop().create_future()
             await self._waiter
 
@@ -289,7 +286,7 @@ class RequestCycle:
             memory.append(piece.take() if isinstance(piece, PieceMemory) else piece)
         self.pieces.clear()
         self.buffered = 0
-        self._receiver.read_in_place(memory)
+        self._connection.receiver.read_in_place(memory)
         return size
 
     # --- the reply --------------------------------------------------------------------------------
@@ -300,10 +297,7 @@ class RequestCycle:
             raise RuntimeError("a reply was begun twice")
         if close or (self.more_body and not self._rest_is_small()):
             self.keep_alive = False
-        head = [_STATUS_LINES[status]]
-        for name, value in self._default_headers:
-            head += (name.title(), b": ", value, b"\r\n")  # uvicorn's names are in lower case
-        head.append(lines)
+        head = [_STATUS_LINES[status], self._connection.state.common_headers, lines]
         bodiless = self.bodiless = self.bodiless or status in (204, 304)
         if length is not None:
             if status not in (204, 304):
@@ -335,14 +329,14 @@ class RequestCycle:
         if data and not self.bodiless:
             self._put(data)
             self.sent += len(data)
-            if self._flow.write_paused:
+            if self._connection.flow.write_paused:
                 await self._writable()  # otherwise the next piece would also be read and wait in memory
         elif self._head:
             self._put(b"")
 
     async def end(self, data: bytes = b"") -> None:
         """Write the last piece and complete the reply. Raises :class:`ClientGone`."""
-        if self._flow.write_paused or self.disconnected or self.response_complete:
+        if self._connection.flow.write_paused or self.disconnected or self.response_complete:
             await self._writable()
         if self.bodiless:
             data = b""
@@ -357,11 +351,11 @@ class RequestCycle:
             raise RuntimeError("the reply is shorter than its Content-Length")
         self.response_complete = True
         self.wake()
-        self._on_response()
+        self._connection.on_response_complete()
 
     async def _writable(self) -> None:
-        if self._flow.write_paused and not self.disconnected:
-            await self._flow.drain()
+        if self._connection.flow.write_paused and not self.disconnected:
+            await self._connection.flow.drain()
         if self.disconnected:
             raise ClientGone
         if self.response_complete:
@@ -376,11 +370,11 @@ class RequestCycle:
             data = b"%x\r\n%b\r\n" % (len(data), data)
         head, self._head = self._head, b""
         if not head:
-            self._transport.write(data)
+            self._connection.transport.write(data)
         elif len(data) <= MAX_JOINED:
-            self._transport.write(head + data)
+            self._connection.transport.write(head + data)
         else:
-            self._transport.writelines((head, data))
+            self._connection.transport.writelines((head, data))
 
     # --- ASGI -------------------------------------------------------------------------------------
 
@@ -409,7 +403,3 @@ class RequestCycle:
         if not joined.count(b"\n") == joined.count(b"\r") == count or b"\0" in joined:
             raise RuntimeError("a header value has a line break or a null")
         self.begin(message["status"], joined, length, close=close)
-
-
-def _nothing() -> None:
-    """Replaces the callback of a finished cycle, which would create a reference cycle with the connection."""

@@ -1,9 +1,8 @@
-"""One HTTP/1.1 connection: uvicorn's httptools protocol, with limits, timeouts and S3 errors.
+"""One HTTP/1.1 connection, parsed by httptools, with limits, timeouts and S3 errors.
 
-uvicorn's own protocol buffers headers of any size, answers invalid requests with ``text/plain``, and has no
-timeout for a request in progress. This one limits sizes and times, and answers with S3 error documents. The
-error for bytes that are not a valid request is a *refusal*. It has a RequestCycle like any other reply, so
-that it is sent after the replies to earlier pipelined requests.
+The connection limits sizes and times, and answers with S3 error documents. The error for bytes that are not
+a valid request is a *refusal*. It has a RequestCycle like any other reply, so that it is sent after the
+replies to earlier pipelined requests.
 
 For each request, ``entry.work`` returns the function that answers it. If it returns ``None``, the ASGI
 application answers.
@@ -17,42 +16,21 @@ Authority: RFC 9112.
 from __future__ import annotations
 
 import asyncio
-import urllib.parse
 from collections import deque
-from collections.abc import Sequence
 from contextvars import copy_context
 from functools import partial
-from typing import Any, Protocol
+from typing import Any, cast
 
 import httptools
-from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
-from uvicorn.protocols.utils import get_local_addr, get_remote_addr, is_ssl
 
 from bleepstore.errors import S3Error
-from bleepstore.http.budget import BodyBudget
-from bleepstore.http.connection_limit import ADMISSION, ConnectionLimit, Timeouts
+from bleepstore.http.asgi_request import asgi_work, socket_address
+from bleepstore.http.connection_limit import ADMISSION
 from bleepstore.http.cycle import MAX_PIECES, RequestCycle, Work
-from bleepstore.http.receiver import SHARED_BYTES, PieceMemory, Receiver
-from bleepstore.http.request_head import read_framing, split_target
-from bleepstore.http.standstill import Standstill
-from bleepstore.http.unread import Flow, UnreadReplies
-from bleepstore.settings import Settings
-
-
-class Entry(Protocol):
-    """Answers the requests of connections. ``s3.entry.S3Entry`` implements it."""
-
-    budget: BodyBudget
-    """The memory limit for request bodies."""
-
-    def work(
-        self, raw_path: bytes, query: bytes, headers: Sequence[tuple[bytes, bytes]], client: str, scheme: str
-    ) -> Work | None:
-        """Return a function that answers a request, or ``None`` if the ASGI application must answer it."""
-
-    def refusal(self, error: S3Error, raw_path: bytes, client: str, scheme: str) -> Work:
-        """Return a function that sends ``error``, for an invalid or incomplete request."""
-
+from bleepstore.http.receiver import PieceMemory, Receiver
+from bleepstore.http.request_head import parser_error, read_framing, split_target
+from bleepstore.http.server_state import ServerState
+from bleepstore.http.unread import Flow
 
 MAX_HEADERS = 256
 """Maximum number of headers of a request."""
@@ -60,37 +38,34 @@ MAX_PIPELINED = 32
 """Maximum number of requests that wait on a connection for the replies before theirs."""
 MAX_BUFFERED = 512 * 1024
 """Reading pauses while more bytes of a body than this wait for the application."""
+_UNSET: Any = None
+"""For attributes that are only read while they have a value."""
 
 
-class HttpProtocol(HttpToolsProtocol):
-    """One connection. :func:`http_protocol` returns a subclass with the settings of a server."""
+class HttpProtocol(asyncio.Protocol):
+    """One connection."""
 
-    header_bytes = 32 * 1024
-    limit = ConnectionLimit(10_000)
-    timeouts = Timeouts()
-    unread_replies = UnreadReplies()
-    input = memoryview(bytearray(SHARED_BYTES))
-    """The buffer for request heads and small bodies."""
-    flow: Flow
-    entry: Entry
-    """Set before the first connection is made."""
-    standstill: Standstill | None = None
-    """Reports whether the process was paused. ``None``: pauses are not detected."""
-    surplus = 0
-    """Number of connections to close after their next reply. ``server.rebalancer`` sets it."""
+    def __init__(self, state: ServerState) -> None:
+        self.state = state
+        self.loop = asyncio.get_running_loop()
 
-    def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Set up a new connection."""
-        self.connections.add(self)
-        self.transport = transport
-        self.receiver = Receiver(self, self.input)
+        state = self.state
+        state.connections.add(self)
+        self.transport = cast(asyncio.Transport, transport)
+        self.receiver = Receiver(self, state.input)
         transport.set_protocol(self.receiver)
-        self.flow = Flow(transport, self.unread_replies)
-        self.server = get_local_addr(transport)
-        self.client = get_remote_addr(transport)
+        self.flow = Flow(self.transport, state.unread_replies)
+        self.server = socket_address(transport.get_extra_info("sockname"))
+        peer = transport.get_extra_info("peername")
+        self.client = socket_address(peer) if isinstance(peer, tuple) else None
         self.peer = self.client[0] if self.client else ""
-        self.tls = is_ssl(transport)
+        self.tls = transport.get_extra_info("sslcontext") is not None
         self.scheme = "https" if self.tls else "http"
+        self._renew_parser()
+        self.url = b""
+        self.headers: list[tuple[bytes, bytes]] = []
         self.in_header = False
         self.refused = False
         self.lingering = False
@@ -103,6 +78,9 @@ class HttpProtocol(HttpToolsProtocol):
         self.max_since_progress = 0
         """Upper bound of the same: it includes all bytes of the read in which the progress was made."""
         self.running: RequestCycle | None = None
+        """The request that is being answered, or was answered last."""
+        self.cycle: RequestCycle = _UNSET
+        """The request that was received last. It is set if ``running`` is."""
         self.waiting: deque[tuple[RequestCycle, Work]] = deque()
         """Pipelined requests that wait until ``running`` is answered, in order."""
         now = self.loop.time()
@@ -111,8 +89,8 @@ class HttpProtocol(HttpToolsProtocol):
         self.last_received = now
         """When the last byte was received."""
         self.unread, self.unread_since = 0, now
-        self.timer = self.loop.call_later(self.timeouts.poll_interval, self._check_timeouts)
-        self.limit.add(self)
+        self.timer = self.loop.call_later(state.timeouts.poll_interval, self._check_timeouts)
+        state.limit.add(self)
 
     @property
     def account(self) -> str:
@@ -124,8 +102,8 @@ class HttpProtocol(HttpToolsProtocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         """End the requests of a closed connection."""
-        self.connections.discard(self)
-        self.limit.remove(self)
+        self.state.connections.discard(self)
+        self.state.limit.remove(self)
         self.timer.cancel()
         for cycle in (self.running, *(queued for queued, _ in self.waiting)):
             if cycle is not None and not cycle.response_complete:
@@ -133,24 +111,35 @@ class HttpProtocol(HttpToolsProtocol):
                 cycle.wake()
         self.waiting.clear()
         self.flow.resume_writing()
-        self.parser = None  # type: ignore[assignment]  # as uvicorn: it refers back to us
+        self.parser = self.cycle = self.running = _UNSET  # they refer back to this connection
         if exc is None:
             self.transport.close()
 
-    def eof_received(self) -> bool | None:  # type: ignore[override]
+    def eof_received(self) -> bool | None:
         """The client has stopped sending, but may still read replies. True keeps the connection open."""
         if self.tls or self.lingering or self.running is None or self.running.response_complete:
             return None
-        self.cycle.half_close()  # type: ignore[attr-defined]
+        self.cycle.half_close()
         return True
+
+    def pause_writing(self) -> None:
+        """Too many bytes of replies wait for the client."""
+        self.flow.pause_writing()
+
+    def resume_writing(self) -> None:
+        """The client has read most of the waiting bytes."""
+        self.flow.resume_writing()
 
     def shutdown(self) -> None:
         """Close the connection because the server stops: at once if it is idle, otherwise after the reply."""
-        super().shutdown()
+        if self.running is None or self.cycle.response_complete:
+            self.transport.close()
+        else:
+            self.cycle.keep_alive = False
         if self.tls and self.transport.is_closing():
             # The transport waits half a minute for the client's close_notify, and clients do not read an
             # idle connection. RFC 8446 section 6.1 does not ask a server to wait.
-            self.loop.call_later(self.timeouts.close_notify, self.transport.abort)
+            self.loop.call_later(self.state.timeouts.close_notify, self.transport.abort)
 
     # --- bytes ----------------------------------------------------------------------------------
 
@@ -165,14 +154,14 @@ class HttpProtocol(HttpToolsProtocol):
         try:
             self._feed(data)
         except httptools.HttpParserError as error:
-            self._refuse(self._read_error(error))
+            self._refuse(parser_error(error))
             return
         if not self.bytes_since_progress:
             self.max_since_progress = size
-        elif self.bytes_since_progress > self.header_bytes:
+        elif self.bytes_since_progress > self.state.header_bytes:
             if self.in_header:
                 self._refuse(self._too_large())
-            elif self.cycle is not None and self.cycle.more_body:
+            elif self.running is not None and self.cycle.more_body:
                 self._refuse(S3Error("InvalidRequest", "A chunk header or the trailers are too long."))
 
     @property
@@ -188,7 +177,8 @@ class HttpProtocol(HttpToolsProtocol):
     def _renew_parser(self) -> None:
         """Create a parser for the next message."""
         self.parser = httptools.HttpRequestParser(self)
-        self.parser.set_dangerous_leniencies(lenient_data_after_close=True)  # as uvicorn's own
+        # A request with "Connection: close" is answered even if more bytes follow it.
+        self.parser.set_dangerous_leniencies(lenient_data_after_close=True)
 
     def _feed(self, data: bytes) -> None:
         while data:
@@ -207,26 +197,13 @@ class HttpProtocol(HttpToolsProtocol):
         artificial request head with the same framing.
         """
         self._renew_parser()
-        left = self.cycle.body_left  # type: ignore[attr-defined]
+        left = self.cycle.body_left
         if left == 0:
             return
         framing = b"Transfer-Encoding: chunked" if left is None else b"Content-Length: %d" % left
         self.resuming = True
         self.parser.feed_data(b"PUT / HTTP/1.1\r\n" + framing + b"\r\n\r\n")
         self.resuming = False
-
-    def _read_error(self, error: httptools.HttpParserError) -> S3Error:
-        cause = error.__context__
-        if isinstance(cause, S3Error):
-            return cause
-        if isinstance(error, httptools.HttpParserCallbackError):
-            self.logger.error("Exception while reading a request", exc_info=cause)
-            return S3Error("InternalError")
-        if isinstance(error, httptools.HttpParserInvalidURLError):
-            return S3Error("InvalidURI")
-        if isinstance(error, httptools.HttpParserInvalidMethodError):
-            return S3Error("MethodNotAllowed")
-        return S3Error("InvalidRequest", f"The request is not HTTP/1.1: {error}.")
 
     # --- what the parser found --------------------------------------------------------------------
 
@@ -254,7 +231,7 @@ class HttpProtocol(HttpToolsProtocol):
         """Start the request, or queue it until the earlier ones are answered."""
         if self.resuming:
             return
-        if self.max_since_progress > self.header_bytes or len(self.headers) > MAX_HEADERS:
+        if self.max_since_progress > self.state.header_bytes or len(self.headers) > MAX_HEADERS:
             self._check_size()
         version = self.parser.get_http_version()
         length, expects = read_framing(self.headers, version)
@@ -280,52 +257,27 @@ class HttpProtocol(HttpToolsProtocol):
             expects=expects,
             http10=version == "1.0",
         )
-        work = self.entry.work(raw_path, query, self.headers, self.peer, str(self.scheme))
-        self._enqueue(cycle, work or self._asgi(version, method, raw_path, query))
+        work = self.state.entry.work(raw_path, query, self.headers, self.peer, self.scheme)
+        self._enqueue(cycle, work or asgi_work(self, version, method, raw_path, query))
 
     def _is_surplus(self) -> bool:
-        if self.surplus:
-            type(self).surplus -= 1
+        if self.state.surplus:
+            self.state.surplus -= 1
             return True
         return False
 
-    def _asgi(self, version: str, method: str, raw_path: bytes, query: bytes) -> Work:
-        """A function that lets the ASGI application answer."""
-        path = raw_path.decode("ascii")
-        scope = {
-            "type": "http",
-            "asgi": {"version": self.config.asgi_version, "spec_version": "2.3"},
-            "http_version": version,
-            "server": self.server,
-            "client": self.client,
-            "scheme": self.scheme,
-            "root_path": self.root_path,
-            "headers": self.headers,
-            "state": self.app_state.copy(),
-            "method": method,
-            "raw_path": raw_path,
-            "query_string": query,
-            "path": urllib.parse.unquote(path) if "%" in path else path,
-        }
-        app: Any = self.app
-
-        async def answer(cycle: RequestCycle) -> None:
-            await app(scope, cycle.receive, cycle.send)
-
-        return answer
-
     def _check_size(self) -> None:
         size = len(self.url) + sum(len(name) + len(value) + 4 for name, value in self.headers)
-        if size > self.header_bytes or len(self.headers) > MAX_HEADERS:
+        if size > self.state.header_bytes or len(self.headers) > MAX_HEADERS:
             raise self._too_large()
 
     def _too_large(self) -> S3Error:
-        return S3Error("RequestHeaderSectionTooLarge", MaxSizeAllowed=str(self.header_bytes))
+        return S3Error("RequestHeaderSectionTooLarge", MaxSizeAllowed=str(self.state.header_bytes))
 
     def on_body(self, body: bytes) -> None:
         """Count a piece of the body, and pass it to the application."""
         self.bytes_since_progress = 0
-        cycle: Any = self.cycle
+        cycle = self.cycle
         if cycle.body_left is not None:
             cycle.body_left -= len(body)
         elif len(cycle.pieces) >= MAX_PIECES:  # the short way, because one read can bring 20,000 chunks
@@ -336,21 +288,21 @@ class HttpProtocol(HttpToolsProtocol):
 
     def add_piece(self, body: bytes | PieceMemory) -> None:
         """Pass received bytes of the body to the application, and pause reading if too many wait."""
-        cycle: Any = self.cycle
+        cycle = self.cycle
         if cycle.response_complete:
             return
         cycle.pieces.append(body)
         cycle.buffered += len(body)
-        if cycle.buffered > MAX_BUFFERED or (cycle.body_left != 0 and self.entry.budget.scarce):
+        if cycle.buffered > MAX_BUFFERED or (cycle.body_left != 0 and self.state.entry.budget.scarce):
             self.flow.pause_reading()
         cycle.wake()
 
     def on_message_complete(self) -> None:
         """Mark the body as complete."""
         self.bytes_since_progress = 0
-        if self.parser.should_upgrade() and self.cycle.body_left != 0:  # type: ignore[attr-defined]
+        if self.parser.should_upgrade() and self.cycle.body_left != 0:
             return  # the body follows, see _ignore_upgrade
-        cycle: Any = self.cycle
+        cycle = self.cycle
         cycle.more_body = False
         cycle.wake()
         if cycle.response_complete:
@@ -359,7 +311,7 @@ class HttpProtocol(HttpToolsProtocol):
     # --- order --------------------------------------------------------------------------------------
 
     def _enqueue(self, cycle: RequestCycle, work: Work) -> None:
-        self.cycle = cycle  # type: ignore[assignment]
+        self.cycle = cycle
         if self.running is None or self.running.response_complete:
             self._run(cycle, work)
             return
@@ -369,15 +321,15 @@ class HttpProtocol(HttpToolsProtocol):
     def _run(self, cycle: RequestCycle, work: Work) -> None:
         self.running = cycle
         self.flow.context = context = copy_context()
-        if self in self.limit.guests and not self.limit.admit_if_free(self):
-            context.run(ADMISSION.set, partial(self.limit.admit, self))
+        limit = self.state.limit
+        if self in limit.guests and not limit.admit_if_free(self):
+            context.run(ADMISSION.set, partial(limit.admit, self))
         task = self.loop.create_task(cycle.run(work), context=context)
-        self.tasks.add(task)
-        task.add_done_callback(self.tasks.discard)
+        self.state.tasks.add(task)
+        task.add_done_callback(self.state.tasks.discard)
 
     def on_response_complete(self) -> None:
         """After a reply: close the connection, linger, or start the next request in the queue."""
-        self.server_state.total_requests += 1
         cycle = self.running
         if cycle is None or self.transport.is_closing():
             return
@@ -396,21 +348,18 @@ class HttpProtocol(HttpToolsProtocol):
 
     def _refuse(self, error: S3Error) -> None:
         """Reply with ``error`` after the earlier requests are answered, and ignore all further input."""
-        cycle: Any = self.cycle
-        if not self.in_header and cycle is not None and cycle.more_body and cycle.message is self.headers:
-            self.refused = True
+        self.refused = True
+        cycle = self.cycle
+        if self.running and not self.in_header and cycle.more_body and cycle.message is self.headers:
             if cycle.response_started:
                 self.transport.abort()
             else:
                 cycle.fail(error)
             return
-        self.refused = True
-        if self.headers is None:
-            self.on_message_begin()
         refusal = RequestCycle(self, self._method(), length=None, keep_alive=False)
         # The target may be invalid or incomplete. It is only used in the error document and the logs.
         raw_path = self.url.partition(b"?")[0][:1024] or b"/"
-        self._enqueue(refusal, self.entry.refusal(error, raw_path, self.peer, str(self.scheme)))
+        self._enqueue(refusal, self.state.entry.refusal(error, raw_path, self.peer, self.scheme))
 
     def _method(self) -> str:
         try:
@@ -430,23 +379,24 @@ class HttpProtocol(HttpToolsProtocol):
 
     def _check_timeouts(self) -> None:
         """Close the connection if a timeout has expired. Runs every ``poll_interval`` seconds."""
-        self.timer = self.loop.call_later(self.timeouts.poll_interval, self._check_timeouts)
+        timeouts = self.state.timeouts
+        self.timer = self.loop.call_later(timeouts.poll_interval, self._check_timeouts)
         now = self.loop.time()
         if self._client_is_stuck(now):
             self.transport.abort()
         elif self.lingering:
-            idle = now - self.last_received > self.timeouts.linger_idle
-            if idle or now - self.state_since > self.timeouts.linger:
+            idle = now - self.last_received > timeouts.linger_idle
+            if idle or now - self.state_since > timeouts.linger:
                 self.transport.abort()
         elif self.transport.is_closing():
-            if self.tls and self.unread == 0 and now - self.state_since > self.timeouts.linger_idle:
+            if self.tls and self.unread == 0 and now - self.state_since > timeouts.linger_idle:
                 self.transport.abort()  # the transport waits for the client's close_notify, see shutdown
         elif self.in_header:
             waiting = not (self.flow.read_paused or self.refused)
-            if waiting and now - self.state_since > self.timeouts.header:
+            if waiting and now - self.state_since > timeouts.header:
                 self._refuse(S3Error("RequestTimeout"))
         elif self.running is None or (self.running.response_complete and not self.running.more_body):
-            if now - self.state_since > self.timeout_keep_alive:
+            if now - self.state_since > self.state.keep_alive:
                 self.transport.close()
         else:
             self._check_body_timeout(self.running, now)
@@ -456,44 +406,15 @@ class HttpProtocol(HttpToolsProtocol):
         size = self.transport.get_write_buffer_size()
         if size == 0 or size != self.unread:
             self.unread, self.unread_since = size, now
-        return size > 0 and now - self.unread_since > self.timeouts.reply
+        return size > 0 and now - self.unread_since > self.state.timeouts.reply
 
     def _check_body_timeout(self, cycle: RequestCycle, now: float) -> None:
         waiting = cycle.more_body and not cycle.pieces and not self.flow.read_paused and not self.refused
-        if not waiting or cycle.waiting_for_100_continue or now - self.last_received <= self.timeouts.body:
+        expired = now - self.last_received > self.state.timeouts.body
+        if not waiting or cycle.waiting_for_100_continue or not expired:
             return
         self.refused = True
         if cycle.response_started:
             self.transport.abort()
         else:
             cycle.fail(S3Error("RequestTimeout"))
-
-
-def http_protocol(settings: Settings, timeouts: Timeouts | None = None) -> type[HttpProtocol]:
-    """The protocol class of a server, for uvicorn's ``http=``. The caller sets ``entry`` later."""
-    limits = settings.server.limits
-    attributes: dict[str, Any] = {
-        "header_bytes": limits.header_bytes,
-        "limit": ConnectionLimit(limits.connections),
-        "timeouts": timeouts or HttpProtocol.timeouts,
-        "unread_replies": UnreadReplies(),
-        "input": memoryview(bytearray(SHARED_BYTES)),
-    }
-    return type("HttpProtocol", (HttpProtocol,), attributes)
-
-
-def server_options(settings: Settings, timeouts: Timeouts | None = None) -> dict[str, Any]:
-    """The arguments for ``uvicorn.Config`` that belong to this protocol.
-
-    Date and Server are default headers of uvicorn, so that all replies have them, including refusals.
-    """
-    return {
-        "http": http_protocol(settings, timeouts),
-        "ws": "none",
-        "timeout_keep_alive": settings.server.keep_alive,
-        "date_header": True,
-        "server_header": False,
-        "headers": [("Server", "BleepStore")],
-        "proxy_headers": False,
-        "access_log": False,
-    }

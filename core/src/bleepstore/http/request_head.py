@@ -8,7 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+import httptools
+
 from bleepstore.errors import S3Error
+from bleepstore.http.cycle import log
 
 Headers = Sequence[tuple[bytes, bytes]]
 """Names in lower case, and values."""
@@ -57,3 +60,18 @@ def split_target(url: bytes) -> tuple[bytes | None, bytes, bytes]:
     if not raw_path.isascii():
         raise S3Error("InvalidURI")
     return host, raw_path, query
+
+
+def parser_error(error: httptools.HttpParserError) -> S3Error:
+    """The error to answer with if the parser has raised ``error``."""
+    cause = error.__context__
+    if isinstance(cause, S3Error):
+        return cause
+    if isinstance(error, httptools.HttpParserCallbackError):
+        log.error("Exception while reading a request", exc_info=cause)
+        return S3Error("InternalError")
+    if isinstance(error, httptools.HttpParserInvalidURLError):
+        return S3Error("InvalidURI")
+    if isinstance(error, httptools.HttpParserInvalidMethodError):
+        return S3Error("MethodNotAllowed")
+    return S3Error("InvalidRequest", f"The request is not HTTP/1.1: {error}.")

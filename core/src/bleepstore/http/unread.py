@@ -15,8 +15,6 @@ import sys
 from collections import OrderedDict
 from contextvars import Context
 
-from uvicorn.protocols.http.flow_control import FlowControl
-
 from bleepstore.shares import ACCOUNT
 
 MAX_UNREAD = 1024 * 1024 * 1024
@@ -97,12 +95,15 @@ def _in_kernel(transport: asyncio.Transport) -> int:
         return 0
 
 
-class Flow(FlowControl):
+class Flow:
     """The flow control of a connection. It registers slow clients in ``replies``."""
 
     def __init__(self, transport: asyncio.Transport, replies: UnreadReplies) -> None:
-        super().__init__(transport)
+        self._transport = transport
         self._replies = replies
+        self._writable = asyncio.Event()
+        self.read_paused = False
+        self.write_paused = False
         self.context = Context()
         """The context in which the last request runs."""
 
@@ -111,12 +112,29 @@ class Flow(FlowControl):
         """Canonical id of the account of the last request; ``""`` for unsigned clients."""
         return self.context.get(ACCOUNT, "")
 
+    def pause_reading(self) -> None:
+        if not self.read_paused:
+            self.read_paused = True
+            self._transport.pause_reading()
+
+    def resume_reading(self) -> None:
+        if self.read_paused:
+            self.read_paused = False
+            self._transport.resume_reading()
+
+    async def drain(self) -> None:
+        """Wait until writing is resumed."""
+        if self.write_paused:
+            await self._writable.wait()
+
     def pause_writing(self) -> None:
         """More bytes than the high-water mark of the transport wait for the client."""
-        super().pause_writing()
+        self.write_paused = True
+        self._writable.clear()
         self._replies.add(self._transport, self.account)
 
     def resume_writing(self) -> None:
         """The client has read most of the waiting bytes, or is gone."""
-        super().resume_writing()
+        self.write_paused = False
+        self._writable.set()
         self._replies.remove(self._transport)

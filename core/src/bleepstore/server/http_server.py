@@ -1,4 +1,4 @@
-"""The HTTP server of one process: uvicorn with BleepStore's own protocol class and signal handling."""
+"""The HTTP server of one process: it listens, handles signals, and drains when it stops."""
 
 from __future__ import annotations
 
@@ -12,26 +12,30 @@ import signal
 import socket
 import ssl
 import threading
-from collections.abc import Callable, Coroutine, Iterator, Sequence
+from collections.abc import Callable, Collection, Coroutine, Iterator, Sequence
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias, cast
 
-import uvicorn
-
 from bleepstore.app.application import App, StartFailed, create_app
 from bleepstore.app.discovery import Plugins
-from bleepstore.http.protocol import HttpProtocol, server_options
+from bleepstore.http.cycle import log as http_log
+from bleepstore.http.protocol import HttpProtocol
+from bleepstore.http.server_state import ServerState
 from bleepstore.http.standstill import Standstill
 from bleepstore.server import logs
 from bleepstore.server.acceptor import Acceptor
 from bleepstore.server.heap_trimmer import HeapTrimmer
+from bleepstore.server.sockets import BACKLOG
 from bleepstore.server.worker_limits import WORKER_EXIT_TIMEOUT
 from bleepstore.settings import Settings
 from bleepstore.shares import SharedThreads
 
 if TYPE_CHECKING:
     from bleepstore.certificate_expiry import LoadedCertificates
+
+DRAIN_POLL_INTERVAL = 0.1
+"""Seconds between two checks whether the last request is answered."""
 
 log = logging.getLogger("bleepstore.server")
 
@@ -90,112 +94,112 @@ async def serve(
     - ``companion`` runs while the server does, and ends before the engines close.
     - ``on_hang_up`` is called at SIGHUP. Without it, SIGHUP reloads the certificate.
     - ``exit_timeout``: seconds after ``server.shutdown_grace`` until the process exits in any case. ``None``:
-    it
-      does not exit, because it also runs other code.
+      it does not exit, because it also runs other code.
     """
     app = create_app(settings, plugins, data=data)
     app.console = console
     server = HttpServer(app, settings, ready, exit_timeout)
-    accompanying: asyncio.Task[None] | None = None
-    loop = asyncio.get_running_loop()
     # Before the engines open, so that a signal during the start also stops the server in order.
+    _handle_signals(server, on_hang_up or HttpServer.reload_certificate)
+    async with contextlib.AsyncExitStack() as stack:
+        stack.push_async_callback(app.stop)
+        if parent is not None:
+            stack.enter_context(_watching_parent(parent, server.drain))
+        if not await server.start_app():
+            return
+        if companion is not None:
+            stack.push_async_callback(_cancel, asyncio.create_task(companion(server), name="companion"))
+        await server.serve(sockets)
+
+
+def _handle_signals(server: HttpServer, on_hang_up: Callable[[HttpServer], None]) -> None:
+    loop = asyncio.get_running_loop()
     loop.add_signal_handler(signal.SIGTERM, server.drain)
     loop.add_signal_handler(signal.SIGINT, server.interrupt)
-    loop.add_signal_handler(signal.SIGHUP, on_hang_up or HttpServer.reload_certificate, server)
+    loop.add_signal_handler(signal.SIGHUP, on_hang_up, server)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, (signal.SIGINT, signal.SIGHUP))  # see ``worker``
 
-    def on_parent_exit(pipe: int) -> None:
+
+@contextlib.contextmanager
+def _watching_parent(pipe: int, on_exit: Callable[[], None]) -> Iterator[None]:
+    """Call ``on_exit`` if the parent process closes its end of the pipe while the block runs."""
+    loop = asyncio.get_running_loop()
+
+    def on_readable() -> None:
         loop.remove_reader(pipe)  # the loop would report the closed pipe in each iteration
-        server.drain()
+        on_exit()
 
-    if parent is not None:
-        loop.add_reader(parent, on_parent_exit, parent)
-    starting = server.starting = asyncio.create_task(app.start(), name="start")
+    loop.add_reader(pipe, on_readable)
     try:
-        await asyncio.wait((starting,))
-        if starting.cancelled():
-            return  # a signal stopped the server during its start
-        starting.result()
-        server.protocol.entry = app.entry
-        server.share_certificate()
-        if companion is not None:
-            accompanying = asyncio.create_task(companion(server), name="companion")
-        await server.serve(list(sockets))
+        yield
     finally:
-        starting.cancel()
-        await asyncio.wait((starting,))
-        if accompanying is not None:
-            accompanying.cancel()
-            await asyncio.wait((accompanying,))
-        if parent is not None:
-            loop.remove_reader(parent)
-        await app.stop()
+        loop.remove_reader(pipe)
 
 
-class HttpServer(uvicorn.Server):
+async def _cancel(task: asyncio.Task[None]) -> None:
+    task.cancel()
+    await asyncio.wait((task,))
+
+
+class HttpServer:
+    """The S3 port of one process. Call :meth:`start_app`, then :meth:`serve`."""
+
     def __init__(
         self, app: App, settings: Settings, ready: Callable[[], None], exit_timeout: float | None
     ) -> None:
-        super().__init__(_configure(app, settings))
+        """Raises StartFailed if the certificate cannot be loaded."""
+        self._tls = _tls_context(settings)
+        self._state = ServerState(settings)
         self._app = app
         self._settings = settings
         self._ready = ready
         self._exit_timeout = exit_timeout
-        self._acceptor: Acceptor | None = None
         self._interrupted = False
+        self._forced = False
+        """Whether the server stops without waiting for requests."""
         self._drains = asyncio.Event()
         self._certificates: LoadedCertificates | None = None
         if (file := settings.server.tls.certificate) is not None:
             from bleepstore import certificate_expiry
 
             self._certificates = certificate_expiry.LoadedCertificates(file)
-        self.starting: asyncio.Task[None] | None = None
+        self._starting: asyncio.Task[None] | None = None
         """Opens the engines. This can take long; :meth:`drain` cancels it."""
 
     @property
-    def protocol(self) -> type[HttpProtocol]:
-        return cast(type[HttpProtocol], self.config.http)
-
-    @property
     def draining(self) -> bool:
-        return bool(self.should_exit)
+        return self._drains.is_set()
 
     @property
     def connections(self) -> int:
-        return len(self.server_state.connections)
+        return len(self._state.connections)
 
     def shed(self, connections: int) -> None:
         """Close some connections after their next response. The clients connect again."""
-        self.protocol.surplus = connections
+        self._state.surplus = connections
 
     def drain(self) -> None:
         """Accept no more requests, and stop when the running ones are answered."""
-        if not self.should_exit and self._exit_timeout is not None:
+        if not self.draining and self._exit_timeout is not None:
             exit_after(self._settings.server.shutdown_grace + self._exit_timeout)
-        self.should_exit = True
         self._drains.set()
-        if self.starting is not None:
-            self.starting.cancel()
+        if self._starting is not None:
+            self._starting.cancel()
 
     def interrupt(self) -> None:
         """Drain. The second call stops the server without waiting for requests."""
         # A SIGTERM does not count as the first: at Ctrl-C a worker gets SIGINT and the supervisor's SIGTERM.
-        self.force_exit = self._interrupted
+        self._forced = self._interrupted
         self._interrupted = True
         self.drain()
 
-    def share_certificate(self) -> None:
-        """Let the started application check the end of the certificate that this process uses."""
-        if self._certificates is not None:
-            self._app.services.shared[type(self._certificates)] = self._certificates
-
     def reload_certificate(self) -> None:
         """Read certificate and key again. New connections use them."""
-        context, file = self.config.ssl, self._settings.server.tls.certificate
+        context, file = self._tls, self._settings.server.tls.certificate
         if context is None or self._certificates is None:
             return
         try:
-            current = _configure(self._app, self._settings).ssl
+            current = _tls_context(self._settings)
         except StartFailed as error:
             log.warning("%s: process %d keeps using the old certificate", error, os.getpid())
             return
@@ -208,70 +212,98 @@ class HttpServer(uvicorn.Server):
         self._certificates.reload()
         log.info("%s: process %d has reloaded the certificate", file, os.getpid())
 
-    # --- what uvicorn calls -------------------------------------------------------------------------------
+    async def start_app(self) -> bool:
+        """Open the engines. Returns False if :meth:`drain` has cancelled that. Raises StartFailed."""
+        starting = self._starting = asyncio.create_task(self._app.start(), name="start")
+        try:
+            await asyncio.wait((starting,))
+        except asyncio.CancelledError:
+            await _cancel(starting)
+            raise
+        if starting.cancelled():
+            return False
+        starting.result()
+        self._state.app, self._state.entry = self._app, self._app.entry
+        if self._certificates is not None:  # the application checks when they expire
+            self._app.services.shared[type(self._certificates)] = self._certificates
+        return True
 
-    @contextlib.contextmanager
-    def capture_signals(self) -> Iterator[None]:
-        """Do nothing: :func:`serve` has installed the signal handlers."""
-        yield
+    async def serve(self, sockets: Sequence[socket.socket]) -> None:
+        """Answer requests until :meth:`drain` is called. Then close the sockets and wait for the requests."""
+        http_log.info("Started server process [%d]", os.getpid())
+        with contextlib.ExitStack() as listening:
+            await self._listen(sockets, listening)
+            # Objects from the start stay in memory. A full garbage collection that visits them takes 25 ms.
+            gc.freeze()
+            gc.enable()  # ``bleepstore serve`` disables it during the start
+            self._ready()
+            await self._tick_until_drain()
+            http_log.info("Shutting down")
+        await self._finish_requests()
+        http_log.info("Finished server process [%d]", os.getpid())
 
-    async def startup(self, sockets: list[socket.socket] | None = None) -> None:
-        await super().startup(sockets)
-        self.protocol.standstill = Standstill()
-        self._acceptor = Acceptor(sockets or (), self._adopt, lambda: self.connections)
-        # Objects from the start stay in memory. A full garbage collection that visits them takes 25 ms.
-        gc.freeze()
-        gc.enable()  # ``bleepstore serve`` disables it during the start
-        self._ready()
+    async def _listen(self, sockets: Sequence[socket.socket], stack: contextlib.ExitStack) -> None:
+        """Accept connections until ``stack`` is closed."""
+        loop = asyncio.get_running_loop()
+        protocol = partial(HttpProtocol, self._state)
+        self._state.standstill = Standstill()
+        self._state.renew_date()
+        for listening in sockets:
+            stack.callback(listening.close)
+            server = await loop.create_server(protocol, sock=listening, ssl=self._tls, backlog=BACKLOG)
+            stack.callback(server.close)
+        adopt = partial(loop.connect_accepted_socket, protocol, ssl=self._tls)
+        stack.callback(Acceptor(sockets, adopt, lambda: self.connections).close)
 
-    async def main_loop(self) -> None:
-        """Update the Date header each second until the server drains. uvicorn does so ten times a second."""
+    async def _tick_until_drain(self) -> None:
         heap = HeapTrimmer()
-        while not await self.on_tick(0):
+        while not self.draining:
             heap.look()
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._drains.wait(), 1)
+            self._state.renew_date()
 
-    async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
-        if self._acceptor is not None:
-            self._acceptor.close()
-        await super().shutdown(sockets)
+    async def _finish_requests(self) -> None:
+        """Wait for running requests, and cancel them after ``server.shutdown_grace``."""
+        connections, tasks = self._state.connections, self._state.tasks
+        for connection in list(connections):
+            connection.shutdown()
+        await asyncio.sleep(DRAIN_POLL_INTERVAL)  # idle connections close in this time
+        try:
+            async with asyncio.timeout(self._settings.server.shutdown_grace):
+                await self._wait_until_empty(connections, "connections to close")
+                await self._wait_until_empty(tasks, "background tasks to complete")
+        except TimeoutError:
+            http_log.error("Cancel %s running task(s), timeout graceful shutdown exceeded", len(tasks))
+            for task in tasks:
+                task.cancel("Task cancelled, timeout graceful shutdown exceeded")
 
-    async def _adopt(self, connection: socket.socket) -> None:
-        protocol = partial(
-            cast(Any, self.config.http_protocol_class),
-            config=self.config,
-            server_state=self.server_state,
-            app_state=self.lifespan.state,
-        )
-        loop = asyncio.get_running_loop()
-        await loop.connect_accepted_socket(protocol, connection, ssl=self.config.ssl)
+    async def _wait_until_empty(self, remaining: Collection[object], description: str) -> None:
+        if remaining and not self._forced:
+            http_log.info("Waiting for %s. (CTRL+C to force quit)", description)
+        while remaining and not self._forced:
+            await asyncio.sleep(DRAIN_POLL_INTERVAL)
+            self._state.renew_date()
 
 
 Companion: TypeAlias = Callable[[HttpServer], Coroutine[Any, Any, None]]
 """A coroutine that runs next to a server and is cancelled when the server has stopped."""
 
 
-def _configure(app: App, settings: Settings) -> uvicorn.Config:
-    """The configuration for uvicorn, with the current certificate. Raises StartFailed."""
+def _tls_context(settings: Settings) -> ssl.SSLContext | None:
+    """The current certificate with Python's defaults; ``None`` without TLS. Raises StartFailed."""
     tls = settings.server.tls
-    config = uvicorn.Config(
-        cast(Any, app),
-        lifespan="off",
-        log_config=None,
-        timeout_graceful_shutdown=settings.server.shutdown_grace,
-        ssl_certfile=tls.certificate,
-        ssl_keyfile=tls.key,
-        **server_options(settings),
-    )
+    if tls.certificate is None:
+        return None
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     try:
-        config.load()
+        context.load_cert_chain(tls.certificate, tls.key)
     except ssl.SSLError as error:
         reason = error.reason or str(error)
         raise StartFailed(f"server.tls: {tls.certificate}, {tls.key}: {reason}") from error
     except OSError as error:
         raise StartFailed(f"server.tls: {error.filename or tls.certificate}: {error.strerror}") from error
-    return config
+    return context
 
 
 def exit_after(seconds: float) -> None:

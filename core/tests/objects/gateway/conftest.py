@@ -9,13 +9,13 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import uvicorn
 from bleepstore.access import Account, Authentication, Decision, Identity
 from bleepstore.auth.accounts import ConfiguredAccounts
 from bleepstore.exchange import Access, Authenticator, Authorizer, Exchange, Services
 from bleepstore.http.address import Addressing
 from bleepstore.http.identifiers import random_digits
-from bleepstore.http.protocol import server_options
+from bleepstore.http.protocol import HttpProtocol
+from bleepstore.http.server_state import ServerState
 from bleepstore.metadata import BucketRecord, Intent, ObjectRecord
 from bleepstore.metadata.commands import CreateBucket
 from bleepstore.objects.gateway.engines import Engines
@@ -29,7 +29,6 @@ from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.testing.memory_native import NativeMemoryBackend
 from bleepstore.testing.memory_upstream import Upstream
 from built_in_operations import ROWS
-from uvicorn.server import ServerState
 
 
 class Anybody(Authenticator, Authorizer):
@@ -221,14 +220,10 @@ async def _start(folder: Path, upstream: Upstream, settings: Settings) -> Server
         pipeline = Pipeline(services, OperationTable(ROWS), addressing)
         nothing: Any = None
         entry = S3Entry(pipeline.answer, services, nothing, addressing=addressing)
-        config = uvicorn.Config(entry, log_config=None, **server_options(settings))
-        config.load()
-        state = ServerState()
-        state.default_headers = [(b"date", b"Fri, 02 Jan 2026 03:04:05 GMT"), *config.encoded_headers]
-        make: Any = config.http_protocol_class
-        make.entry = entry
+        state = ServerState(settings)
+        state.app = state.entry = entry
         listening = await asyncio.get_running_loop().create_server(
-            lambda: make(config=config, server_state=state, app_state={}), "127.0.0.1", 0
+            lambda: HttpProtocol(state), "127.0.0.1", 0
         )
         port = listening.sockets[0].getsockname()[1]
         server = Server(services, engine, upstream, objects.gateway, port, state, stack.pop_all())
@@ -238,7 +233,7 @@ async def _start(folder: Path, upstream: Upstream, settings: Settings) -> Server
             for writer in server.opened:
                 writer.close()
             for connection in list(state.connections):
-                connection.transport.abort()  # type: ignore[union-attr]
+                connection.transport.abort()
             async with asyncio.timeout(60):
                 while state.connections or state.tasks:
                     await asyncio.sleep(0)
