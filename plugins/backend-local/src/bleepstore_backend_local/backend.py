@@ -229,6 +229,7 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     def _close(self) -> None:
         self._writers.shutdown()
+        self.remover.close()
         if hasattr(self, "journal"):
             self.journal.close()
         if self._lock is not None:
@@ -283,13 +284,14 @@ class LocalBackend(BlobFolder, StorageBackend):
             raise
 
     async def delete(self, name: str, *, token: str | None = None) -> None:
-        """Remove a blob, if it exists."""
+        """Remove a blob, if it exists. The space of a large one is free a moment later."""
+        await self.remover.wait_for_backlog()
         with faults(name):
             await asyncio.get_running_loop().run_in_executor(None, self._delete, name)
 
     def _delete(self, name: str) -> None:
-        self.path(name).unlink(missing_ok=True)
-        self.temporary(name).unlink(missing_ok=True)
+        self.remover.remove(self.path(name))
+        self.remover.remove(self.temporary(name))
 
     async def measures(self) -> Sequence[Measure]:
         """Disk space, whether files get labels, and the times of the last scrub and backup."""
@@ -330,7 +332,7 @@ class LocalBackend(BlobFolder, StorageBackend):
         files = (self._root / "tmp").iterdir()
         unfinished = {path.name for path in files if is_name(path.name.encode())}
         for name in unfinished - self.journal.living():  # a name is in the journal before its file exists
-            self.temporary(name).unlink(missing_ok=True)
+            self.remover.remove(self.temporary(name))
         return self.journal.dead()
 
     async def resolve(self, names: Iterable[str]) -> None:

@@ -26,6 +26,7 @@ from bleepstore.shares import SharedThreads
 from bleepstore.storage import Blob, Buffer, StagedBlob, Unavailable
 
 from bleepstore_backend_local.faults import faults
+from bleepstore_backend_local.file_removal import FileRemover
 from bleepstore_backend_local.format import BlockSums
 from bleepstore_backend_local.journal import Journal
 from bleepstore_backend_local.system_calls import begin_writing
@@ -65,6 +66,7 @@ class BlobFolder:
         """Number of bytes that :meth:`LocalStaged.write` has received and that are not in a file yet."""
         self.label_failed = False
         """Whether a label of this process could not be written."""
+        self.remover = FileRemover()
         self._root = root
         self._syncing = threading.Lock()
         """Held while a blob between SMALL and LARGE is synced."""
@@ -249,7 +251,7 @@ class LocalStaged(StagedBlob):
             log.warning("blob %s: %s", self.name, error.strerror)
         try:
             if self._path is not None:
-                self._path.unlink(missing_ok=True)
+                self._backend.remover.remove(self._path)
         except OSError as error:
             log.warning("blob %s is not removed before the next start: %s", self.name, error.strerror)
         else:

@@ -17,6 +17,7 @@ from bleepstore.terminal import DONE, FOUND, Line, format_bytes
 
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.backup.folder import copy_file, counted
+from bleepstore_backend_local.file_removal import FileRemover
 from bleepstore_backend_local.format import trailer_size
 from bleepstore_backend_local.staging import sync_folder
 
@@ -206,12 +207,14 @@ async def started(root: Path, store: str) -> AsyncIterator[LocalBackend]:
 async def remove_others(database: Path, objects: Path) -> None:
     """Remove blobs from a backup that its database does not use, because their objects were deleted."""
     scan = Scan(database)
+    remover = FileRemover()  # the backup may have the last link to a file on the disk of a running server
 
     async def judge(paths: Sequence[Path]) -> None:
         known = await scan.known([path.name for path in paths])
         for path in paths:
             if path.name not in known:
-                path.unlink()
+                await remover.wait_for_backlog()
+                remover.remove(path)
 
     paths: list[Path] = []
     for part in sorted((objects / "blobs").iterdir()):
@@ -220,6 +223,7 @@ async def remove_others(database: Path, objects: Path) -> None:
             await judge(paths)
             paths.clear()
     await judge(paths)
+    await remover.wait_until_freed()
 
 
 def link_or_copy(source: Path, target: Path) -> None:
