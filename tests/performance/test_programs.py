@@ -80,6 +80,17 @@ def test_background_benchmark_reports_rates_and_latencies() -> None:
     assert result["catch_up"]["per_s"].keys() == {"without_client", "with_client"}
 
 
+def test_garbage_benchmark_waits_until_the_files_are_freed() -> None:
+    sizes = ("--objects", "1", "--megabytes", "20", "--rounds", "1", "--seconds", "0.1")
+    result = output_of("large_garbage.py", *sizes)
+    assert result["during"].keys() == {*result["before"], "freed_s"}
+
+
+def test_user_benchmark_reports_each_number_of_users() -> None:
+    result = output_of("many_users.py", "--users", "1", "20", "--gets", "50", "--rounds", "1")
+    assert result.keys() == {"1", "20"}
+
+
 def test_replication_metrics_benchmark_queues_all_keys() -> None:
     result = output_of("replication_metrics.py", "--keys", "1500", "--seconds", "1")
     assert (result["queued"], result["counts"]) == (1500, 1)

@@ -1,0 +1,134 @@
+#!/usr/bin/env python3
+"""Measures the GETs of many users, each of which has its own policy.
+
+    python tests/performance/many_users.py [--commit COMMIT] [--users 1 1000 10000]
+
+Random users send GETs of 1 KB, signed in headers, on one connection. It prints JSON for each number of users:
+
+- ``cpu_us``: the processor time of the server for a GET, as the median of the rounds,
+- ``first_cpu_us``: the same for the first GET of a user, which compiles its policy and records the use of its
+  key,
+- ``memory_mb``: of the server after all these users have sent a request.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import json
+import random
+import socket
+import sqlite3
+import sys
+import tempfile
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from statistics import median
+from typing import Any
+
+from bleepstore.auth.iam_records import KeyRecord, UserRecord, key_document
+from bleepstore.auth.key_file import KeyFile
+
+TESTS = Path(__file__).resolve().parent.parent
+sys.path += [str(TESTS / name) for name in ("durability", "e2e", "releases", "wire")]
+
+from processes import cpu_seconds, resident  # noqa: E402
+from release_code import environment_of  # noqa: E402
+from s3_client import S3Client  # noqa: E402
+from server_process import ServerProcess  # noqa: E402
+from sigv4_by_hand import Signer  # noqa: E402
+
+KB = 1000
+BODY = b"x" * (KB - 3) + b"end"
+
+
+def policy(name: str) -> str:
+    actions = ["s3:GetObject", "s3:PutObject", "s3:DeleteObject"]
+    objects = {"Action": actions, "Resource": [f"arn:aws:s3:::lake/{top}/*" for top in (name, "shared")]}
+    prefix = {"StringLike": {"s3:prefix": f"{name}/*"}}
+    listing = {"Action": "s3:ListBucket", "Resource": "arn:aws:s3:::lake", "Condition": prefix}
+    statements = [{"Effect": "Allow", **statement} for statement in (objects, listing)]
+    return json.dumps({"Version": "2012-10-17", "Statement": statements})
+
+
+def add_users(data: Path, count: int) -> list[Signer]:
+    """Write users into the database of a stopped server, which is much faster than the IAM API."""
+    key_file, signers, documents = KeyFile(None, data), [], []
+    for number in range(count):
+        name, access_key = f"user-{number}", f"AKIA{number:016}"
+        secret, made_from = key_file.new_secret(access_key, "salt", make=True)
+        key = KeyRecord(id=access_key, created=1, salt="salt", made_from=made_from)
+        user = UserRecord(name=name, id=f"AIDA{number}", created=1, keys=[key], policies={"p": policy(name)})
+        documents += [(user.document(name), user.dump()), (key_document(access_key), name.encode())]
+        signers.append(Signer(access_key, secret.reveal()))
+    with contextlib.closing(sqlite3.connect(data / "metadata.db")) as database, database:
+        database.executemany("INSERT INTO iam (name, seq, body) VALUES (?, 1, ?)", documents)
+    return signers
+
+
+def request(signer: Signer, port: int) -> bytes:
+    headers = signer.sign("GET", "/lake/shared/key", {"Host": f"127.0.0.1:{port}"}).headers
+    lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
+    return f"GET /lake/shared/key HTTP/1.1\r\n{lines}\r\n".encode()
+
+
+def cpu_us(server: ServerProcess, requests: Sequence[bytes]) -> float:
+    """Send the requests. Returns the processor time of the server for each."""
+    assert server.process is not None
+    before = cpu_seconds([server.process.pid])
+    with socket.create_connection(("127.0.0.1", server.port)) as connection:
+        for sent in requests:
+            connection.sendall(sent)
+            reply = b""
+            while not reply.endswith(BODY):
+                reply += (received := connection.recv(65536))
+                assert received, reply
+                assert b"HTTP/1.1 200".startswith(reply[:12]), reply
+    return 1e6 * (cpu_seconds([server.process.pid]) - before) / len(requests)
+
+
+def measure(server: ServerProcess, options: argparse.Namespace) -> dict[int, Any]:
+    with S3Client(server.start().port) as client:
+        assert client.ask("PUT", "/lake").status == 200
+        assert client.ask("PUT", "/lake/shared/key", BODY).status == 200
+    server.stop()
+    signers = add_users(server.directory / "data", max(options.users))
+    server.start()
+    assert server.process is not None
+    requests = [request(signer, server.port) for signer in signers]
+    results: dict[int, Any] = {}
+    known = 0
+    for count in sorted(set(options.users)):
+        first, known = cpu_us(server, requests[known:count]), count
+        time.sleep(0.3)  # each recorded use of a key makes the server read the users again
+        cpu_us(server, requests[:count])
+        results[count] = {"memory_mb": resident([server.process.pid]) // 10**6}
+        if count >= 1000:  # the processor time has a resolution of 10 ms
+            results[count]["first_cpu_us"] = round(first)
+    rounds = [
+        {count: cpu_us(server, random.choices(requests[:count], k=options.gets)) for count in results}
+        for _ in range(options.rounds)
+    ]
+    return {n: {"cpu_us": round(median(round_[n] for round_ in rounds)), **results[n]} for n in results}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
+    parser.add_argument("--users", type=int, nargs="+", default=[1, 1000, 10_000])
+    parser.add_argument("--gets", type=int, default=2500, help="in each round, for each number of users")
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--commit", help="measure the code of this commit")
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory(prefix="bleepstore-users-") as name:
+        server = ServerProcess(Path(name) / "server", settings={"metadata": {"durability": "relaxed"}})
+        if options.commit:
+            server.code = environment_of(options.commit, Path(name) / "code")
+        try:
+            print(json.dumps(measure(server, options), indent=1))
+        finally:
+            server.kill()
+
+
+if __name__ == "__main__":
+    main()
