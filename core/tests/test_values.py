@@ -1,5 +1,6 @@
 """``values.dataclass`` beside the standard library's."""
 
+import contextlib
 import copy
 import dataclasses
 import inspect
@@ -162,6 +163,9 @@ def test_init_of_each_dataclass_of_the_core_compiles():
     root = Path(bleepstore.__file__).parent
     files = [file for file in root.rglob("*.py") if "\nfrom bleepstore.values import" in file.read_text()]
     names = [".".join(file.relative_to(root.parent).with_suffix("").parts) for file in files]
-    modules = [import_module(name.removesuffix(".__init__")) for name in names]
+    modules = []
+    for name in names:
+        with contextlib.suppress(ModuleNotFoundError):  # it needs an extra that is not installed
+            modules.append(import_module(name.removesuffix(".__init__")))
     classes = {one for module in modules for one in vars(module).values() if isinstance(one, type)}
     assert len([inspect.signature(cls) for cls in classes if dataclasses.is_dataclass(cls)]) > 200

@@ -63,7 +63,10 @@ class _LazyInit:
     def _compile(self, cls: Any) -> Any:
         """Let the standard library write the function, for a temporary class with the same fields."""
         inherited = ("__dataclass_fields__", "__dataclass_params__", "__post_init__")
-        base = type("Fields", (), {name: getattr(cls, name) for name in inherited if hasattr(cls, name)})
+        attributes = {name: getattr(cls, name) for name in inherited if hasattr(cls, name)}
+        # Since Python 3.14 the annotations of the function come from the classes, not from the fields.
+        attributes["__annotations__"] = {name: item.type for name, item in cls.__dataclass_fields__.items()}
+        base = type("Fields", (), attributes)
         twin: Any = type(cls.__name__, (base,), {"__module__": self._module, "__doc__": cls.__name__})
         twin = dataclasses.dataclass(twin, eq=False, repr=False, match_args=False, slots=self._slots)
         function = vars(twin)["__init__"]
