@@ -21,6 +21,7 @@ import json
 import mmap
 import os
 import struct
+import sys
 import threading
 import zlib
 from collections.abc import Iterator
@@ -35,15 +36,15 @@ VARIABLE = "BLEEPSTORE_SERVER_MEMORY"
 """The environment variable with the file descriptor."""
 PAGE = 64 * 1024
 """Sizes of areas and slots are multiples of this, which is a multiple of the page size of all systems."""
+MFD_CLOEXEC = 1
+"""From sys/mman.h."""
 _MAGIC = b"bleepstore memory"
 _HEAD = struct.Struct("II")
 
 
 def create_file() -> int:
     """Returns the descriptor of a new file in memory (on macOS, of a deleted file on the disk)."""
-    if hasattr(os, "memfd_create"):
-        file = os.memfd_create("bleepstore")
-    else:
+    if (file := _memory_file()) < 0:
         import tempfile
 
         with tempfile.TemporaryFile() as temporary:
@@ -51,6 +52,17 @@ def create_file() -> int:
     os.ftruncate(file, PAGE)
     os.pwrite(file, _MAGIC, 0)
     return file
+
+
+def _memory_file() -> int:
+    """A descriptor from memfd_create(2), or -1 if the system lacks that call."""
+    if hasattr(os, "memfd_create"):
+        return os.memfd_create("bleepstore")
+    import ctypes
+
+    # A Python that was built for an old C library, such as that of conda, lacks the function.
+    create = getattr(ctypes.CDLL(None), "memfd_create", None) if sys.platform == "linux" else None
+    return -1 if create is None else int(create(b"bleepstore", MFD_CLOEXEC))
 
 
 def server_file() -> int | None:

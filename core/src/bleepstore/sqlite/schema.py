@@ -10,6 +10,7 @@ from pathlib import Path
 from bleepstore.metadata import MetadataFailed
 from bleepstore.sqlite.apply.usage_counters import count_all
 from bleepstore.sqlite.file_modes import keep_private
+from bleepstore.sqlite.file_uri import file_uri
 from bleepstore.sqlite.integrity import SALVAGE, with_remedy
 from bleepstore.sqlite.tables import ADDED_COLUMNS, ADDITIONS, DDL, MIGRATIONS
 from bleepstore.sqlite.wal_mismatch import FoldedNote
@@ -34,7 +35,7 @@ def connect(path: Path, *, read_only: bool) -> sqlite3.Connection:
     if read_only and not os.access(path.parent, os.W_OK):
         mode += "&immutable=1"  # SQLite cannot make the log's index there, and there is no log (``snapshot``)
     connection = sqlite3.connect(
-        f"{path.absolute().as_uri()}?mode={mode}",
+        f"{file_uri(path)}?mode={mode}",
         uri=True,
         isolation_level=None,
         check_same_thread=False,

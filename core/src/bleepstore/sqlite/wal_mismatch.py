@@ -26,6 +26,7 @@ import sqlite3
 from pathlib import Path
 
 from bleepstore.metadata import MetadataFailed
+from bleepstore.sqlite.file_uri import file_uri
 
 LATER = 1 << 16
 """Maximum number of logs that can have begun since the last note that survived a power cut."""
@@ -103,7 +104,7 @@ def _salt_of_log(path: Path) -> int | None:
 def _seq_of_file(path: Path) -> int | None:
     """The ``seq`` of the database without its log; ``None`` if it cannot be read without it."""
     try:
-        connection = sqlite3.connect(f"{path.absolute().as_uri()}?immutable=1", uri=True)
+        connection = sqlite3.connect(f"{file_uri(path)}?immutable=1", uri=True)
         try:
             row = connection.execute("SELECT seq FROM state").fetchone()
         finally:

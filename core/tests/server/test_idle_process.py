@@ -1,0 +1,63 @@
+"""The modules and the heaps of a server that has started and has no clients."""
+
+import json
+import os
+import subprocess
+import sys
+
+import pytest
+
+HEAVY = {
+    *("awscrt", "bz2", "cryptography", "difflib", "email", "http.client", "importlib.abc"),
+    *(
+        "importlib.metadata",
+        "importlib_metadata",
+        "jinja2",
+        "lzma",
+        "pickle",
+        "platform",
+        "prometheus_client",
+    ),
+    *("rich", "shutil", "starlette", "tempfile", "xml", "yaml", "zipfile"),
+    *("click", "logging.config", "multiprocessing", "uvicorn"),
+    *("boto3", "azure.storage", "google.cloud.storage", "duckdb", "nats"),
+    *("bleepstore.objects.gateway", "bleepstore.s3.object.copy", "bleepstore.s3.upload.complete"),
+    "bleepstore.server.supervisor",
+}
+"""Each adds time to the start and memory to each process. Import them in the function that needs them."""
+
+SERVE = """
+import ctypes, json, os, signal, sys
+
+before = set(sys.modules)  # from the files of site-packages that end with .pth
+from bleepstore.cli import main, serve
+
+def report(*announcement):
+    print(json.dumps(sorted(sys.modules.keys() - before)))
+    getattr(ctypes.CDLL(None), "malloc_stats", list)()
+    os.kill(os.getpid(), signal.SIGTERM)
+
+serve.print_result = report
+sys.exit(main.main(["serve", "data", "--port", "0", "--console-address", "127.0.0.1:0"]))
+"""
+
+
+@pytest.fixture(scope="module")
+def started(tmp_path_factory: pytest.TempPathFactory) -> subprocess.CompletedProcess[str]:
+    """The output of a server that stops as soon as it is ready."""
+    settings = ("BLEEPSTORE_", "MINIO_", "MALLOC_", "GLIBC_")
+    environment = {name: text for name, text in os.environ.items() if not name.startswith(settings)}
+    folder, command = tmp_path_factory.mktemp("idle"), [sys.executable, "-c", SERVE]
+    done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=60)
+    assert done.returncode == 0, done.stderr
+    return done
+
+
+def test_idle_server_imports_no_heavy_module(started):
+    imported = set(json.loads(started.stdout))
+    assert "bleepstore.s3.entry" in imported
+    assert imported & HEAVY == set()
+
+
+def test_threads_of_the_server_use_no_second_heap(started):
+    assert "Arena 1:" not in started.stderr  # only glibc prints its heaps
