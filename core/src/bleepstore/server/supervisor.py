@@ -101,9 +101,10 @@ class Supervisor:
 
         Raises CommandFailed if the server could not start.
         """
-        # Import this before the fork, so that the workers share its memory.
-        import bleepstore.server.http_server  # noqa: F401
-
+        # Import these before the fork, so that the workers share their memory.
+        for name in ("server.http_server", "s3.table", "sqlite.engine"):
+            importlib.import_module(f"bleepstore.{name}")
+        gc.freeze()  # a collection in a worker would write to the shared pages
         gc.enable()
 
         for descriptor in (self._wakeup_read, self._wakeup_write):
