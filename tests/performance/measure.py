@@ -6,10 +6,9 @@
 It starts a server for each number of workers and reports
 
 - the time from the start to the first response,
-- the memory when idle, and the maximum during the multipart upload and the download of an object of
-``--size``
-  MiB. Resident memory (RSS) is the sum of all processes. In proportional memory (PSS), shared pages count
-  once,
+- the memory when idle, the maximum during the multipart upload and the download of an object of ``--size``
+  MiB, and the memory when the server is idle again. Resident memory (RSS) is the sum of all processes. In
+  proportional memory (PSS), shared pages count once,
 - PUTs and GETs of 1 KiB per second over ``--connections`` open connections, with presigned URLs.
 
 If BLEEPSTORE_ENDPOINT is set, this server is measured, with the keys in AWS_ACCESS_KEY_ID and
@@ -46,6 +45,8 @@ from sigv4_by_hand import Signer  # noqa: E402
 MIB = 1024 * 1024
 PART = 16 * MIB
 SMALL = os.urandom(1024)
+REST = 5.0
+"""Seconds without requests, in which the server returns freed memory."""
 
 
 # --- memory ---------------------------------------------------------------------------------------------
@@ -199,6 +200,9 @@ def measure(endpoint: Endpoint, options: argparse.Namespace) -> dict[str, str]:
         down = download(endpoint, size)
     found[f"{options.size} MiB down"] = f"{size / MIB / down:.0f} MiB/s"
     found["resident, peak down"], found["proportional, peak down"] = map(mib, peak.highest)
+    time.sleep(REST)
+    idle = memory(endpoint.pid) if endpoint.pid else (0, 0)
+    found["resident, idle again"], found["proportional, idle again"] = map(mib, idle)
 
     def put(n: int) -> bytes:
         return endpoint.request("PUT", f"small/{n}", body=SMALL)

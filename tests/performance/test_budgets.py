@@ -1,4 +1,4 @@
-"""Tests the limits for memory: 50 MiB when idle, and 100 MiB while a large object is transferred.
+"""Tests the limits for the memory of one worker: when idle, during a large transfer, and when idle again.
 
 ``measure.py`` measures this with an object of 256 MiB. Durations are not tested, because other programs use
 the machine during a test run. The processor time that unused plugins for clouds add to the start is tested.
@@ -13,8 +13,13 @@ import pytest
 
 pytestmark = pytest.mark.system  # needs an otherwise idle machine
 
+INTERPRETER = 0 if sys.version_info < (3, 12) else 4
+"""MiB that a newer Python and its standard library need in addition."""
 
-def test_one_worker_stays_within_its_memory() -> None:
+
+@pytest.fixture(scope="module")
+def resident() -> dict[str, int]:
+    """The resident memory of one worker in MiB, by the name of its row."""
     script = Path(__file__).with_name("measure.py")
     done = subprocess.run(
         [sys.executable, str(script), "--workers", "1", "--size", "256", "--seconds", "0.5"],
@@ -23,11 +28,22 @@ def test_one_worker_stays_within_its_memory() -> None:
         timeout=900,
     )
     assert done.returncode == 0, done.stderr[-4000:]
-    found = dict(re.findall(r"^\| (resident, [\w ]+) \| (\d+) MiB \|$", done.stdout, re.MULTILINE))
-    assert found.keys() == {"resident, idle", "resident, peak up", "resident, peak down"}, done.stdout
-    assert int(found["resident, idle"]) < 50
-    assert int(found["resident, peak up"]) < 100
-    assert int(found["resident, peak down"]) < 100
+    rows = re.findall(r"^\| resident, ([\w ]+) \| (\d+) MiB \|$", done.stdout, re.MULTILINE)
+    return {name: int(size) for name, size in rows}
+
+
+def test_idle_worker_stays_within_its_memory(resident):
+    assert resident["idle"] <= 45 + INTERPRETER
+
+
+def test_large_transfer_stays_within_its_memory(resident):
+    assert resident["peak up"] < 80
+    assert resident["peak down"] < 80
+
+
+def test_worker_returns_its_memory_after_the_first_large_object(resident):
+    assert resident["idle again"] <= 52 + INTERPRETER
+    assert resident["idle again"] - resident["idle"] <= 9
 
 
 CLOUDS = ("aws", "azure", "gcp")
