@@ -1,7 +1,7 @@
 """The ten checksum algorithms of S3. Their libraries are loaded on first use.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/checking-object-integrity.html
-CRC32 comes from zlib, and SHA and MD5 from hashlib. CRC32C, CRC64NVME and the XXHASH algorithms come from
+CRC32 comes from zlib-ng, and SHA and MD5 from hashlib. CRC32C, CRC64NVME and the XXHASH algorithms come from
 awscrt, which takes 6 MB and 50 ms to import.
 
 The checksum of a multipart object has one of two types: FULL_OBJECT is the checksum of all its bytes,
@@ -14,11 +14,12 @@ from __future__ import annotations
 import base64
 import binascii
 import hashlib
-import zlib
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from functools import cache
 from typing import Any
+
+from zlib_ng.zlib_ng import crc32
 
 from bleepstore.errors import S3Error
 from bleepstore.turns import next_turn
@@ -88,7 +89,7 @@ def _crt() -> Any:
 
 
 def _crc32(name: str) -> Checksummer:
-    return _Crc(name, 4, zlib.crc32)
+    return _Crc(name, 4, crc32)
 
 
 def _crc32c(name: str) -> Checksummer:

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-import zlib
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from time import monotonic
 from typing import Any, TypeVar
+
+from zlib_ng.zlib_ng import crc32
 
 from bleepstore.metadata import (
     BucketRecord,
@@ -292,6 +293,6 @@ class Reader:
 
 def checked_inline(crc: int | None, data: bytes | None, name: str) -> bytes:
     """The bytes of an inline blob. Raises DamagedInline."""
-    if data is None or zlib.crc32(data) != crc:
+    if data is None or crc32(data) != crc:
         raise DamagedInline(f"blob {name} in the metadata database is damaged: its checksum differs")
     return data

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import sqlite3
-import zlib
 from typing import NamedTuple, Protocol
+
+from zlib_ng.zlib_ng import crc32
 
 from bleepstore.events import CLIENT_SEPARATOR, NOTIFICATION, ReplicationFailure
 from bleepstore.metadata import Reason, Refused
@@ -224,5 +225,5 @@ class Transaction:
     def put_inline(self, blob: str, data: bytes) -> None:
         """Store the bytes of a small blob in the database."""
         self.connection.execute(
-            "INSERT INTO inline (blob, crc, data) VALUES (?, ?, ?)", (blob, zlib.crc32(data), data)
+            "INSERT INTO inline (blob, crc, data) VALUES (?, ?, ?)", (blob, crc32(data), data)
         )
