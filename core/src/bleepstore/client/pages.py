@@ -58,7 +58,7 @@ def page_options(settings: Settings) -> dict[str, Any]:
 
         def __init__(self, config: Any, server_state: Any, **_: Any) -> None:
             state.app = config.loaded_app
-            state.connections, state.tasks = server_state.connections, server_state.tasks
+            state.connections, state.runner.tasks = server_state.connections, server_state.tasks
             super().__init__(state)
 
         def eof_received(self) -> None:

@@ -28,6 +28,7 @@ from bleepstore.turns import next_turn
 Message = MutableMapping[str, Any]
 Work: TypeAlias = "Callable[[RequestCycle], Awaitable[None]]"
 """A function that answers the request of a cycle."""
+Outbox: TypeAlias = list[tuple[asyncio.Transport, bytes]]
 
 MAX_DISCARDED = 64 * 1024
 """If at most this many bytes of a body are left after the reply, they are discarded. Otherwise the connection
@@ -105,9 +106,11 @@ class RequestCycle:
         "half_closed_at",
         "http10",
         "keep_alive",
+        "may_share_task",
         "message",
         "method",
         "more_body",
+        "outbox",
         "pieces",
         "response_complete",
         "response_started",
@@ -120,13 +123,15 @@ class RequestCycle:
         self,
         connection: Connection,
         method: str,
-        *,
         length: int | None,
         keep_alive: bool,
         expects: bool = False,
         http10: bool = False,
     ) -> None:
-        """``length``: the Content-Length, ``None`` for a chunked body."""
+        """``length``: the Content-Length, ``None`` for a chunked body.
+
+        The arguments may be positional, because keywords make the call half as fast.
+        """
         self._connection = connection
         self._waiter: asyncio.Future[None] | None = None
         self._head = b""
@@ -156,6 +161,10 @@ class RequestCycle:
         self.response_started = False
         self.response_complete = False
         self.status = self.sent = 0
+        self.may_share_task = False
+        """Whether it is a read of the S3 API. See ``runner``."""
+        self.outbox: Outbox | None = None
+        """Takes a small, complete reply. ``runner`` sends it before the event loop runs anything else."""
 
     @property
     def lingers(self) -> bool:
@@ -345,12 +354,16 @@ class RequestCycle:
             self._chunked = False
             end = b"0\r\n\r\n"
             data = b"%x\r\n%b\r\n%b" % (len(data), data, end) if data else end
-        if data or self._head:
-            self._put(data)
-        if self._left:
-            raise RuntimeError("the reply is shorter than its Content-Length")
+        if self.outbox is not None and self.keep_alive and self._left == len(data) <= MAX_JOINED:
+            self.outbox.append((self._connection.transport, self._head + data))
+        else:
+            if data or self._head:
+                self._put(data)
+            if self._left:
+                raise RuntimeError("the reply is shorter than its Content-Length")
         self.response_complete = True
-        self.wake()
+        if self._waiter is not None:
+            self.wake()
         self._connection.on_response_complete()
 
     async def _writable(self) -> None:

@@ -26,7 +26,7 @@ import httptools
 from bleepstore.errors import S3Error
 from bleepstore.http.asgi_request import asgi_work, socket_address
 from bleepstore.http.connection_limit import ADMISSION
-from bleepstore.http.cycle import MAX_PIECES, RequestCycle, Work
+from bleepstore.http.cycle import MAX_PIECES, SAFE_METHODS, RequestCycle, Work
 from bleepstore.http.receiver import PieceMemory, Receiver
 from bleepstore.http.request_head import parser_error, read_framing, split_target
 from bleepstore.http.server_state import ServerState
@@ -103,6 +103,8 @@ class HttpProtocol(asyncio.Protocol):
     def connection_lost(self, exc: Exception | None) -> None:
         """End the requests of a closed connection."""
         self.state.connections.discard(self)
+        if not self.state.connections:
+            self.state.runner.stop()
         self.state.limit.remove(self)
         self.timer.cancel()
         for cycle in (self.running, *(queued for queued, _ in self.waiting)):
@@ -146,7 +148,7 @@ class HttpProtocol(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         """Parse received bytes. If the connection is refused or lingering, discard them."""
         self.last_received = self.loop.time()
-        if self.ignores_input:
+        if self.refused or self.lingering:
             return
         size = len(data)
         self.bytes_since_progress += size
@@ -249,22 +251,14 @@ class HttpProtocol(asyncio.Protocol):
             self.headers.append((b"host", host))
         if len(self.waiting) >= MAX_PIPELINED:
             raise S3Error("ServiceUnavailable")
-        cycle = RequestCycle(
-            self,
-            method,
-            length=length,
-            keep_alive=version == "1.1" and self.parser.should_keep_alive() and not self._is_surplus(),
-            expects=expects,
-            http10=version == "1.0",
-        )
-        work = self.state.entry.work(raw_path, query, self.headers, self.peer, self.scheme)
-        self._enqueue(cycle, work or asgi_work(self, version, method, raw_path, query))
-
-    def _is_surplus(self) -> bool:
-        if self.state.surplus:
+        keep_alive = version == "1.1" and self.parser.should_keep_alive()
+        if keep_alive and self.state.surplus:
             self.state.surplus -= 1
-            return True
-        return False
+            keep_alive = False
+        cycle = RequestCycle(self, method, length, keep_alive, expects, version == "1.0")
+        work = self.state.entry.work(raw_path, query, self.headers, self.peer, self.scheme)
+        cycle.may_share_task = work is not None and length == 0 and method in SAFE_METHODS
+        self._enqueue(cycle, work or asgi_work(self, version, method, raw_path, query))
 
     def _check_size(self) -> None:
         size = len(self.url) + sum(len(name) + len(value) + 4 for name, value in self.headers)
@@ -324,9 +318,7 @@ class HttpProtocol(asyncio.Protocol):
         limit = self.state.limit
         if self in limit.guests and not limit.admit_if_free(self):
             context.run(ADMISSION.set, partial(limit.admit, self))
-        task = self.loop.create_task(cycle.run(work), context=context)
-        self.state.tasks.add(task)
-        task.add_done_callback(self.state.tasks.discard)
+        self.state.runner.start(cycle, work, context)
 
     def on_response_complete(self) -> None:
         """After a reply: close the connection, linger, or start the next request in the queue."""
@@ -341,7 +333,8 @@ class HttpProtocol(asyncio.Protocol):
                 self.state_since = self.loop.time()
                 self.transport.close()
             return
-        self.flow.resume_reading()
+        if self.flow.read_paused:
+            self.flow.resume_reading()
         self.state_since = self.loop.time()
         if self.waiting:
             self._run(*self.waiting.popleft())

@@ -13,6 +13,7 @@ from bleepstore.http.connection_limit import ConnectionLimit, Timeouts
 from bleepstore.http.cycle import Work
 from bleepstore.http.dates import http_date
 from bleepstore.http.receiver import SHARED_BYTES
+from bleepstore.http.runner import RequestRunner
 from bleepstore.http.standstill import Standstill
 from bleepstore.http.unread import UnreadReplies
 from bleepstore.settings import Settings
@@ -58,8 +59,7 @@ class ServerState:
         self.input = memoryview(bytearray(SHARED_BYTES))
         """The buffer for request heads and small bodies."""
         self.connections: set[OpenConnection] = set()
-        self.tasks: set[asyncio.Task[None]] = set()
-        """The tasks that answer requests."""
+        self.runner = RequestRunner()
         self.standstill: Standstill | None = None
         """Reports whether the process was paused. ``None``: pauses are not detected."""
         self.surplus = 0
@@ -68,6 +68,11 @@ class ServerState:
         """The Date and Server lines of all replies, including refusals."""
         self._server_line = "" if name is None else f"Server: {name}\r\n"
         self.renew_date()
+
+    @property
+    def tasks(self) -> set[asyncio.Task[None]]:
+        """The tasks that answer requests."""
+        return self.runner.tasks
 
     def renew_date(self, at: int | None = None) -> None:
         """Set the Date header. ``at``: milliseconds since 1970. Default: now."""
