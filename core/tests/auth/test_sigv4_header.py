@@ -6,7 +6,7 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/sigv4-auth-using-auth
 from typing import Any
 
 import pytest
-from bleepstore.auth.sigv4 import SKEW, SignatureV4
+from bleepstore.auth.sigv4 import _USUAL_HEADER, SKEW, SignatureV4, _read_authorization
 from bleepstore.errors import S3Error
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
@@ -328,3 +328,13 @@ async def test_random_authorization_header_gets_4xx(
         headers["x-amz-content-sha256"] = payload
     error = await refusal(authenticator, ask("GET", "/b/k", headers))
     assert 400 <= error.status < 500
+
+
+@given(st.lists(st.text("a=, \t\xa0", max_size=4), min_size=3, max_size=3), st.sampled_from([",", ", "]))
+def test_usual_header_is_read_as_by_the_general_parser(values: list[str], comma: str) -> None:
+    fields = map("{}={}".format, ("Credential", "SignedHeaders", "Signature"), values)
+    header = f"AWS4-HMAC-SHA256 {comma.join(fields)}"
+    if (usual := _USUAL_HEADER(header)) is not None:
+        assert usual.groups() == _read_authorization(header)
+    else:
+        assert set("".join(values)) - set("a=")

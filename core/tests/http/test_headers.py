@@ -212,7 +212,7 @@ def test_forwarded_headers_are_believed_from_trusted_proxies_only() -> None:
     assert headers == sent
     assert TrustedProxies(("10.0.0.1",)).origin("10.0.0.1", "http", headers) == ("10.0.0.2", "https")
     assert headers == sent, "a host that nobody vouches for"
-    assert not TrustedProxies(())
+    assert not TrustedProxies(()).networks
     assert TrustedProxies(("10.0.0.0/8",)).trusts("::ffff:10.1.1.1")
     assert proxies.origin("::1", "http", {"x-forwarded-proto": "gopher"}) == ("::1", "http")
 
@@ -231,3 +231,8 @@ def test_forwarded_headers_are_believed_from_trusted_proxies_only() -> None:
 )
 def test_iso_time_needs_an_offset_and_a_year_that_can_be_sent_back(text: str, time: int | None) -> None:
     assert parse_iso_time(text) == time
+
+
+@pytest.mark.parametrize(("raw", "value"), [("a%2Fb", "a/b"), ("a%252Fb", "a%2Fb"), ("%2f+%2B", "/ +")])
+def test_query_is_decoded_once(raw: str, value: str) -> None:
+    assert parse_query(f"name={raw}") == {"name": value}

@@ -146,6 +146,18 @@ async def code_of(coroutine: Any) -> str:
     return caught.value.code
 
 
+async def test_authorizer_gets_an_access_with_all_fields(run: Any) -> None:
+    asked = []
+
+    class Notes(Authorizer):
+        async def authorize(self, access: Access) -> Decision:
+            asked.append(access)
+            return ALLOW
+
+    _, _, x = await run(Notes())
+    assert asked == [Access(identity=ME.identity, permission=READ, bucket=BUCKET, exchange=x)]
+
+
 async def test_a_request_is_authenticated_loaded_authorized_and_run(run: Any) -> None:
     _, log, x = await run(ALLOW)
     assert log == ["authenticate", "load", "authorize", "handler"]

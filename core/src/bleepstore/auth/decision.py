@@ -5,10 +5,12 @@ Authority: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_e
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
 from copy import copy
 from dataclasses import replace
+from functools import cache
 
-from bleepstore.access import Decision
+from bleepstore.access import Decision, User
 from bleepstore.auth.actions import OF_VERSIONS
 from bleepstore.exchange import Access, Exchange
 
@@ -39,11 +41,8 @@ async def decide(access: Access) -> Decision:
     decision, user = await vote(access), access.identity.user
     if user is None or decision is _DENY:
         return decision
-    # Imported here, because it takes 1 MB and most servers have no users.
-    from bleepstore.auth.user_policy import user_decision
-
     access.rule = ""
-    given = await user_decision(access, user)
+    given = await _user_decision()(access, user)
     if given is _DENY:
         return given
     if given is _ALLOW:
@@ -58,6 +57,14 @@ async def decide(access: Access) -> Decision:
         return _ALLOW
     access.rule = access.rule or f"no policy of user {user.name} allows {_action(access)}"
     return _ABSTAIN
+
+
+@cache
+def _user_decision() -> Callable[[Access, User], Awaitable[Decision]]:
+    """The module takes 1 MB, and most servers have no users. An import statement would slow each request."""
+    from bleepstore.auth.user_policy import user_decision
+
+    return user_decision
 
 
 async def is_allowed(access: Access) -> bool:

@@ -23,6 +23,7 @@ from bleepstore.values import dataclass
 
 VERSIONS = ("2008-10-17", "2012-10-17")
 EVERYONE = "*"
+_ALLOW, _DENY, _ABSTAIN = Decision.ALLOW, Decision.DENY, Decision.ABSTAIN
 _STATEMENT = frozenset({"Sid", "Effect", "Condition", "Action", "NotAction", "Resource", "NotResource"})
 _WIDEST = {4: 8, 6: 32}
 """Shortest prefix of a network, by IP version. A public network with a shorter prefix counts as everyone."""
@@ -44,7 +45,10 @@ class PatternSet:
     negated: bool = False
 
     def has(self, text: str) -> bool:
-        return any(pattern.matches(text) for pattern in self.patterns) is not self.negated
+        for pattern in self.patterns:  # twice as fast as ``any``
+            if pattern.matches(text):
+                return not self.negated
+        return self.negated
 
     def has_keys(self) -> bool:
         """Whether these resources can include an object."""
@@ -130,7 +134,7 @@ class Statement:
 
         With ``access.key_prefix``, an allow must be about all these objects, and a deny about any of them.
         """
-        if not (self.names(access) and self.actions.has(action)):
+        if not (self.actions.has(action) and self.names(access)):
             return False
         if access.key_prefix is None:
             # Before the body is read, a condition about it is met for an allow, and not met for a deny.
@@ -138,9 +142,9 @@ class Statement:
         else:
             has = self.resources.has_prefix if self.allow else self.resources.touches_prefix
             matches, if_unknown = has(resource.removesuffix("*")), not self.allow
-        return matches and all(
-            condition.holds(access, if_unknown=if_unknown) for condition in self.conditions
-        )
+        if not (matches and self.conditions):
+            return matches
+        return all(condition.holds(access, if_unknown=if_unknown) for condition in self.conditions)
 
 
 @dataclass(frozen=True, slots=True)
@@ -167,22 +171,32 @@ class Policy:
             resource = ARN + access.bucket.name + ("" if access.key is None else f"/{access.key}")
         missing = ""
         for action in needed:
-            applying = self._applying(access, action, resource)
-            if _denies(applying, access, action):
-                return Decision.DENY
-            if applying:
-                access.rule = f"{applying[0].origin} allows {action}"
-            else:
+            decision = self._decide_action(access, action, resource, may_allow=True)
+            if decision is _DENY:
+                return decision
+            if decision is _ABSTAIN:
                 missing = missing or action
         for action in related:
-            if _denies(self._applying(access, action, resource), access, action):
-                return Decision.DENY
+            if self._decide_action(access, action, resource, may_allow=False) is _DENY:
+                return _DENY
         if missing and access.rule:
             access.rule += f", but nothing allows {missing}"
-        return Decision.ABSTAIN if missing else Decision.ALLOW
+        return _ABSTAIN if missing else _ALLOW
 
-    def _applying(self, access: Access, action: str, resource: str) -> list[Statement]:
-        return [s for s in self.statements if s.applies(access, action.lower(), resource)]
+    def _decide_action(self, access: Access, action: str, resource: str, *, may_allow: bool) -> Decision:
+        """The first deny that applies decides, otherwise the first allow. It becomes ``access.rule``."""
+        lower, allowing = action.lower(), None
+        for statement in self.statements:
+            if not statement.allow:
+                if statement.applies(access, lower, resource):
+                    access.rule = f"{statement.origin} denies {action}"
+                    return _DENY
+            elif may_allow and allowing is None and statement.applies(access, lower, resource):
+                allowing = statement
+        if allowing is None:
+            return _ABSTAIN
+        access.rule = f"{allowing.origin} allows {action}"
+        return _ALLOW
 
     def could_allow(self, access: Access, actions: Iterable[str]) -> bool:
         """Whether one of the actions could be allowed for at least one object or version."""
@@ -218,14 +232,6 @@ class Policy:
                     networks += (n for n in narrowing[0].values if n.version == 4 and not n.is_private)
         # Many small networks together can cover the whole Internet.
         return sum(n.num_addresses for n in ipaddress.collapse_addresses(networks)) > _MAX_ADDRESSES
-
-
-def _denies(applying: Iterable[Statement], access: Access, action: str) -> bool:
-    """Whether one of the statements that apply is a deny."""
-    denying = next((statement for statement in applying if not statement.allow), None)
-    if denying is not None:
-        access.rule = f"{denying.origin} denies {action}"
-    return denying is not None
 
 
 def _narrows(condition: Condition) -> bool:

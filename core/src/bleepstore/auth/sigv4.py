@@ -8,13 +8,14 @@ request and the string to sign, which help to find the mistake of a client. Neit
 from __future__ import annotations
 
 import hmac
+import re
 import time
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from functools import lru_cache
 
 from bleepstore.access import Accounts, Authentication, Identity
-from bleepstore.auth.canonical import ALGORITHM, UNSIGNED, sign, signing_key
+from bleepstore.auth.canonical import ALGORITHM, EMPTY_SHA256, UNSIGNED, sign, signing_key
 from bleepstore.auth.chunks import RunningSignature
 from bleepstore.auth.presigned_headers import customer_key_headers
 from bleepstore.auth.regions import CLASSIC_REGION
@@ -39,10 +40,16 @@ STREAMING = frozenset(
     }
 )
 _SIGNED_STREAMING = frozenset(name for name in STREAMING if "HMAC" in name)
+_USUAL_PAYLOADS = STREAMING | {UNSIGNED, EMPTY_SHA256}
+_FIELD = r"([^,]*)(?<!\s)"
+_USUAL_HEADER = re.compile(
+    f"{ALGORITHM} Credential={_FIELD}, ?SignedHeaders={_FIELD}, ?Signature={_FIELD}"
+).fullmatch
+"""The Authorization header as SDKs write it. This is twice as fast as :func:`_read_authorization`."""
 _HEX_DIGITS = "0123456789abcdefABCDEF"
 MAX_REPEATED_NAMES = 8
 """Repetitions in SignedHeaders. Each adds the whole value of a header to the canonical request."""
-_REQUIRED = ("X-Amz-Credential", "X-Amz-Date", "X-Amz-Expires", "X-Amz-SignedHeaders", "X-Amz-Signature")
+_REQUIRED = {"X-Amz-Credential", "X-Amz-Date", "X-Amz-Expires", "X-Amz-SignedHeaders", "X-Amz-Signature"}
 
 
 class SignatureV4(Authenticator):
@@ -141,18 +148,8 @@ class SignatureV4(Authenticator):
     # --- the Authorization header -----------------------------------------------------------------
 
     async def _header(self, x: Exchange, authorization: str) -> Claim:
-        fields = {}
-        for item in authorization[len(ALGORITHM) :].split(","):
-            name, _, value = item.strip().partition("=")
-            fields[name] = value
-        try:
-            credential, signed, signature = (
-                fields["Credential"],
-                fields["SignedHeaders"],
-                fields["Signature"],
-            )
-        except KeyError as missing:
-            raise _malformed(f"missing {missing.args[0]}.") from None
+        usual = _USUAL_HEADER(authorization)
+        credential, signed, signature = usual.groups() if usual else _read_authorization(authorization)
         date, at = _header_date(x)
         signer = await self._signer(x, credential, signed, date, _malformed)
         check_clock(x, at, date)
@@ -168,7 +165,7 @@ class SignatureV4(Authenticator):
         query = x.query
         if query.get("X-Amz-Algorithm") != ALGORITHM:
             raise _parameters('X-Amz-Algorithm only supports "AWS4-HMAC-SHA256 and AWS4-ECDSA-P256-SHA256"')
-        if any(name not in query for name in _REQUIRED):
+        if not query.keys() >= _REQUIRED:
             raise _parameters(
                 "Query-string authentication version 4 requires the X-Amz-Algorithm, X-Amz-Credential, "
                 "X-Amz-Signature, X-Amz-Date, X-Amz-SignedHeaders, and X-Amz-Expires parameters."
@@ -181,7 +178,8 @@ class SignatureV4(Authenticator):
         signer = await self._signer(
             x, query["X-Amz-Credential"], query["X-Amz-SignedHeaders"], date, _bad_credential
         )
-        _check_lifetime(x, at, expires, {"X-Amz-Expires": str(expires)})
+        if not at <= x.now < at + expires * 1000:
+            _check_lifetime(x, at, expires, {"X-Amz-Expires": str(expires)})
         payload = x.headers.get("x-amz-content-sha256") or query.get("X-Amz-Content-Sha256") or UNSIGNED
         _check_payload(payload)
         return Claim(signer, date, query["X-Amz-Signature"], payload, True)
@@ -228,6 +226,18 @@ class SignatureV4(Authenticator):
         )
 
 
+def _read_authorization(authorization: str) -> tuple[str, str, str]:
+    """Credential, signed headers and signature, in any order and with any white space."""
+    fields = {}
+    for item in authorization[len(ALGORITHM) :].split(","):
+        name, _, value = item.strip().partition("=")
+        fields[name] = value
+    try:
+        return fields["Credential"], fields["SignedHeaders"], fields["Signature"]
+    except KeyError as missing:
+        raise _malformed(f"missing {missing.args[0]}.") from None
+
+
 def _read_credential(credential: str, expected: str, fault: Callable[..., S3Error]) -> tuple[str, str, str]:
     """Access key, day and region. ``expected``: the service."""
     parts = credential.rsplit("/", 4)
@@ -249,11 +259,10 @@ def _check_signed(x: Exchange, claim: Claim) -> None:
     if "host" not in names or not claim.signer.signed.isascii():
         message = "SignedHeaders must be names of headers, and contain host."
         raise _parameters(f"X-Amz-{message}") if claim.presigned else _malformed(message)
-    unsigned = [
-        name
-        for name in x.headers
-        if name not in names and name.startswith("x-amz-") and name != "x-amz-content-sha256"
-    ]
+    unsigned = []
+    for name in x.headers:
+        if name not in names and name.startswith("x-amz-") and name != "x-amz-content-sha256":
+            unsigned.append(name)
     if unsigned and claim.presigned:
         allowed = set(customer_key_headers(x, names))
         unsigned = [name for name in unsigned if name not in allowed]
@@ -326,6 +335,8 @@ def _parse_date(date: str) -> int | None:
 
 def _expires(text: str) -> int:
     """The seconds of ``X-Amz-Expires``: 0, which has always expired, to a week. Raises S3Error."""
+    if len(text) < 6 and text.isascii() and text.isdecimal():
+        return int(text)
     digits = text.removeprefix("-")
     if not (digits.isascii() and digits.isdecimal()):
         raise _parameters("X-Amz-Expires should be a number")
@@ -341,9 +352,7 @@ def _expires(text: str) -> int:
 
 
 def _check_payload(payload: str) -> None:
-    if payload == UNSIGNED or payload in STREAMING:
-        return
-    if len(payload) != 64 or payload.strip(_HEX_DIGITS):
+    if payload not in _USUAL_PAYLOADS and (len(payload) != 64 or payload.strip(_HEX_DIGITS)):
         raise invalid_argument(
             "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, STREAMING-UNSIGNED-PAYLOAD-TRAILER, "
             "STREAMING-AWS4-HMAC-SHA256-PAYLOAD, STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER "

@@ -81,7 +81,9 @@ def _is_signed_as_sent(x: Exchange, claim: Claim) -> bool:
         query, _, signature = query.rpartition("&X-Amz-Signature=")
         if signature != claim.signature:
             return False
-    lines = "".join([f"{name}:{headers.get(name, '')}\n" for name in signer.names])
+    lines = ""
+    for name in signer.names:
+        lines += f"{name}:{headers.get(name, '')}\n"
     request = canonical_request(
         x.method, x.root_path + x.raw_path, query, lines, signer.signed, claim.payload
     )

@@ -67,7 +67,7 @@ class DomainResolver(AddressResolver):
         """Return the address; see :class:`AddressResolver`."""
         if raw_path[:1] != "/":
             raise S3Error("InvalidURI", URI=raw_path)
-        bucket = self.bucket_of(host)
+        bucket = self.bucket_of(host) if self._suffixes else None
         if bucket is not None:
             return Address(bucket, decode_key(raw_path[1:]), virtual=True)
         name, _, rest = raw_path[1:].partition("/")

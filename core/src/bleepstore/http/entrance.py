@@ -73,10 +73,10 @@ def read_head(
 ) -> None:
     """Set headers, query and body. ``limit``, ``budget``: see RequestBody. Raises S3Error."""
     x.headers = decoded = decode_headers(headers)
-    if proxies:
+    if proxies.networks:
         x.client, x.scheme = proxies.origin(x.client, x.scheme, decoded)
     x.host = decoded.get("host", "")
-    x.query = parse_query(x.raw_query)
+    x.query = parse_query(x.raw_query) if x.raw_query else {}
     x.body = body = RequestBody(receive, x.method, decoded, limit, budget)
     if isinstance(x.sender, RequestCycle):
         body.reserve = x.sender.reserve

@@ -33,15 +33,12 @@ class TrustedProxies:
     def __init__(self, proxies: Sequence[str], *, trust_host: bool = False) -> None:
         """``trust_host``: use the ``X-Forwarded-Host`` of these proxies."""
         self._trust_host = trust_host
-        self._networks = tuple(ipaddress.ip_network(p, strict=False) for p in proxies)
-
-    def __bool__(self) -> bool:
-        return bool(self._networks)
+        self.networks = tuple(ipaddress.ip_network(p, strict=False) for p in proxies)
 
     def trusts(self, address: str) -> bool:
         """Whether an address belongs to a configured proxy."""
         ip = read_address(address)
-        return ip is not None and any(ip in network for network in self._networks)
+        return ip is not None and any(ip in network for network in self.networks)
 
     def origin(self, client: str, scheme: str, headers: dict[str, str]) -> tuple[str, str]:
         """The address and scheme of the client that sent the request to the first trusted proxy.

@@ -8,6 +8,7 @@ are repeated: the client may be trying to make a proxy use another value than th
 from __future__ import annotations
 
 from collections.abc import Sequence
+from sys import intern
 
 from bleepstore.errors import S3Error
 
@@ -52,6 +53,9 @@ NOT_REPEATABLE = frozenset(
 )
 """Headers that a request must not repeat."""
 
+_OF_SDKS = ("accept", "accept-encoding", "amz-sdk-invocation-id", "amz-sdk-request", "user-agent")
+_NAMES = {name.encode(): intern(name) for name in (*NOT_REPEATABLE, *_OF_SDKS, "x-amz-checksum-mode")}
+"""Frequent names, decoded. To look one up is faster than to decode and hash it."""
 _TOKEN = frozenset("!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyz")
 _CONTROLS = frozenset(map(chr, (*range(0x09), *range(0x0A, 0x20), 0x7F)))
 _HEX = "0123456789abcdefABCDEF"
@@ -60,7 +64,9 @@ _OCTETS = {a + b: bytes((int(a + b, 16),)) for a in _HEX for b in _HEX}
 
 def decode_headers(pairs: Sequence[tuple[bytes, bytes]]) -> dict[str, str]:
     """The headers of a request by lower-case name. Raises S3Error InvalidRequest."""
-    headers = {name.decode("latin-1"): value.decode("latin-1").strip(" \t") for name, value in pairs}
+    headers = {}
+    for name, value in pairs:
+        headers[_NAMES.get(name) or name.decode("latin-1")] = value.decode("latin-1").strip(" \t")
     if len(headers) < len(pairs):
         return _join_repeated(pairs)
     return headers
@@ -127,9 +133,8 @@ def parse_query(raw: str) -> dict[str, str]:
 
 
 def _decode_query(text: str) -> str:
-    if "+" in text:
-        text = text.replace("+", " ")
-    return percent_decode(text)
+    # In the credential of a presigned URL only slashes are encoded, and to replace them is much faster.
+    return percent_decode(text.replace("+", " ").replace("%2F", "/"))
 
 
 def content_length(text: str | None) -> int | None:

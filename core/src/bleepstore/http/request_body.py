@@ -98,7 +98,9 @@ class RequestBody(VerifiedBody):
         budget: BodyBudget | None = None,
     ) -> None:
         """``limit``: maximum size in bytes if the body is iterated (``limits.put_bytes``)."""
-        super().__init__()
+        self._required = self._digests = None  # as ``super().__init__()``, which takes as long as the rest
+        self._ended = False
+        self.received = 0
         self._budget = budget
         self._account: str | None = None
         """Canonical id; ``""`` for an unsigned request, ``None`` before the authentication."""
@@ -125,7 +127,7 @@ class RequestBody(VerifiedBody):
         if self._sha256.startswith("STREAMING-"):
             self._scheme = SCHEMES.get(self._sha256, PLAIN)
             name = "x-amz-decoded-content-length"
-        self.length = content_length(headers.get(name))
+        self.length = content_length(headers[name]) if name in headers else None
 
     # called by the pipeline and by handlers before the body is read
 

@@ -35,7 +35,7 @@ MAX_CACHED_LENGTH = 128
 class Wildcard:
     """A compiled pattern."""
 
-    __slots__ = ("_first", "_last", "_middle", "_min_length", "text")
+    __slots__ = ("_first", "_last", "_middle", "_min_length", "_prefix", "text")
 
     def __init__(self, text: str) -> None:
         self.text = text
@@ -48,6 +48,8 @@ class Wildcard:
             many = short and len(pieces) >= MIN_JOINED
             self._middle += [_ShortPieces(pieces)] if many else map(_Piece, pieces)
         self._min_length = len(text) - len(others)
+        self._prefix = first if "?" not in first and not any(others) else None
+        """Set for most patterns: a literal text, which a ``*`` may follow."""
 
     @property
     def fixed(self) -> bool:
@@ -63,6 +65,8 @@ class Wildcard:
 
     def matches(self, text: str) -> bool:
         """Whether the pattern matches the whole ``text``."""
+        if self._prefix is not None:
+            return text == self._prefix if self._last is None else text.startswith(self._prefix)
         size, first, last = len(text), self._first, self._last
         if size < self._min_length or not first.is_at(text, 0):
             return False

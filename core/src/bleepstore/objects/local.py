@@ -261,6 +261,8 @@ class LocalObjects(ObjectStore):
     ) -> bytes | BodyStream:
         encryption = found.properties.attributes.encryption
         key = None
+        if encryption is None and found.inline and found.data is not None and length == found.size:
+            return found.data
         if encryption is not None:
             key = self._unlocked.get(encryption.data_key) or await self._unlock(encryption, customer_key)
         return await open_object(self.metadata, self.storage, found, start, length, key)

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from bleepstore.access import AclRight, Decision, Permission, Scope, account_number
 from bleepstore.auth.actions import POLICY_ACTIONS
-from bleepstore.auth.decision import is_allowed, refusal, vote
+from bleepstore.auth.decision import decide, refusal, vote
 from bleepstore.auth.object_permissions import READ_TAGS
 from bleepstore.auth.refusal_reasons import access_denied
 from bleepstore.auth.regions import region_of
@@ -78,10 +78,12 @@ async def load(x: Exchange) -> None:
     elif loads is _LOAD_UPLOAD:
         x.bucket, x.upload = await metadata.upload(name, x.key or "", x.query.get("uploadId", ""))
     else:
-        x.bucket, x.object = await metadata.object(name, x.key or "", version_id(x), data=loads is _LOAD_DATA)
+        version = version_id(x) if x.query else None
+        x.bucket, x.object = await metadata.object(name, x.key or "", version, data=loads is _LOAD_DATA)
     if x.bucket is None:
         raise S3Error("NoSuchBucket", BucketName=name)
-    _check_owner(x, x.bucket, "x-amz-expected-bucket-owner")
+    if "x-amz-expected-bucket-owner" in x.headers:
+        _check_owner(x, x.bucket, "x-amz-expected-bucket-owner")
 
 
 async def authorize(x: Exchange) -> None:
@@ -91,7 +93,7 @@ async def authorize(x: Exchange) -> None:
     PostObject sets ``x.key`` to the key of its form and calls this function again.
     """
     operation, bucket = x.operation, x.bucket
-    if bucket is not None:
+    if bucket is not None and REQUESTER_PAYS in bucket.documents:
         _check_payer(x, bucket)
     if operation.per_key and x.key is None:
         return
@@ -319,24 +321,19 @@ async def _allowed(
     facts: Mapping[str, str | None] | None = None,
 ) -> bool:
     """Ask the authorizers. If the result is ``False``, ``x.refusal`` has the reason."""
-    access = Access(
-        identity=x.authentication.identity,
-        permission=permission,
-        bucket=bucket,
-        object=record,
-        upload=upload,
-        key=key,
-        version=version,
-        exchange=x,
-        facts=facts,
-    )
-    if access.identity.user is None:
+    access = object.__new__(Access)  # three times as fast as a call with keywords
+    access.identity = identity = x.authentication.identity
+    access.permission, access.exchange, access.facts = permission, x, facts
+    access.bucket, access.object, access.upload = bucket, record, upload
+    access.key, access.version, access.key_prefix = key, version, None
+    access.rule = ""
+    if identity.user is None:
         if await vote(access) is _ALLOW:
             return True
     else:
         assert x.services.users is not None
-        x.services.users.note_use(access.identity.access_key, x.operation.service, x.now)
-        if await is_allowed(access):
+        x.services.users.note_use(identity.access_key, x.operation.service, x.now)
+        if await decide(access) is _ALLOW:
             return True
     x.refusal = refusal(access)
     return False

@@ -31,6 +31,7 @@ from bleepstore.http.identifiers import new_request_id
 from bleepstore.http.mounting import below_root
 from bleepstore.http.reply_writer import AsgiWriter, Message, ReplyWriter, Send
 from bleepstore.http.request_body import Receive
+from bleepstore.http.request_head import Headers
 from bleepstore.objects.body import BodyStream
 from bleepstore.s3.console_redirect import redirect_to_console
 from bleepstore.s3.error_replies import ACCOUNT_ID, CONTROL_PATH, FAULTS, error_reply, note_fault
@@ -91,19 +92,18 @@ class S3Entry:
 
     # --- requests: from the server's own HTTP protocol, or from ASGI ----------------------------------
 
-    def work(
-        self, raw_path: bytes, query: bytes, headers: Sequence[tuple[bytes, bytes]], client: str, scheme: str
-    ) -> Work | None:
+    def work(self, raw_path: bytes, query: bytes, headers: Headers, client: str, scheme: str) -> Work | None:
         """A function that answers a request on its connection. ``None`` if ``__call__`` must answer it."""
         if self._through_asgi or self._is_outside_s3(raw_path, headers, client):
             return None
+        return partial(self._serve_cycle, raw_path, query, headers, client, scheme)
 
-        def answer(cycle: RequestCycle) -> Awaitable[None]:
-            x = self._exchange(cycle.method, raw_path, query, client, scheme)
-            x.sender = cycle
-            return self._serve(x, headers, cycle.receive, cycle)
-
-        return answer
+    def _serve_cycle(
+        self, raw_path: bytes, query: bytes, headers: Headers, client: str, scheme: str, cycle: RequestCycle
+    ) -> Awaitable[None]:
+        x = self._exchange(cycle.method, raw_path, query, client, scheme)
+        x.sender = cycle
+        return self._serve(x, headers, cycle.receive, cycle)
 
     def refusal(self, error: S3Error, raw_path: bytes, client: str, scheme: str) -> Work:
         """A function that sends ``error``, for bytes on a connection that are not a valid request."""
@@ -129,7 +129,7 @@ class S3Entry:
         x.services = scope.get(SCOPE_SERVICES, x.services)
         await self._serve(x, scope["headers"], receive, AsgiWriter(send))
 
-    def _is_outside_s3(self, raw_path: bytes, headers: Sequence[tuple[bytes, bytes]], client: str) -> bool:
+    def _is_outside_s3(self, raw_path: bytes, headers: Headers, client: str) -> bool:
         """Whether a request is not for the S3 API.
 
         If the host contains a bucket name, the whole path is a key, even if it begins like a path of the
@@ -155,9 +155,7 @@ class S3Entry:
 
     # --- from the request to the reply ----------------------------------------------------------------
 
-    async def _serve(
-        self, x: Exchange, pairs: Sequence[tuple[bytes, bytes]], receive: Receive, writer: ReplyWriter
-    ) -> None:
+    async def _serve(self, x: Exchange, pairs: Headers, receive: Receive, writer: ReplyWriter) -> None:
         started, whole = perf_counter(), False
         reply = await self._reply_to(x, pairs, receive)
         try:
@@ -170,7 +168,7 @@ class S3Entry:
             if self._observer_calls:
                 call_observers(self._observer_calls, x, writer, seconds, whole=whole)
 
-    async def _reply_to(self, x: Exchange, pairs: Sequence[tuple[bytes, bytes]], receive: Receive) -> Reply:
+    async def _reply_to(self, x: Exchange, pairs: Headers, receive: Receive) -> Reply:
         try:
             read_head(x, pairs, receive, self._proxies, self._limit, self.budget)
         except S3Error as error:
@@ -235,8 +233,9 @@ class S3Entry:
         # One check for all values is fast. Printable text cannot end a line and so add headers.
         if headers and not "".join(headers.values()).isprintable():
             _check_header_values(headers)
-        lines = [f"{S3_SPELLING.get(name, name)}: {value}\r\n" for name, value in headers.items()]
-        text = f"x-amz-request-id: {request_id}\r\n{self._id2_line}{''.join(lines)}"
+        text, spelling = f"x-amz-request-id: {request_id}\r\n{self._id2_line}", S3_SPELLING.get
+        for name, value in headers.items():
+            text += f"{spelling(name, name)}: {value}\r\n"
         try:
             return text.encode("latin-1")
         except UnicodeEncodeError:

@@ -131,9 +131,13 @@ class OperationTable:
         A row without a sub-resource never matches a request with one: a request to delete the ACL of an
         object must not delete the object.
         """
-        plain = self._names.isdisjoint(query)
-        any_row = plain or self._subresources.isdisjoint(query)
-        for route in (self._plain_routes if plain else self._routes).get((method, scope), ()):
+        if not query or self._names.isdisjoint(query):
+            for route in self._plain_routes.get((method, scope), ()):
+                if not route.headers or route.matches(query, headers):
+                    return route.row
+            return None
+        any_row = self._subresources.isdisjoint(query)
+        for route in self._routes.get((method, scope), ()):
             if (any_row or route.has_subresource) and route.matches(query, headers):
                 return route.row
         return None

@@ -70,6 +70,9 @@ GARBAGE_COLUMNS = "seq, blob, token, handle, bucket, key"
 INTENT_COLUMNS = (
     "i.reservation, i.bucket_id, b.name, i.key, i.holder, i.fingerprint, i.token, i.seq, i.at, i.command"
 )
+_new = object.__new__
+"""Each read of an object creates four records. To set their fields is three times as fast as to call their
+classes with keywords. A record that is created so has no defaults."""
 
 
 def bucket_record(row: Sequence[Any]) -> BucketRecord:
@@ -88,37 +91,24 @@ def bucket_record(row: Sequence[Any]) -> BucketRecord:
 
 def object_record(row: Sequence[Any], data: bytes | None = None) -> ObjectRecord:
     """A row of :data:`OBJECT_COLUMNS`."""
+    record = _new(ObjectRecord)
     (
-        bucket,
+        record.bucket,
         key,
-        seq,
-        version,
-        size,
-        etag,
-        modified,
-        blob,
-        token,
+        record.seq,
+        record.version,
+        record.size,
+        record.etag,
+        record.modified,
+        record.blob,
+        record.token,
         inline,
-        segments,
-        parts,
-        *properties,
-    ) = row
-    return ObjectRecord(
-        bucket=bucket,
-        key=key.decode(),
-        seq=seq,
-        version=version,
-        size=size,
-        etag=etag,
-        modified=modified,
-        properties=load_properties(properties),
-        blob=blob,
-        token=token,
-        inline=inline == 1,
-        data=data,
-        segments=segments,
-        parts=parts,
-    )
+        record.segments,
+        record.parts,
+    ) = row[:12]
+    record.key, record.inline, record.data = key.decode(), inline == 1, data
+    record.properties = load_properties(row[12:])
+    return record
 
 
 def upload_record(row: Sequence[Any]) -> UploadRecord:
@@ -213,8 +203,10 @@ def dump_properties(properties: ObjectProperties) -> tuple[str, bytes | None, by
 
 def load_properties(columns: Sequence[Any]) -> ObjectProperties:
     """The inverse of :func:`dump_properties`."""
-    owner, acl, tags, attributes = columns
-    return ObjectProperties(owner=owner, acl=acl, tags=tags, attributes=load_attributes(attributes))
+    properties = _new(ObjectProperties)
+    properties.owner, properties.acl, properties.tags, attributes = columns  # type: ignore[misc]
+    properties.attributes, properties.lock = load_attributes(attributes), None  # type: ignore[misc]
+    return properties
 
 
 # The attributes are one column, because they are always read together.
@@ -249,16 +241,15 @@ def dump_attributes(attributes: Attributes) -> str:
 def load_attributes(text: str) -> Attributes:
     """The inverse of :func:`dump_attributes`."""
     items, _ = _scan(text, 0)
-    checksum = items[3]
-    return Attributes(
-        headers=items[0],
-        metadata=items[1],
-        storage_class=items[2],
-        checksum=None
-        if checksum is None
-        else Checksum(algorithm=checksum[0], value=checksum[1], type=checksum[2]),
-        encryption=Encryption(*items[4]) if len(items) > 4 else None,
-    )
+    attributes = _new(Attributes)
+    attributes.headers, attributes.metadata, attributes.storage_class = items[0], items[1], items[2]
+    attributes.checksum = attributes.encryption = None
+    if items[3] is not None:
+        attributes.checksum = checksum = _new(Checksum)
+        checksum.algorithm, checksum.value, checksum.type = items[3]
+    if len(items) > 4:
+        attributes.encryption = Encryption(*items[4])
+    return attributes
 
 
 def dump_checksum(checksum: Checksum | None) -> str | None:

@@ -81,12 +81,32 @@ async def _is_stale(x: Exchange) -> bool:
 
 
 async def _get(x: Exchange) -> Reply:
-    record = x.loaded_object
+    """Raises S3Error PreconditionFailed, InvalidRange, InvalidPartNumber, InvalidArgument, InvalidRequest."""
+    record, sent = x.loaded_object, x.headers
     customer_key = key_of_read(x, record)
-    reply, span = await _head(x, record)
-    if span is not None and x.method != "HEAD":
-        reply.body = await x.services.objects.open(record, span.start, span.length, customer_key)
-    return reply
+    headers = _stored_headers(x, record)
+    if x.loaded_bucket.documents or record.properties.tags is not None or "versionId" in x.query:
+        headers |= await _feature_headers(x, record)
+    if x.query and not OVERRIDES.keys().isdisjoint(x.query):
+        headers |= _overrides(x)
+    verdict = decide(sent, record.etag, record.modified)
+    if verdict is not None:
+        if not verdict.not_modified:
+            raise S3Error("PreconditionFailed", Condition=verdict.value)
+        without_content = {name: value for name, value in headers.items() if not name.startswith("content-")}
+        return Reply(status=304, headers=without_content)
+    status, start, length, checksum = 200, 0, record.size, record.properties.attributes.checksum
+    if "range" in sent or "partNumber" in x.query:
+        span, partial, checksum, parts = await _select(x, record)
+        start, length = span.start, span.length
+        if partial:
+            status, headers["content-range"] = 206, span.content_range(record.size)
+        if parts:
+            headers["x-amz-mp-parts-count"] = str(parts)
+    if "x-amz-checksum-mode" in sent and sent["x-amz-checksum-mode"].upper() == "ENABLED":
+        headers |= checksum_headers(checksum)
+    body = b"" if x.method == "HEAD" else await x.services.objects.open(record, start, length, customer_key)
+    return Reply(status, headers, body, length)
 
 
 async def _get_again(x: Exchange) -> Reply:
@@ -105,32 +125,9 @@ async def _get_again(x: Exchange) -> Reply:
     raise Unavailable(f"{key} is overwritten faster than it can be read")
 
 
-async def _head(x: Exchange, record: ObjectRecord) -> tuple[Reply, Span | None]:
-    """The reply without its body, and the span to send; ``None`` for a 304.
-
-    Raises S3Error PreconditionFailed, InvalidRange, InvalidPartNumber, InvalidArgument, InvalidRequest.
-    """
-    headers = await _headers(x, record)
-    verdict = decide(x.headers, record.etag, record.modified)
-    if verdict is not None:
-        if not verdict.not_modified:
-            raise S3Error("PreconditionFailed", Condition=verdict.value)
-        without_content = {name: value for name, value in headers.items() if not name.startswith("content-")}
-        return Reply(status=304, headers=without_content), None
-    selection = await _select(x, record)
-    if selection.partial:
-        headers["content-range"] = selection.span.content_range(record.size)
-    if selection.parts:
-        headers["x-amz-mp-parts-count"] = str(selection.parts)
-    if selection.checksum is not None and x.headers.get("x-amz-checksum-mode", "").upper() == "ENABLED":
-        headers |= checksum_headers(selection.checksum)
-    status = 206 if selection.partial else 200
-    return Reply(status=status, headers=headers, length=selection.span.length), selection.span
-
-
-async def _headers(x: Exchange, record: ObjectRecord) -> dict[str, str]:
-    """The headers that do not depend on conditions and ranges."""
-    properties, attributes = record.properties, record.properties.attributes
+def _stored_headers(x: Exchange, record: ObjectRecord) -> dict[str, str]:
+    """The headers that depend only on the object."""
+    attributes = record.properties.attributes
     headers = {
         "last-modified": http_date(record.modified),
         "etag": f'"{record.etag}"',
@@ -141,22 +138,30 @@ async def _headers(x: Exchange, record: ObjectRecord) -> dict[str, str]:
         headers |= metadata_headers(attributes.metadata)
     if attributes.storage_class != "STANDARD":
         headers["x-amz-storage-class"] = attributes.storage_class
-    if properties.tags is not None and await may_read_tags(x, record, x.bucket, x.query.get("versionId")):
-        headers["x-amz-tagging-count"] = str(tag_count(properties.tags))
-    headers |= read_version(x, record)
+    if attributes.encryption is not None or x.services.settings.storage.encrypted_at_rest:
+        headers |= encryption_headers(x, attributes.encryption)
+    return headers
+
+
+async def _feature_headers(x: Exchange, record: ObjectRecord) -> dict[str, str]:
+    """The headers about tags, versions and the configurations of the bucket."""
+    headers, tags = read_version(x, record), record.properties.tags
+    if tags is not None and await may_read_tags(x, record, x.bucket, x.query.get("versionId")):
+        headers["x-amz-tagging-count"] = str(tag_count(tags))
     if is_locked(x):
         headers |= await lock_headers(x, record)
     if TRACKED in x.loaded_bucket.documents:
         headers |= await status_header(x, record)
-    headers |= encryption_headers(x, attributes.encryption)
     if "versionId" not in x.query:
-        headers |= await expiration_headers(x, record.size, record.modified, properties.tags)
-    if x.query and not OVERRIDES.keys().isdisjoint(x.query):
-        if x.identity.anonymous:
-            message = "Request specific response headers cannot be used for anonymous GET requests."
-            raise S3Error("InvalidRequest", message)
-        headers |= {header: x.query[name] for name, header in OVERRIDES.items() if x.query.get(name)}
+        headers |= await expiration_headers(x, record.size, record.modified, tags)
     return headers
+
+
+def _overrides(x: Exchange) -> dict[str, str]:
+    if x.identity.anonymous:
+        message = "Request specific response headers cannot be used for anonymous GET requests."
+        raise S3Error("InvalidRequest", message)
+    return {header: x.query[name] for name, header in OVERRIDES.items() if x.query.get(name)}
 
 
 async def _select(x: Exchange, record: ObjectRecord) -> _Selection:
