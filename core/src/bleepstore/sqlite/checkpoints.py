@@ -15,6 +15,7 @@ checkpointed, and cannot be reset before this checkpoint has copied it.
 from __future__ import annotations
 
 import logging
+import mmap
 import os
 import sqlite3
 import threading
@@ -69,7 +70,8 @@ def lengthen(log_file: Path) -> None:
         # Never create the file: the folder may have been moved and replaced by another one.
         with open(log_file, "ab", buffering=0, opener=_open_existing) as file:
             while (size := file.seek(0, os.SEEK_END)) < LOG_BYTES:
-                file.write(bytes(min(LOG_BYTES - size, STEP)))
+                with mmap.mmap(-1, min(LOG_BYTES - size, STEP)) as zeros:  # the heap would keep ``bytes``
+                    file.write(zeros)
                 os.fsync(file.fileno())
     except OSError as error:
         log.debug("the write-ahead log could not be lengthened in advance: %s", error)
