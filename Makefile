@@ -108,7 +108,8 @@ test-isolated:
 	@status=0; for target in test-slow test; do \
 		$(MAKE) --no-print-directory $$target VENV=$(ISOLATED_VENV) || status=1; done; exit $$status
 
-test-system: $(VENV)/.development system-tools hostile-tools emulators porcupine .tools/axe/.installed
+test-system: $(VENV)/.development system-tools hostile-tools emulators porcupine .tools/axe/.installed \
+		.tools/clients/go/.installed
 	@$(BIN)/python $(PYTEST) $(PARALLEL) -m "system and not repeated" $(OPTIONS)
 
 test-asgi: $(VENV)/.tests

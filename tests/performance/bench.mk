@@ -4,15 +4,33 @@ BENCH_PEERS := .tools/peers
 BENCH_ENVIRONMENT := .tools/benchmarks
 BENCH_PYTHON := $(BENCH_ENVIRONMENT)/bin/python
 BENCH := tests/performance
+SDK_LOAD := .tools/sdk-load/load
 QUICK ?=
 PEERS ?=
 
+# The programs of `make bench` in their order, and the options of each.
+BENCH_PROGRAMS := sdk small_reads startup throughput latency multipart listing
 ifeq ($(QUICK),)
 BENCH_OUTPUT := docs/benchmarks
-BENCH_OPTIONS = --output $(BENCH_OUTPUT) $(PEERS)
+BENCH_OPTIONS = --output $(BENCH_OUTPUT)
+BENCH_sdk = $(PEERS)
+BENCH_small_reads =
+BENCH_startup = --starts 6 --seconds 1 $(PEERS) --servers bleepstore bleepstore:2 minio seaweedfs rclone moto
+BENCH_throughput = --seconds 1 $(PEERS)
+BENCH_latency = --seconds 2 --clients 1 100 1000 $(PEERS) --servers bleepstore minio seaweedfs
+BENCH_multipart = $(PEERS) --servers bleepstore minio seaweedfs
+BENCH_listing = --seconds 1 --keys 1000000 --fill-seconds 8 $(PEERS) --servers bleepstore minio seaweedfs
 else
 BENCH_OUTPUT := build/benchmarks
-BENCH_OPTIONS = --output $(BENCH_OUTPUT) --quick --seconds 1 $(PEERS) --servers bleepstore seaweedfs
+BENCH_OPTIONS = --output $(BENCH_OUTPUT) --quick --seconds 1
+QUICK_SERVERS = $(PEERS) --servers bleepstore seaweedfs
+BENCH_sdk = --seconds 0.5 --requests 20 --cli-size 64 $(QUICK_SERVERS)
+BENCH_small_reads = --keys 2000
+BENCH_startup = --starts 2 $(QUICK_SERVERS)
+BENCH_throughput = $(QUICK_SERVERS)
+BENCH_latency = --clients 1 100 1000 $(QUICK_SERVERS)
+BENCH_multipart = --size 256 $(QUICK_SERVERS)
+BENCH_listing = --keys 10000 50000 --peer-keys 10000 --fill-seconds 5 $(QUICK_SERVERS)
 endif
 
 $(BENCH_PEERS)/.installed: $(BENCH)/peers.yaml
@@ -25,24 +43,24 @@ $(BENCH_ENVIRONMENT)/.installed: $(BENCH)/requirements.txt $(PROJECTS) plugins/m
 	$(call install,$(BENCH_PYTHON),-c constraints.txt -r $< -e ./core $(DEFAULT_PLUGINS:%=-e ./%) -e ./plugins/metadata-raft)
 	@touch $@
 
-.PHONY: bench bench-scale bench-peers
+# With optimization, unlike the same program among the clients, because it shares the processors with the server.
+$(SDK_LOAD): $(GO_CLIENTS)/go.mod $(GO_CLIENTS)/go.sum $(wildcard $(GO_CLIENTS)/load/*.go)
+	cd $(GO_CLIENTS) && CGO_ENABLED=0 go build -buildvcs=false -o $(abspath $@) ./load
+	@touch $@
+
+.PHONY: bench bench-scale bench-peers sdk-load
+sdk-load: $(SDK_LOAD)
 bench-peers: $(BENCH_PEERS)/.installed $(EMULATORS)/moto/.installed $(EMULATORS)/seaweedfs/.installed
 
-bench: $(BENCH_ENVIRONMENT)/.installed system-tools bench-peers
-ifeq ($(QUICK),)
-	$(BENCH_PYTHON) $(BENCH)/bench_throughput.py --seconds 1 $(BENCH_OPTIONS)
-	$(BENCH_PYTHON) $(BENCH)/bench_latency.py --seconds 2 $(BENCH_OPTIONS) --servers bleepstore bleepstore:2 minio seaweedfs
-	$(BENCH_PYTHON) $(BENCH)/bench_multipart.py $(BENCH_OPTIONS) --servers bleepstore minio seaweedfs rclone
-	$(BENCH_PYTHON) $(BENCH)/bench_listing.py --seconds 1 $(BENCH_OPTIONS) --servers bleepstore minio seaweedfs
-	$(BENCH_PYTHON) $(BENCH)/bench_startup.py --starts 4 $(BENCH_OPTIONS)
-else
-	$(BENCH_PYTHON) $(BENCH)/bench_throughput.py $(BENCH_OPTIONS)
-	$(BENCH_PYTHON) $(BENCH)/bench_latency.py $(BENCH_OPTIONS) --clients 1 100 1000
-	$(BENCH_PYTHON) $(BENCH)/bench_multipart.py --size 256 $(BENCH_OPTIONS)
-	$(BENCH_PYTHON) $(BENCH)/bench_listing.py --keys 10000 50000 --peer-keys 10000 --fill-seconds 5 $(BENCH_OPTIONS)
-	$(BENCH_PYTHON) $(BENCH)/bench_startup.py --starts 2 $(BENCH_OPTIONS)
-endif
-	$(BENCH_PYTHON) $(BENCH)/summary.py $(BENCH_OUTPUT)
+# If a program fails, the others still run. The last lines have the duration of each.
+bench: $(BENCH_ENVIRONMENT)/.installed system-tools bench-peers sdk-load
+	@status=0; times=; \
+	run() { name=$$1; shift; started=$$(date +%s); result=; \
+		$(BENCH_PYTHON) $(BENCH)/bench_$$name.py $(BENCH_OPTIONS) "$$@" || { status=1; result=" FAILED"; }; \
+		times="$$times$$name: $$(($$(date +%s) - started)) s$$result\n"; }; \
+	$(foreach name,$(BENCH_PROGRAMS),run $(name) $(BENCH_$(name));) \
+	$(BENCH_PYTHON) $(BENCH)/summary.py $(BENCH_OUTPUT) || status=1; \
+	printf "\n$$times"; exit $$status
 
 bench-scale: $(BENCH_ENVIRONMENT)/.installed system-tools
 	$(BENCH_PYTHON) $(BENCH)/bench_scale.py --output docs/benchmarks

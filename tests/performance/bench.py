@@ -63,7 +63,8 @@ def arguments(description: str | None) -> argparse.ArgumentParser:
 class Bench:
     """The running servers of a benchmark, and its results."""
 
-    def __init__(self, options: argparse.Namespace, *, start: bool = True) -> None:
+    def __init__(self, options: argparse.Namespace, *, start: bool = True, generator: str = "") -> None:
+        """``generator``: name and version of the load generator, if it is not wrk."""
         machine.allow_open_files()
         if options.quick:
             options.rounds = 1
@@ -72,6 +73,7 @@ class Bench:
         self.figures: list[Figure] = []
         self.notes: list[str] = []
         self._start = start
+        self._generator = generator
         self._stack = ExitStack()
         folder = tempfile.TemporaryDirectory(
             prefix="bleepstore-bench-", dir=options.directory, ignore_cleanup_errors=True
@@ -154,7 +156,7 @@ class Bench:
 
     def facts(self) -> dict[str, str]:
         """Return the machine and the load generator, for the report."""
-        return {**self.machine, "load generator": wrk.version() + " and Python"}
+        return {**self.machine, "load generator": self._generator or f"{wrk.version()} and Python"}
 
     @staticmethod
     def command() -> str:

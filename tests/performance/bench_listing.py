@@ -203,7 +203,8 @@ def finish(bench: Bench) -> None:
         "the ratio of its p99 to that in the first column."
     )
     text = report.table(found, servers, report.latency_cell)
-    text += f"\n\n## Pages per second, and processor time per page\n\n{report.table(found, servers)}"
+    text += "\n\n## Pages per second, and processor time per page\n\n"
+    text += report.table(found, servers, report.cell_with_warning)
     report.write(bench, "listing", "Listings", text, report.as_latency(found, "50"))
 
 

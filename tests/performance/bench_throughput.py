@@ -3,11 +3,10 @@
 
     python tests/performance/bench_throughput.py [--servers NAME...] [--peer NAME=URL] [--only WORD...]
 
-Each round has these operations for each size and number of connections: PUT of new keys, GET and HEAD of
-these keys, LIST of a bucket with 1,000 keys, COPY to new keys, MIXED (70 % GET, 30 % PUT), and DELETE of the
-keys. Each operation runs on all servers before the next one starts. Requests are presigned before the
-measurement. A KB is 1,024 bytes and an MB 1,048,576 bytes for sizes of objects, and MB/s are 1,000,000 bytes
-per second.
+Each round has up to six operations for each size and number of connections: PUT of new keys, GET and HEAD of
+these keys, LIST of a bucket with 1,000 keys, COPY to new keys, and DELETE of the keys. Each operation runs on
+all servers before the next one starts. Requests are presigned before the measurement. A KB is 1,024 bytes and
+an MB 1,048,576 bytes for sizes of objects, and MB/s are 1,000,000 bytes per second.
 """
 
 from __future__ import annotations
@@ -31,8 +30,12 @@ from servers import Server
 
 LISTED = "benchmark-listing"
 MANY = 32
-SMALL_ONLY = ("moto",)
-"""Servers that are measured only with the smallest objects, because others would take too long."""
+SMALL_ONLY = ("rclone", "moto")
+"""Servers that are measured only with the smallest objects, to save time."""
+MOCK = "moto"
+"""It is measured only with one connection, and without LIST, of which it answers too few."""
+TIMEOUT = 60.0
+"""Seconds for a run with a fixed number of requests."""
 
 
 @dataclass(frozen=True)
@@ -45,13 +48,15 @@ class Size:
     connections: Sequence[int]
     rate: int
     """PUTs per second to prepare: more than any server answers."""
+    count: int = 0
+    """PUTs of a run, for objects so large that its time would allow too few."""
 
 
 SIZES = (
-    Size("1 KB", 1024, ("PUT", "GET", "HEAD", "LIST", "COPY", "MIXED", "DELETE"), (1, MANY), 12_000),
-    Size("64 KB", 64 * 1024, ("PUT", "GET", "COPY", "MIXED", "DELETE"), (1, MANY), 5_000),
-    Size("1 MB", 1024**2, ("PUT", "GET", "COPY", "MIXED", "DELETE"), (1, MANY), 1_000),
-    Size("100 MB", 100 * 1024**2, ("PUT", "GET", "COPY", "DELETE"), (1, 4), 20),
+    Size("1 KB", 1024, ("PUT", "GET", "HEAD", "LIST", "COPY", "DELETE"), (1, MANY), 12_000),
+    Size("64 KB", 64 * 1024, ("PUT", "GET", "DELETE"), (1, MANY), 5_000),
+    Size("1 MB", 1024**2, ("PUT", "GET", "COPY"), (MANY,), 1_000),
+    Size("100 MB", 100 * 1024**2, ("PUT", "GET"), (1,), 0, count=10),
 )
 
 
@@ -74,8 +79,10 @@ class Keys:
 
 def once(server: Server, operation: str, size: Size, connections: int, keys: Keys, seconds: float) -> Load:
     """Run one operation on one server."""
+    count = size.count or int(size.rate * seconds) + connections
     if operation == "PUT":
-        fresh = keys.requests("PUT", int(size.rate * seconds) + connections)
+        seconds = TIMEOUT if size.count else seconds
+        fresh = keys.requests("PUT", count)
         done = send(server, fresh, size, connections, seconds, body=BODY[: size.bytes], finite=True)
         keys.stored = done.requests
         return done
@@ -91,7 +98,7 @@ def once(server: Server, operation: str, size: Size, connections: int, keys: Key
         return send(server, keys.requests("GET", some), size, connections, seconds)
     if operation == "HEAD":
         sent = [Sent(request) for request in keys.requests("HEAD", some)]
-    elif operation == "COPY":
+    else:
         sent = [
             Sent(
                 keys.signer.request(
@@ -99,17 +106,8 @@ def once(server: Server, operation: str, size: Size, connections: int, keys: Key
                 ),
                 b"",
             )
-            for number in range(int(size.rate * seconds) + connections)
+            for number in range(count)
         ]
-    else:
-        body = memoryview(BODY)[: size.bytes]
-        gets = keys.requests("GET", some)
-        puts = keys.requests("PUT", 3 * (1 + int(size.rate * seconds) // 10), "mixed")
-        sent = []
-        for number in range(len(puts) // 3):
-            seven = [Sent(gets[(7 * number + n) % some]) for n in range(7)]
-            three = [Sent(put, body) for put in puts[3 * number : 3 * number + 3]]
-            sent += [*seven[:2], three[0], *seven[2:4], three[1], *seven[4:6], three[2], seven[6]]
     finite = operation == "COPY"
     return clients.run(server.url, sent, connections=connections, seconds=seconds, once=finite)
 
@@ -165,8 +163,10 @@ def alternate(bench: Bench, size: Size, connections: int, round_: int) -> None:
         case = case_name(size, operation, connections)
         if skipped(options, size, connections, operation, case):
             continue
-        in_bytes = size.bytes >= 1024**2 and operation in ("PUT", "GET", "MIXED")
+        in_bytes = size.bytes >= 1024**2 and operation in ("PUT", "GET")
         for server in servers:
+            if server.name == MOCK and (operation == "LIST" or connections > 1):
+                continue
             held = keys[server.name]
 
             def load(server: Server = server, held: Keys = held, operation: str = operation) -> Load:
@@ -177,9 +177,7 @@ def alternate(bench: Bench, size: Size, connections: int, round_: int) -> None:
 
 def skipped(options: argparse.Namespace, size: Size, connections: int, operation: str, case: str) -> bool:
     """Whether the options skip a case. ``--only`` never skips PUT, because others need its keys."""
-    if options.quick and (
-        operation in ("MIXED", "COPY") or (connections == 1 and 1024 < size.bytes < LARGEST)
-    ):
+    if options.quick and (operation == "COPY" or (connections == 1 and 1024 < size.bytes < LARGEST)):
         return True
     return bool(options.only) and operation != "PUT" and not any(word in case for word in options.only)
 
@@ -193,9 +191,10 @@ def finish(bench: Bench, limits: Sequence[dict[str, float]]) -> None:
         "throughput of the first server divided by this one. The last column has the share of all "
         f"{os.cpu_count()} processors that the load generator used, lowest to highest. Requests are "
         "presigned, and their bodies are not signed.",
-        "DELETE deletes the keys that PUT created. Each run starts after a sync of the disk.",
+        "DELETE deletes the keys that PUT created. Each run starts after a sync of the disk. "
+        f"A run of PUT {SIZES[-1].name} has {SIZES[-1].count} requests.",
     ]
-    text = f"{report.table(measured, servers)}\n\n## Ceiling\n\n"
+    text = f"{report.table(measured, servers, report.cell_with_warning)}\n\n## Ceiling\n\n"
     text += report.table(bench.figures, ["ceiling"], generator=False)
     report.write(bench, "throughput", "Throughput", text, [f for f in measured if plotted(f)])
 

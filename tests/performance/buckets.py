@@ -12,10 +12,10 @@ from load import Load
 from servers import Server
 
 
-def client(server: Server) -> Any:
+def client(server: Server, service: str = "s3") -> Any:
     """A boto3 client with path style and without optional checksums."""
     return boto3.client(
-        "s3",
+        service,
         endpoint_url=server.url,
         aws_access_key_id=server.access_key,
         aws_secret_access_key=server.secret_key,

@@ -9,6 +9,8 @@ from load import Load
 
 LEAST_CPU = 0.03
 """Minimum processor time for a result, in seconds, because the system counts hundredths."""
+PEERS = ("minio", "seaweedfs")
+"""The servers with which requests of SDKs are compared."""
 
 
 @dataclass
@@ -50,6 +52,8 @@ class Figure:
     """Latency in milliseconds by percentile: the mean of the rounds, and the highest ``max``."""
     peak: float = 0.0
     """Maximum resident memory in MiB."""
+    requests: int | None = None
+    """Number of successful requests in all rounds."""
 
     @property
     def more_is_better(self) -> bool:
@@ -59,6 +63,14 @@ class Figure:
         """The ratio of this result to ``other``. Above 1, this one is better."""
         mine, theirs = (self, other) if self.more_is_better else (other, self)
         return mine.value / theirs.value if theirs.value else None
+
+
+def best_peer(figures: Iterable[Figure], case: str) -> Figure | None:
+    """The highest throughput of PEERS for a case."""
+    results = [
+        figure for figure in figures if figure.case == case and figure.server in PEERS and figure.value
+    ]
+    return max(results, key=lambda figure: figure.value, default=None)
 
 
 def taken_together(runs: Iterable[Run], cpus: int) -> list[Figure]:
@@ -94,6 +106,7 @@ def _figure(runs: Sequence[Run], cpus: int) -> Figure:
             for name in names
         },
         peak=max(run.peak for run in runs) / 1024**2,
+        requests=requests,
     )
 
 

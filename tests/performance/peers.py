@@ -9,6 +9,8 @@ from __future__ import annotations
 import http.client
 import json
 import os
+import shutil
+import ssl
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
@@ -26,13 +28,21 @@ class MinIO(Program):
 
     # Seen with strace: files are opened with O_DSYNC or synced with fdatasync, directories are not synced.
     durability: str = "data and metadata, but not directory entries"
+    supports_tls = True
 
     def program(self) -> str:
         return str(PROGRAMS / "minio")
 
     def arguments(self) -> list[str]:
         (self.directory / "data").mkdir(exist_ok=True)
-        return ["server", f"{self.directory}/data", f"--address=127.0.0.1:{self.port}"]
+        arguments = ["server", f"{self.directory}/data", f"--address=127.0.0.1:{self.port}"]
+        if self.tls:
+            folder = self.directory / "certificates"
+            folder.mkdir(exist_ok=True)
+            shutil.copy(self.tls.certificate, folder / "public.crt")
+            shutil.copy(self.tls.key, folder / "private.key")
+            arguments.append(f"--certs-dir={folder}")
+        return arguments
 
     def variables(self) -> dict[str, str]:
         """The keys, and no console, because it would use a second port."""
@@ -55,6 +65,7 @@ class SeaweedFS(Program):
     """``weed server -s3``: master, volume server, filer and gateway in one process."""
 
     durability: str = "nothing (its default)"
+    supports_tls = True
 
     def program(self) -> str:
         return str(EMULATORS / "seaweedfs/bin/weed")
@@ -73,6 +84,7 @@ class SeaweedFS(Program):
             "actions": ["Admin", "Read", "Write", "List", "Tagging"],
         }
         (self.directory / "s3.json").write_text(json.dumps({"identities": [identity]}))
+        tls = [f"-s3.cert.file={self.tls.certificate}", f"-s3.key.file={self.tls.key}"] if self.tls else []
         return [
             "server",
             "-s3",
@@ -90,6 +102,7 @@ class SeaweedFS(Program):
             f"-filer.localSocket={self.directory}/filer.sock",
             f"-s3.localSocket={self.directory}/s3.sock",
             *json.loads((self.directory / "ports").read_text()),
+            *tls,
         ]
 
     def ready(self) -> bool:
@@ -184,6 +197,9 @@ def _makes_bucket(peer: Server) -> bool:
     """Whether the server can create a bucket. Before that, it answers with errors."""
     request = peer.presigner().request("PUT", "first-answer")
     connection = http.client.HTTPConnection("127.0.0.1", peer.port, timeout=5)
+    if peer.tls:
+        context = ssl.create_default_context(cafile=peer.tls.ca)
+        connection = http.client.HTTPSConnection("127.0.0.1", peer.port, timeout=5, context=context)
     try:
         connection.request("PUT", request.target)
         return connection.getresponse().status in (200, 409)

@@ -11,7 +11,9 @@ from xml.sax.saxutils import escape
 from figures import Figure
 
 COLOURS = ("#2563eb", "#f97316", "#16a34a", "#a855f7", "#64748b", "#eab308", "#dc2626", "#0891b2")
-LABELS, WIDTH, VALUES = 190, 520, 150
+MIN_LABELS, WIDTH, VALUES = 190, 520, 150
+LETTER = 7
+"""Width of an average letter of a label."""
 BAR, GAP, TOP = 13, 11, 64
 
 
@@ -26,35 +28,36 @@ def svg(title: str, figures: Sequence[Figure]) -> str:
     cases = list(dict.fromkeys(figure.case for figure in figures))
     servers = list(dict.fromkeys(figure.server for figure in figures))
     colour = dict(zip(servers, (COLOURS * (1 + len(servers) // len(COLOURS))), strict=False))
+    labels = max([MIN_LABELS, *(LETTER * len(case) for case in cases)])
     parts, y = [], TOP
     for case in cases:
         group = [figure for figure in figures if figure.case == case]
-        parts.append(_text(LABELS - 8, y + BAR * len(group) / 2 + 4, case, anchor="end"))
+        parts.append(_text(labels - 8, y + BAR * len(group) / 2 + 4, case, anchor="end"))
         for figure in group:
             length = WIDTH * _goodness(figure, group)
             hover = f"{escape(figure.server)}: {value_text(figure)}"
             parts.append(
-                f'<rect x="{LABELS}" y="{y}" width="{max(length, 1):.1f}" height="{BAR - 2}" '
+                f'<rect x="{labels}" y="{y}" width="{max(length, 1):.1f}" height="{BAR - 2}" '
                 f'fill="{colour[figure.server]}"><title>{hover}</title></rect>'
             )
             words = value_text(figure) if figure.value else "failed"
             if figure.cpu is not None and figure.value and figure.unit == "/s":
                 words += f", {figure.cpu:,.0f} µs"
-            parts.append(_text(LABELS + length + 5, y + BAR - 4, words, size=10))
+            parts.append(_text(labels + length + 5, y + BAR - 4, words, size=10))
             y += BAR
         y += GAP
-    legend, x = [], LABELS
+    legend, x = [], labels
     for server in servers:
         legend.append(f'<rect x="{x}" y="36" width="11" height="11" fill="{colour[server]}"/>')
         legend.append(_text(x + 16, 46, server))
-        x += 34 + 7 * len(server)
-    width = LABELS + WIDTH + VALUES
+        x += 34 + LETTER * len(server)
+    width = labels + WIDTH + VALUES
     return "\n".join(
         [
             f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {y + 8}" width="{width}" '
             f'height="{y + 8}" font-family="system-ui, sans-serif" font-size="12">',
             f'<rect width="{width}" height="{y + 8}" fill="#ffffff"/>',
-            _text(LABELS, 22, title, size=15),
+            _text(labels, 22, title, size=15),
             *legend,
             *parts,
             "</svg>\n",

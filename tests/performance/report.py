@@ -10,6 +10,9 @@ from bench import Bench
 from figures import Figure
 from plot import svg, value_text
 
+MIN_REQUESTS = 20
+"""A result from fewer requests is marked."""
+
 
 def cell(figure: Figure | None, first: Figure | None) -> str:
     """Value, processor time per request, and the result of the first server divided by this one."""
@@ -28,6 +31,20 @@ def cell(figure: Figure | None, first: Figure | None) -> str:
     if figure.errors:
         words.append(f"{figure.errors} errors")
     return " · ".join(words)
+
+
+def cell_with_count(figure: Figure | None, _first: Figure | None) -> str:
+    """Value, processor time per request, and the number of requests."""
+    text = cell(figure, None)
+    return f"{text} · {figure.requests:,} requests" if figure and figure.requests else text
+
+
+def cell_with_warning(figure: Figure | None, first: Figure | None) -> str:
+    """The usual cell, and the number of requests if it is too low for a reliable result."""
+    text = cell(figure, first)
+    if figure and figure.requests and figure.requests < MIN_REQUESTS:
+        text += f" · only {figure.requests} requests"
+    return text
 
 
 def latency_cell(figure: Figure | None, first: Figure | None) -> str:
@@ -78,14 +95,20 @@ def table(
     fill: Callable[[Figure | None, Figure | None], str] = cell,
     *,
     generator: bool = True,
+    column: tuple[str, Callable[[str], str]] | None = None,
 ) -> str:
-    """A table with a row per case and a column per server, and the processor share of the load generator."""
+    """A table with a row per case and a column per server, and the processor share of the load generator.
+
+    ``column``: the title of another column, and a function that returns its cell for a case.
+    """
     found = {(figure.case, figure.server): figure for figure in figures}
-    last = " generator |" if generator else ""
-    lines = [f"| | {' | '.join(servers)} |{last}", "|---|" + "---|" * (len(servers) + generator)]
+    titles = [*servers, *([column[0]] if column else []), *(["generator"] if generator else [])]
+    lines = [f"| | {' | '.join(titles)} |", "|---|" + "---|" * len(titles)]
     for case in dict.fromkeys(figure.case for figure in figures):
         first = found.get((case, servers[0]))
         cells = [fill(found.get((case, server)), first) for server in servers]
+        if column:
+            cells.append(column[1](case))
         row = f"| {case} | {' | '.join(cells)} |"
         if generator:
             shares = [f.generator for f in figures if f.case == case and f.generator is not None]

@@ -25,10 +25,12 @@ import time
 from abc import ABC, abstractmethod
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import ClassVar
 from urllib.parse import urlsplit
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "e2e"))
 
+from certificates import Authority
 from presigned import Presigner
 from processes import listeners
 from server_process import FIRST, PATIENCE, ServerProcess, answers, command, environment, free_port
@@ -51,6 +53,9 @@ class Server(ABC):
     url: str = ""
     made: list[str] = field(default_factory=list)
     """Buckets that the benchmark has created."""
+    tls: Authority | None = None
+    """The certificate with which the next start serves HTTPS."""
+    supports_tls: ClassVar[bool] = False
 
     @abstractmethod
     def start(self) -> None:
@@ -86,7 +91,12 @@ class BleepStore(Server):
 
     workers: str = "auto"
     settings: dict[str, dict[str, object]] = field(default_factory=dict)
+    commit: str = ""
+    """The commit that runs instead of this checkout."""
+    code: dict[str, str] = field(default_factory=dict)
+    """The variables that select the code of ``commit``."""
     _process: ServerProcess | None = None
+    supports_tls = True
 
     def __post_init__(self) -> None:
         self.durability = (
@@ -96,10 +106,15 @@ class BleepStore(Server):
         )
 
     def start(self) -> None:
+        settings = dict(self.settings)
+        if self.tls:
+            files = {"certificate": str(self.tls.certificate), "key": str(self.tls.key)}
+            settings["server"] = {**settings.get("server", {}), "tls": files}
         self._process = ServerProcess(
             self.directory,
             workers=self.workers,  # type: ignore[arg-type] - goes to the command line as it is
-            settings=self.settings,
+            settings=settings,
+            code=self.code,
         ).start()
         self.url = self._process.url
 
@@ -114,7 +129,7 @@ class BleepStore(Server):
         return [self._process.process.pid]
 
     def version(self) -> str:
-        return this_version()
+        return self.commit or this_version()
 
     def command_line(self) -> str:
         more = f" with {json.dumps(self.settings)}" if self.settings else ""
@@ -172,7 +187,7 @@ class Program(Server):
         if not Path(self.program()).exists():
             raise SystemExit(f"{self.name} is not installed: run `make bench-peers`")
         self.directory.mkdir(parents=True, exist_ok=True)
-        self.url = f"http://127.0.0.1:{free_port()}"
+        self.url = f"{'https' if self.tls else 'http'}://127.0.0.1:{free_port()}"
         with (self.directory / "log").open("ab") as log:
             self._child = subprocess.Popen(
                 [self.program(), *self.arguments()],

@@ -16,10 +16,12 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from bench import ROOT
-from figures import Figure
+from figures import Figure, best_peer
 
 PROGRAMS = {
     "throughput": "requests and megabytes per second, for 1 KB to 100 MB",
+    "sdk": "requests as SDKs send them, for 4 KiB to 10 MiB, also with HTTPS",
+    "small_reads": "processor time for GET and HEAD of 1 KB, compared with an earlier commit",
     "latency": "percentiles with 1 to 1,000 clients",
     "multipart": "upload and download of 1 GB",
     "listing": "listings of up to a million keys",
@@ -45,6 +47,18 @@ RATIOS = (
 )
 """Goals: the beginning of a case, and the ratio of the first server to REFERENCE."""
 REFERENCE = "seaweedfs"
+SDK_RATIOS = {" 4 KiB": 1.0, " 1 MiB": 1.2, " 10 MiB": 1.2}
+"""Goals for requests of SDKs: the size in a case, and the ratio of the first server to the best peer."""
+CPU_SAVED = 0.25
+"""Goal for small reads: the share of the earlier commit's processor time that is saved."""
+STARTUP = (
+    ("start, best", None, 0.3, "s"),
+    ("resident, idle", None, 45, "MiB"),
+    ("resident, idle after the first large object", None, 50, "MB"),
+    ("resident, idle after the load", "bleepstore:2", 160, "MB"),
+)
+"""Goals: the case, the server if it is not the first, and the limit with its unit."""
+MB_PER_MIB = 1.048576
 
 
 @dataclass(frozen=True)
@@ -98,9 +112,47 @@ def goals(found: dict[str, Found]) -> Iterator[Goal]:
     yield from _latency(found["latency"])
     yield from _pages(found["listing"])
     yield from _pages(found["scale"])
-    for case, limit, unit in (("start, best", 0.5, "s"), ("resident, idle", 45, "MiB")):
-        if ours := found["startup"].get(case):
-            yield Goal(case, f"under {limit:g} {unit}", f"{ours.value:.3g} {unit}", ours.value < limit)
+    yield from _sdk(found["sdk"])
+    yield from _small_reads(found["small_reads"])
+    yield from _startup(found["startup"])
+
+
+def _goal(ours: Figure, limit: str, result: str, *, reached: bool) -> Goal:
+    """A goal that a result with errors does not reach."""
+    errors = f", {ours.errors} errors" if ours.errors else ""
+    return Goal(ours.case, limit, result + errors, reached and not ours.errors)
+
+
+def _sdk(part: Found) -> Iterator[Goal]:
+    for ours in part.figures:
+        if ours.server != part.servers[0]:
+            continue
+        if ours.case.startswith("aws s3 cp"):
+            if (minio := part.get(ours.case, "minio")) and minio.cpu:
+                ratio = (ours.cpu or 0.0) / minio.cpu
+                yield _goal(
+                    ours, "at most 1x the processor time of minio", f"{ratio:.2f}x", reached=ratio <= 1
+                )
+        elif peer := best_peer(part.figures, ours.case):
+            [bound] = [bound for size, bound in SDK_RATIOS.items() if size in ours.case]
+            ratio = ours.value / peer.value
+            yield _goal(ours, f"at least {bound:g}x {peer.server}", f"{ratio:.2f}x", reached=ratio >= bound)
+
+
+def _small_reads(part: Found) -> Iterator[Goal]:
+    for earlier in part.figures:
+        if earlier.server == part.servers[-1] and earlier.cpu and (ours := part.get(earlier.case)):
+            share = (ours.cpu or 0.0) / earlier.cpu
+            limit = f"at most {1 - CPU_SAVED:g}x the processor time of {earlier.server}"
+            yield _goal(ours, limit, f"{share:.2f}x", reached=0 < share <= 1 - CPU_SAVED)
+
+
+def _startup(part: Found) -> Iterator[Goal]:
+    for case, server, limit, unit in STARTUP:
+        if ours := part.get(case, server):
+            value = ours.value * (MB_PER_MIB if unit == "MB" else 1)
+            goal = f"under {limit:g} {unit} for {ours.server}"
+            yield _goal(ours, goal, f"{value:.3g} {unit}", reached=value < limit)
 
 
 def _pages(part: Found) -> Iterator[Goal]:

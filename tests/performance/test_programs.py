@@ -1,6 +1,7 @@
 """Runs every benchmark briefly, to test that it completes and writes its report."""
 
 import json
+import os
 import subprocess
 import sys
 import xml.etree.ElementTree as ET
@@ -8,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from endpoint import TOOLS
 
 pytestmark = pytest.mark.system
 
@@ -23,12 +25,15 @@ SHORT = {
         "COPY 1 KB, 32",
         "DELETE 1 KB, 32",
     ],
+    "sdk": ["--sizes", "1 MiB", "--seconds", "0.05", "--requests", "5", "--cli-size", "0"],
+    "small_reads": ["--commit", "HEAD", "--keys", "20", "--seconds", "0.1"],
     "latency": ["--clients", "1", "40"],
     "multipart": ["--size", "32", "--part", "8"],
     "listing": ["--keys", "1500"],
     "scale": ["--keys", "1500"],
-    "startup": ["--starts", "1"],
+    "startup": ["--starts", "1", "--idle", "0"],
 }
+ENVIRONMENT = {**os.environ, "BLEEPSTORE_SDK_LOAD": str(TOOLS / "go" / "bin" / "load")}
 
 
 @pytest.mark.parametrize("name", SHORT)
@@ -36,7 +41,7 @@ def test_a_benchmark_reports_figures_without_an_error(name: str, tmp_path: Path)
     output = tmp_path / "report"
     command = [sys.executable, str(HERE / f"bench_{name}.py"), "--servers", "bleepstore", "--rounds", "1"]
     command += ["--seconds", "1", "--directory", str(tmp_path), "--output", str(output), *SHORT[name]]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=600)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=600, env=ENVIRONMENT)
     assert done.returncode == 0, done.stderr[-4000:]
     figures = json.loads((output / f"{name}.json").read_text())["figures"]
     assert figures
@@ -44,6 +49,60 @@ def test_a_benchmark_reports_figures_without_an_error(name: str, tmp_path: Path)
     assert (output / f"{name}.md").read_text().startswith("# ")
     assert ET.parse(output / f"{name}.svg").getroot().tag.endswith("svg")
     assert [path.name for path in tmp_path.iterdir()] == ["report"]
+    summary_of(output)
+    assert f"[{name}]({name}.md)" in (output / "README.md").read_text()
+
+
+def summary_of(folder: Path) -> list[str]:
+    command = [sys.executable, str(HERE / "summary.py"), str(folder)]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=600)
+    assert done.returncode == 0, done.stderr[-4000:]
+    return done.stdout.splitlines()
+
+
+def write_results(path: Path, figures: list[tuple[str, str, float, str, float | None, int]]) -> None:
+    fields = ("case", "server", "value", "unit", "cpu", "errors")
+    names = dict.fromkeys(figure[1] for figure in figures)
+    content = {
+        "figures": [dict(zip(fields, figure, strict=True)) for figure in figures],
+        "servers": [{"name": name, "version": "1"} for name in names],
+        "machine": {"CPU": "2"},
+    }
+    path.write_text(json.dumps(content))
+
+
+def test_summary_compares_results_with_the_best_peer_the_earlier_commit_and_limits(tmp_path: Path) -> None:
+    rates = {"GET 4 KiB": (110, 100, 50), "GET 1 MiB": (110, 50, 100), "HEAD 10 MiB": (200, 100, 50)}
+    servers = ("bleepstore", "minio", "seaweedfs")
+    sdk = [
+        (case, server, rate, "/s", None, int(case == "HEAD 10 MiB"))
+        for case, values in rates.items()
+        for server, rate in zip(servers, values, strict=True)
+    ]
+    sdk += [
+        ("aws s3 cp, 1 MiB", name, 1, "MB/s", cpu, 0) for name, cpu in (("bleepstore", 14), ("minio", 10))
+    ]
+    write_results(tmp_path / "sdk.json", sdk)
+    reads = [("GET", "new", 70), ("GET", "old", 100), ("HEAD", "new", 80), ("HEAD", "old", 100)]
+    write_results(tmp_path / "small_reads.json", [(case, name, 1, "/s", cpu, 0) for case, name, cpu in reads])
+    memory = [
+        ("resident, idle", "bleepstore", 44),
+        ("resident, idle after the first large object", "bleepstore", 49),
+        ("resident, idle after the load", "bleepstore", 200),
+        ("resident, idle after the load", "bleepstore:2", 100),
+    ]
+    write_results(tmp_path / "startup.json", [(*figure, "MiB", None, 0) for figure in memory])
+    assert summary_of(tmp_path) == [
+        "reached  GET 4 KiB: 1.10x, goal: at least 1x minio",
+        "MISSED   GET 1 MiB: 1.10x, goal: at least 1.2x seaweedfs",
+        "MISSED   HEAD 10 MiB: 2.00x, 1 errors, goal: at least 1.2x minio",
+        "MISSED   aws s3 cp, 1 MiB: 1.40x, goal: at most 1x the processor time of minio",
+        "reached  GET: 0.70x, goal: at most 0.75x the processor time of old",
+        "MISSED   HEAD: 0.80x, goal: at most 0.75x the processor time of old",
+        "reached  resident, idle: 44 MiB, goal: under 45 MiB for bleepstore",
+        "MISSED   resident, idle after the first large object: 51.4 MB, goal: under 50 MB for bleepstore",
+        "reached  resident, idle after the load: 105 MB, goal: under 160 MB for bleepstore:2",
+    ]
 
 
 def output_of(program: str, *arguments: str) -> Any:

@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import subprocess
-import tomllib
-from importlib.metadata import entry_points
 from pathlib import Path
 
 import pytest
-from releases import unpack
-
-ROOT = Path(__file__).parents[2]
+from commit_code import ROOT, export
 
 
 def _has_history() -> bool:
@@ -23,45 +18,8 @@ def _has_history() -> bool:
 
 def environment_of(release: str, folder: Path) -> dict[str, str]:
     """Write the code of a release into a folder. With these variables, ``python -m bleepstore`` runs it."""
-    folder.mkdir(parents=True, exist_ok=True)
-    archive = folder / "code.tar"
-    command = [
-        "git",
-        "archive",
-        f"--output={archive}",
-        release,
-        "core/src",
-        "core/pyproject.toml",
-        "plugins/*/src/*",
-    ]
-    if not shutil.which("git") or subprocess.run(command, cwd=ROOT, capture_output=True).returncode:
+    variables = export(release, folder)
+    if variables is None:
         assert not _has_history(), f"git cannot export the code of release {release}"
         pytest.skip(f"the code of release {release} needs git and a clone with this commit")
-    unpack(archive, folder)
-    paths = [folder / "core" / "src", *folder.glob("plugins/*/src")]
-    _list_core_plugins(folder / "core")
-
-    def has_module(name: str) -> bool:
-        module = name.replace(".", "/")
-        return any((path / module).is_dir() or (path / f"{module}.py").exists() for path in paths)
-
-    # The other installed distributions also list the plugins that were added since.
-    others = [
-        point for point in entry_points(group="bleepstore") if not point.module.startswith("bleepstore.")
-    ]
-    newer = [plugin.name for plugin in others if not has_module(plugin.module)]
-    return {
-        "PYTHONPATH": os.pathsep.join(map(str, paths)),
-        "PYTHONDONTWRITEBYTECODE": "",
-        "BLEEPSTORE_PLUGINS_DISABLED": ",".join(newer),
-    }
-
-
-def _list_core_plugins(core: Path) -> None:
-    """Write the entry points of the release next to its code, where they hide those of the installed core."""
-    points = tomllib.loads((core / "pyproject.toml").read_text())["project"]["entry-points"]["bleepstore"]
-    info = core / "src" / "bleepstore_core-0.1.0.dist-info"
-    info.mkdir(exist_ok=True)
-    (info / "METADATA").write_text("Metadata-Version: 2.1\nName: bleepstore-core\nVersion: 0.1.0\n")
-    lines = "".join(f"{name} = {target}\n" for name, target in points.items())
-    (info / "entry_points.txt").write_text(f"[bleepstore]\n{lines}")
+    return variables

@@ -22,6 +22,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
+const timeout = 30 * time.Second
+
 var ctx = context.Background()
 
 // The shares are the defaults of `warp mixed`: 45 % GET, 30 % HEAD, 15 % PUT and 10 % DELETE.
@@ -107,8 +109,8 @@ func newTransport() (*http.Transport, error) {
 		MaxConnsPerHost:       *clients,
 		MaxIdleConnsPerHost:   *clients,
 		DisableCompression:    true,
-		ResponseHeaderTimeout: 30 * time.Second,
-		TLSHandshakeTimeout:   30 * time.Second,
+		ResponseHeaderTimeout: timeout,
+		TLSHandshakeTimeout:   timeout,
 	}
 	if *certificate != "" {
 		text, err := os.ReadFile(*certificate)
@@ -138,16 +140,17 @@ func (r *Requests) send(number int64, buffer []byte) (int64, error) {
 			return 0, err
 		}
 		return 0, checkLength(info.Size)
-	case "delete":
+	case "delete": // It waits for a PUT, so that the shares are the same for all servers.
 		select {
 		case key := <-r.deletable:
 			return 0, r.core.RemoveObject(ctx, *bucket, key, minio.RemoveObjectOptions{})
-		default: // The first PUTs are not complete, so this request becomes another one.
+		case <-time.After(timeout):
+			return 0, errors.New("no PUT has ended, so no object can be deleted")
 		}
 	}
 	key := fmt.Sprintf("%s/%d/new-%s/%07d", *prefix, *size, r.run, number)
 	err := r.put(key)
-	if err == nil && *operation == "mixed" {
+	if *operation == "mixed" {
 		select {
 		case r.deletable <- key:
 		default:
