@@ -1,9 +1,11 @@
 import base64
 import hashlib
+import random
 import subprocess
 import sys
 
 import pytest
+from awscrt import checksums as crt
 from bleepstore.errors import S3Error
 from bleepstore.objects.checksums import (
     ALGORITHMS,
@@ -103,3 +105,18 @@ def test_importing_loads_no_checksum_library() -> None:
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout.strip() == "[]"
+
+
+@pytest.mark.parametrize("algorithm", ["CRC32", "CRC32C", "CRC64NVME"])
+@given(size=st.integers(0, 200_000), cut=st.integers(0, 200_000), seed=st.integers())
+def test_crcs_equal_those_of_the_sdks(algorithm: str, size: int, cut: int, seed: int) -> None:
+    data, size = random.Random(seed).randbytes(size), ALGORITHMS[algorithm].digest_size
+
+    def of_sdk(piece: bytes) -> str:
+        return base64.b64encode(getattr(crt, algorithm.lower())(piece).to_bytes(size)).decode()
+
+    pieces, running = (data[:cut], data[cut:]), checksummer(algorithm)
+    for piece in pieces:
+        running.update(piece)
+    assert running.base64() == of_sdk(data)
+    assert combine(algorithm, [(of_sdk(piece), len(piece)) for piece in pieces]) == of_sdk(data)

@@ -1,8 +1,8 @@
-"""The ten checksum algorithms of S3. Their libraries are loaded on first use.
+"""The ten checksum algorithms of S3.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/checking-object-integrity.html
-CRC32 comes from zlib-ng, and SHA and MD5 from hashlib. CRC32C, CRC64NVME and the XXHASH algorithms come from
-awscrt, which takes 6 MB and 50 ms to import.
+CRC32 comes from zlib-ng, the other CRCs from anycrc, and SHA and MD5 from hashlib. The XXHASH algorithms come
+from awscrt, which takes 6 MB and 50 ms to import.
 
 The checksum of a multipart object has one of two types: FULL_OBJECT is the checksum of all its bytes,
 combined from the CRCs of the parts. COMPOSITE is the checksum of the checksums of the parts, followed by
@@ -82,10 +82,10 @@ class _Hash(Checksummer):
 
 
 @cache
-def _crt() -> Any:
-    from awscrt import checksums  # type: ignore[import-untyped]
+def _crc_model(algorithm: str) -> Any:
+    from anycrc import Model  # type: ignore[import-untyped]
 
-    return checksums
+    return Model({"CRC32": "CRC32-ISO-HDLC", "CRC32C": "CRC32-ISCSI", "CRC64NVME": "CRC64-NVME"}[algorithm])
 
 
 def _crc32(name: str) -> Checksummer:
@@ -93,11 +93,11 @@ def _crc32(name: str) -> Checksummer:
 
 
 def _crc32c(name: str) -> Checksummer:
-    return _Crc(name, 4, _crt().crc32c)
+    return _Crc(name, 4, _crc_model(name).calc)
 
 
 def _crc64nvme(name: str) -> Checksummer:
-    return _Crc(name, 8, _crt().crc64nvme)
+    return _Crc(name, 8, _crc_model(name).calc)
 
 
 def _digest(name: str) -> Checksummer:
@@ -106,7 +106,9 @@ def _digest(name: str) -> Checksummer:
 
 
 def _xxhash(name: str) -> Checksummer:
-    kind = _crt().XXHash
+    from awscrt import checksums  # type: ignore[import-untyped]
+
+    kind = checksums.XXHash
     new = {"XXHASH64": kind.new_xxhash64, "XXHASH3": kind.new_xxhash3_64}.get(name, kind.new_xxhash3_128)
     hasher = new()
     return _Hash(name, hasher.update, hasher.finalize)
@@ -191,12 +193,7 @@ def combine(algorithm: str, parts: Sequence[tuple[str, int]]) -> str:
 
     Works only for CRCs, and raises KeyError for other algorithms. It takes microseconds for any length.
     """
-    crt = _crt()
-    join: Callable[[int, int, int], int] = {
-        "CRC32": crt.combine_crc32,
-        "CRC32C": crt.combine_crc32c,
-        "CRC64NVME": crt.combine_crc64nvme,
-    }[algorithm]
+    join: Callable[[int, int, int], int] = _crc_model(algorithm).combine
     whole = 0
     for value, length in parts:
         whole = join(whole, int.from_bytes(base64.b64decode(value), "big"), length)
