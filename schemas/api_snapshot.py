@@ -30,7 +30,7 @@ PUBLISHED = (
     *("plugin", "hookspecs", "settings", "secret", "access", "exchange", "errors", "events", "terminal"),
     *("notifications", "kms", "metadata.encryption", "shares", "backoff", "turns", "problems"),
     *("storage.backend", "storage.native", "storage.threads", "storage.staging", "storage.reading"),
-    *("storage.cloud_backend", "certificate_expiry", "admin_calls", "metrics"),
+    *("storage.cloud_backend", "storage.piece_memory", "certificate_expiry", "admin_calls", "metrics"),
     *("backups.due_rules", "backups.found_damage", "backups.needed_files"),
     *("storage.names", "metadata.records", "metadata.errors", "metadata.engine", "metadata.commands"),
     *("objects.store", "objects.body"),

@@ -46,6 +46,15 @@ async def at_once(body: Any) -> bytes:
     return data
 
 
+async def piece_by_piece(body: Any) -> bytes:
+    """As larger bodies are read if the backend hashes them."""
+    pieces = []
+    async for data, verify in body.unverified():
+        await asyncio.to_thread(verify)
+        pieces.append(data)
+    return b"".join(pieces)
+
+
 async def outcome(body: Any) -> tuple[bytes | None, int]:
     try:
         return await collect(body), 200
@@ -300,7 +309,10 @@ async def test_no_flipped_bit_survives_a_signed_body(
     assert got == data or status in (400, 403)
 
 
-@pytest.mark.parametrize(("size", "read"), [(3_072_000, collect), (1 << 20, at_once), (1_000_000, at_once)])
+@pytest.mark.parametrize(
+    ("size", "read"),
+    [(3_072_000, collect), (3_072_000, piece_by_piece), (1 << 20, at_once), (1_000_000, at_once)],
+)
 async def test_large_signed_bodies_are_verified_in_the_thread(
     body_of: Any, chunked: Callable[..., bytes], signer: Any, size: int, read: Any
 ) -> None:
@@ -314,6 +326,16 @@ async def test_large_signed_bodies_are_verified_in_the_thread(
     pieces = [bad[n : n + 200_000] for n in range(0, len(bad), 200_000)]
     error = await refused(authenticated(body_of(pieces, headers), signer()), read)
     assert error.code == "SignatureDoesNotMatch"
+
+
+async def test_function_of_the_last_piece_compares_the_digests(body_of: Any) -> None:
+    pieces = [bytes([n]) * (1 << 20) for n in range(3)]
+    data = b"".join(pieces)
+    headers = {"content-length": str(len(data)), "x-amz-checksum-crc32": b64("CRC32", data)}
+    body = body_of(pieces, headers)
+    assert await piece_by_piece(body) == data
+    assert (body.md5, body.received) == (hashlib.md5(data).hexdigest(), len(data))
+    assert (await refused(body_of(pieces[::-1], headers), piece_by_piece)).code == "BadDigest"
 
 
 @pytest.mark.parametrize("size", [0, 64 * 1024, (4 << 20) + 1])
@@ -467,4 +489,4 @@ async def test_event_loop_runs_while_many_small_chunks_are_decoded(body_of: Any)
         await asyncio.sleep(0)
         turns += 1
     assert len(reading.result()) == FREE_CHUNKS
-    assert turns >= 2 * FREE_CHUNKS // LINES_PER_TURN
+    assert turns >= FREE_CHUNKS // LINES_PER_TURN

@@ -27,16 +27,16 @@ def trailer_of(data: bytes) -> bytes:
 
 def test_checksum_is_crc32c():
     """The check value of the catalogue of parametrised CRC algorithms."""
-    assert crc32c(b"123456789") == 0xE3069283
+    assert crc32c(b"123456789", 0) == 0xE3069283
 
 
 @pytest.mark.parametrize("size", [0, 1, BLOCK, BLOCK + 1, 3 * BLOCK])
 def test_trailer_is_as_the_module_draws_it(size: int):
     data = bytes(range(256)) * (size // 256 + 1)
     blocks = [data[at : min(at + BLOCK, size)] for at in range(0, size, BLOCK)]
-    table = b"".join(struct.pack("<I", crc32c(block)) for block in blocks)
+    table = b"".join(struct.pack("<I", crc32c(block, 0)) for block in blocks)
     head = struct.pack("<QII", size, 65536, 2)
-    proof = struct.pack("<I", crc32c(table + head + b"blob"))
+    proof = struct.pack("<I", crc32c(table + head + b"blob", 0))
     assert trailer_of(data[:size]) == table + head + proof + b"BLEEPBLB"
     assert trailer_size(size) == 4 * len(blocks) + 28
 
@@ -44,7 +44,7 @@ def test_trailer_is_as_the_module_draws_it(size: int):
 def test_trailer_of_the_first_version_is_read():
     """It does not name its blob."""
     table, head = struct.pack("<I", crc32c(b"x")), struct.pack("<QII", 1, 65536, 1)
-    trailer = table + head + struct.pack("<I", crc32c(table + head)) + b"BLEEPBLB"
+    trailer = table + head + struct.pack("<I", crc32c(table + head, 0)) + b"BLEEPBLB"
     check_blocks(b"x", 0, read_trailer(trailer, 1, "blob"), "blob")
 
 

@@ -15,8 +15,8 @@ from bleepstore.storage import ENDINGS, BackendFailed, Blob, BlobMissing, OutOfS
 from bleepstore.testing.storage import MIB, STORE, open_files, random_bytes
 from bleepstore_backend_local import staging, system_calls
 from bleepstore_backend_local.backend import LocalBackend
+from bleepstore_backend_local.blob_folder import HASHERS, WRITERS
 from bleepstore_backend_local.format import trailer_size
-from bleepstore_backend_local.staging import WRITERS
 
 pytestmark = pytest.mark.anyio
 NAME = "0" * 31 + "a"
@@ -439,3 +439,88 @@ def test_disk_is_asked_for_a_span_of_a_file(tmp_path):
     with (tmp_path / "file").open("wb", buffering=0) as file:
         file.write(bytes(MIB))
         assert system_calls._sync_file_range(file.fileno(), 0, MIB, system_calls._WRITE) == 0
+
+
+@pytest.fixture(params=["busy", "quiet"])
+def load(request, storage):
+    """Whether other uploads occupy the threads that hash."""
+    storage._hashing = HASHERS if request.param == "busy" else 0
+    return request.param
+
+
+async def test_piece_is_hashed_and_written_by_one_thread_if_the_server_is_busy(
+    storage, load, read, monkeypatch
+):
+    hashed, written, write_all = [], [], staging.write_all
+
+    def write(file, data):
+        written.append(threading.get_ident())
+        write_all(file, data)
+
+    monkeypatch.setattr(staging, "write_all", write)
+    pieces, staged = [random_bytes(100_000) for _ in range(3)], await storage.stage(NAME)
+    for piece in pieces:
+        await staged.write_unverified(piece, lambda: hashed.append(threading.get_ident()))
+    assert await read(await staged.publish()) == b"".join(pieces)
+    assert [one == other for one, other in zip(hashed, written[:3], strict=True)] == [load == "busy"] * 3
+
+
+def wrong_digest():
+    raise ValueError("another digest")
+
+
+async def test_last_piece_with_wrong_digest_is_not_published(storage, load, files, in_flight):
+    staged = await storage.stage(NAME)
+    await staged.write_unverified(b"first", lambda: None)
+    await staged.write_unverified(b"last", wrong_digest)
+    with pytest.raises(ValueError, match="another digest"):
+        await staged.publish()
+    assert not storage.path(NAME).exists()
+    await staged.discard()
+    assert (files(), in_flight(), storage.unwritten) == ([], [], 0)
+
+
+async def test_failed_write_of_a_hashed_piece_is_raised_by_the_next_call(storage, load, files, monkeypatch):
+    staged = await storage.stage(NAME)
+    monkeypatch.setattr(staging, "write_all", failing(errno.ENOSPC))
+    await staged.write_unverified(b"piece", lambda: None)
+    with pytest.raises(OutOfSpace):
+        await staged.publish()
+    await staged.discard()
+    assert files() == []
+
+
+async def test_wrong_digest_does_not_close_the_file_during_its_write(storage, gate, files):
+    writing, refused = gate(staging, "write_all"), threading.Event()
+
+    def refuse():
+        refused.set()
+        wrong_digest()
+
+    staged = await storage.stage(NAME)
+    await staged.write_unverified(b"piece", refuse)
+    await writing.wait()
+    assert await asyncio.to_thread(refused.wait, 30)
+    discarding = asyncio.create_task(staged.discard())
+    for _ in range(20):
+        await storage.in_thread(int)
+    assert (discarding.done(), files()) == (False, [NAME])
+    writing.opened.set()
+    await discarding
+    assert files() == []
+
+
+async def test_name_that_is_settled_during_another_write_leaves_the_journal_after_it(
+    storage, gate, in_flight
+):
+    settled, other = await storage.stage(NAME), await storage.stage("b" * 32)
+    await settled.publish_whole(b"data", lambda: None)
+    writing = gate(staging, "write_all")
+    await other.write(b"data")
+    await writing.wait()
+    await settled.settle()
+    writing.opened.set()
+    async with asyncio.timeout(30):
+        while in_flight() != [other.name]:
+            await asyncio.sleep(0.001)
+    await other.discard()

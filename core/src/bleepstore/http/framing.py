@@ -20,8 +20,6 @@ processor busy.
 
 from __future__ import annotations
 
-import enum
-
 from bleepstore.errors import S3Error
 from bleepstore.values import dataclass
 
@@ -29,7 +27,7 @@ MAX_LINE_BYTES = 1024
 """Maximum size of a chunk header."""
 MAX_TRAILER_BYTES = 8 * 1024
 """Maximum size of all trailers together."""
-LINES_PER_TURN = 512
+LINES_PER_TURN = 256
 """Number of lines after which decoding pauses, to let other requests continue."""
 FREE_CHUNKS = 10_000
 BYTES_PER_CHUNK = 512
@@ -67,12 +65,8 @@ class Piece:
     marks: list[tuple[int, str]]
 
 
-class _State(enum.Enum):
-    HEADER = enum.auto()
-    DATA = enum.auto()
-    DATA_END = enum.auto()
-    TRAILER = enum.auto()
-    END = enum.auto()
+# The states of a decoder. They are not an enum, because Python 3.11 needs 0.1 us to get a member.
+_HEADER, _DATA, _DATA_END, _TRAILER, _END = range(5)
 
 
 class ChunkDecoder:
@@ -84,7 +78,7 @@ class ChunkDecoder:
         self._length = length
         self._left = length
         """Number of payload bytes for which no chunk has begun yet."""
-        self._state = _State.HEADER
+        self._state = _HEADER
         self._chunks = 0
         self._chunk_left = 0
         self._signature = ""
@@ -120,16 +114,20 @@ class ChunkDecoder:
         view = memoryview(data)
         lines = 0
         while at < end:
-            if self._state is _State.DATA:
+            if self._state == _DATA:
                 take = min(self._chunk_left, end - at)
                 self._views.append(view[at : at + take])
                 self.size += take
                 self._chunk_left -= take
                 at += take
-                if not self._chunk_left:
-                    self._state = _State.DATA_END
+                if self._chunk_left:
+                    break
+                self._state = _DATA_END
+                if data.startswith(b"\r\n", at):  # as the next line would, but faster
+                    self._end_chunk()
+                    at += 2
                 continue
-            if self._state is _State.END:
+            if self._state == _END:
                 if data[at:].strip(b"\r\n"):
                     raise malformed("there is data after the last chunk")
                 break
@@ -150,31 +148,30 @@ class ChunkDecoder:
 
     def finish(self) -> None:
         """Check that the body is complete, after its last byte. Raises S3Error IncompleteBody."""
-        if self._state is _State.TRAILER and self._data:
+        if self._state == _TRAILER and self._data:
             self._line(self._data.rstrip(b"\r"))
-        if self._state not in (_State.TRAILER, _State.END):
+        if self._state not in (_TRAILER, _END):
             raise malformed("its last chunk is missing")
 
     def _line_limit(self) -> int:
-        return MAX_TRAILER_BYTES if self._state is _State.TRAILER else MAX_LINE_BYTES
+        return MAX_TRAILER_BYTES if self._state == _TRAILER else MAX_LINE_BYTES
 
     def _too_long(self) -> S3Error:
-        if self._state is _State.TRAILER:
+        if self._state == _TRAILER:
             return S3Error("MalformedTrailerError")
         return malformed("a chunk header is too long")
 
     def _line(self, line: bytes) -> None:
-        if self._state is _State.HEADER:
+        if self._state == _HEADER:
             self._chunk_header(line)
-        elif self._state is _State.DATA_END:
+        elif self._state == _DATA_END:
             if line:
                 raise malformed("a chunk is longer than its size")
             self._end_chunk()
-            self._state = _State.HEADER
         elif line:
             self._trailer(line)
         elif not (self._signed and self._with_trailers) or self.trailer_signature is not None:
-            self._state = _State.END
+            self._state = _END
 
     def _chunk_header(self, line: bytes) -> None:
         digits, _, extension = line.partition(b";")
@@ -192,7 +189,7 @@ class ChunkDecoder:
         self._left -= size
         self._chunk_left = size
         if size:
-            self._state = _State.DATA
+            self._state = _DATA
             self._chunks += 1
             if self._chunks > FREE_CHUNKS + (self._length - self._left) // BYTES_PER_CHUNK:
                 raise S3Error("InvalidChunkSizeError", Chunk=str(self._chunks), BadChunkSize=str(size))
@@ -200,9 +197,10 @@ class ChunkDecoder:
         if self._left:
             raise malformed("it is shorter than x-amz-decoded-content-length")
         self._end_chunk()
-        self._state = _State.TRAILER
+        self._state = _TRAILER
 
     def _end_chunk(self) -> None:
+        self._state = _HEADER
         if self._signed:
             self._marks.append((self.size, self._signature))
 

@@ -27,10 +27,11 @@ from bleepstore.errors import S3Error
 from bleepstore.http.asgi_request import asgi_work, socket_address
 from bleepstore.http.connection_limit import ADMISSION
 from bleepstore.http.cycle import MAX_PIECES, SAFE_METHODS, RequestCycle, Work
-from bleepstore.http.receiver import PieceMemory, Receiver
+from bleepstore.http.receiver import MIN_IN_PLACE, Receiver
 from bleepstore.http.request_head import parser_error, read_framing, split_target
 from bleepstore.http.server_state import ServerState
 from bleepstore.http.unread import Flow
+from bleepstore.storage.piece_memory import PieceMemory
 
 MAX_HEADERS = 256
 """Maximum number of headers of a request."""
@@ -287,7 +288,11 @@ class HttpProtocol(asyncio.Protocol):
             return
         cycle.pieces.append(body)
         cycle.buffered += len(body)
-        if cycle.buffered > MAX_BUFFERED or (cycle.body_left != 0 and self.state.entry.budget.scarce):
+        if (
+            cycle.buffered > MAX_BUFFERED
+            or (cycle.body_left or 0) >= MIN_IN_PLACE  # the rest waits for its own memory, to save copies
+            or (cycle.body_left != 0 and self.state.entry.budget.scarce)
+        ):
             self.flow.pause_reading()
         cycle.wake()
 

@@ -10,51 +10,14 @@ next request from its first byte.
 from __future__ import annotations
 
 import asyncio
-import io
 from typing import Any
+
+from bleepstore.storage.piece_memory import PieceMemory
 
 MIN_IN_PLACE = 64 * 1024
 """Minimum size of a piece that is read directly into its own memory."""
 SHARED_BYTES = 128 * 1024
 """The size of the shared buffer."""
-
-
-class PieceMemory:
-    """Memory for one piece of a body. After the last read, it becomes ``bytes`` without a copy.
-
-    This works because ``BytesIO`` keeps its content in a ``bytes`` object, which ``getbuffer`` makes writable
-    and ``getvalue`` returns.
-    """
-
-    __slots__ = ("_content", "_view", "filled", "size")
-
-    def __init__(self, size: int) -> None:
-        self.size = size
-        self.filled = 0
-        self._content = io.BytesIO()
-        self._content.seek(size - 1)
-        self._content.write(b"\0")
-        self._view = self._content.getbuffer()
-
-    def append(self, data: bytes) -> None:
-        end = self.filled + len(data)
-        self._view[self.filled : end] = data
-        self.filled = end
-
-    def free(self) -> memoryview:
-        return self._view[self.filled :]
-
-    def __len__(self) -> int:
-        return self.size
-
-    def take(self) -> bytes:
-        """Return the full piece.
-
-        Call it after ``buffer_updated`` has returned. Before that, the event loop still has a view of the
-        memory, so the bytes would be copied.
-        """
-        self._view.release()
-        return self._content.getvalue()
 
 
 class Receiver(asyncio.BufferedProtocol):

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, MutableMapping
+from functools import partial
 from typing import Any
 
 from bleepstore.access import Authentication, ChunkSigner
@@ -30,6 +31,8 @@ MAX_HASHED_INLINE = 64 * 1024
 """Pieces up to this size are hashed on the event loop, larger ones in a thread."""
 MAX_WHOLE = 4 * 1024 * 1024
 """Bodies up to this size are received, hashed and stored as one piece, if ``BodyBudget.ample``."""
+FRAMING_SHARE = 64
+"""In chunks of 8 KiB or more, the framing adds less than this fraction (1/64) to a piece."""
 MAX_DRAINED = 64 * 1024
 """If at most this many bytes of a body are unread, they are discarded, and the connection stays open."""
 
@@ -213,6 +216,31 @@ class RequestBody(VerifiedBody):
 
         return pieces[0].data if len(pieces) == 1 else b"".join(piece.data for piece in pieces), verify
 
+    def unverified(self) -> AsyncIterator[tuple[bytes, Callable[[], None]]] | None:
+        """The pieces of a body that is too large to hash it on the event loop."""
+        return None if self.length is None or self.length <= MAX_HASHED_INLINE else self._unverified()
+
+    async def _unverified(self) -> AsyncIterator[tuple[bytes, Callable[[], None]]]:
+        digests = self._begin(self._limit, strict=True)
+        decoder = self._decoder()
+
+        def verify(piece: Piece, *, last: bool) -> None:
+            digests.absorb(piece)
+            digests.check()
+            if last:
+                self._end(digests, decoder)
+
+        more = True
+        while more:
+            piece, more = await self._gather(decoder)
+            size = len(piece.data)
+            self.received += size
+            if self.received > self._limit:
+                raise _too_large(self.received, self._limit)
+            yield piece.data, partial(verify, piece, last=not more)
+            del piece  # otherwise it would stay in memory while the next one is received
+            self._keep(0 if self._is_scarce() else size)  # the backend limits what it has not written yet
+
     def _decoder(self) -> ChunkDecoder | None:
         if self._scheme is PLAIN:
             return None
@@ -339,7 +367,8 @@ class RequestBody(VerifiedBody):
     async def _pull(self) -> tuple[bytes, bool]:
         reserved = 0
         if self.reserve is not None and self._budget is not None and not self._counted:
-            reserved = self.reserve(self._piece_size())
+            size = self._piece_size()
+            reserved = self.reserve(size if self._scheme is PLAIN else size + size // FRAMING_SHARE)
             self._budget.pieces += reserved
             self.held += reserved
         message = await self._receive()

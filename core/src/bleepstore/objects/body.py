@@ -33,6 +33,14 @@ class IncomingBody(ABC):
         """
         return None
 
+    def unverified(self) -> AsyncIterator[tuple[bytes, Callable[[], None]]] | None:
+        """Return the pieces, each with a function that hashes it; ``None`` if the body must be iterated.
+
+        Call each function once, in any thread, after the one before it has returned. They raise the errors
+        about digests that iterating would have raised. Since API 2.5.
+        """
+        return None
+
     @property
     @abstractmethod
     def md5(self) -> str:

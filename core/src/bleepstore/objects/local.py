@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 from typing import TypeVar
 
 from bleepstore.kms import KeyUnavailable
@@ -182,21 +182,23 @@ class LocalObjects(ObjectStore):
         )
 
     async def _store(self, body: IncomingBody, staged: StagedBlob, extra: Checksummer | None) -> Blob:
-        whole = await body.whole()
-        if whole is None:
-            async for piece in body:
-                if extra is not None:
-                    extra.update(piece)
-                await staged.write(piece)
-            return await staged.publish()
-        data, verify = whole
-
-        def verify_all() -> None:
+        def verify_all(data: bytes, verify: Callable[[], None]) -> None:
+            verify()
             if extra is not None:
                 extra.update(data)
-            verify()
 
-        return await staged.publish_whole(data, verify_all)
+        if (whole := await body.whole()) is not None:
+            return await staged.publish_whole(whole[0], partial(verify_all, *whole))
+        if staged.verifies_pieces and (pieces := body.unverified()) is not None:
+            async for data, verify in pieces:
+                await staged.write_unverified(data, partial(verify_all, data, verify))
+                del data, verify  # otherwise they would stay in memory while the next piece is received
+        else:
+            async for data in body:
+                if extra is not None:
+                    extra.update(data)
+                await staged.write(data)
+        return await staged.publish()
 
     def _takes_inline(self, target: NewObject | NewPart) -> bool:
         if isinstance(target, NewPart) and target.number > 1 and self.storage.keeps_labels:

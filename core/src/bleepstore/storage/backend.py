@@ -207,6 +207,8 @@ class StagedBlob(ABC):
     """
 
     name: str
+    verifies_pieces = False
+    """Whether :meth:`write_unverified` is implemented."""
 
     @abstractmethod
     async def write(self, data: Buffer) -> None:
@@ -215,6 +217,14 @@ class StagedBlob(ABC):
         The method may return before ``data`` is written. Then the next call raises the error. After an
         error only ``discard`` is allowed.
         """
+
+    async def write_unverified(self, data: bytes, verify: Callable[[], None]) -> None:
+        """Like :meth:`write`, for a backend that saves time if one thread hashes and writes a piece.
+
+        Call ``verify`` in a thread, after that of the previous piece has returned. If it raises an error,
+        this or the next call must raise it, and nothing is published. Since API 2.5.
+        """
+        raise NotImplementedError
 
     @abstractmethod
     async def publish(self, *, expect: str | None = None) -> Blob:

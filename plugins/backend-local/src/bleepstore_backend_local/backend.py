@@ -47,11 +47,11 @@ from bleepstore.storage import (
 )
 
 from bleepstore_backend_local import inventory
+from bleepstore_backend_local.blob_folder import BlobFolder
 from bleepstore_backend_local.faults import faults
-from bleepstore_backend_local.format import library
 from bleepstore_backend_local.journal import Journal, is_name
-from bleepstore_backend_local.reading import PIECE, LocalReader
-from bleepstore_backend_local.staging import BlobFolder, LocalStaged, sync_file, sync_folder, write_all
+from bleepstore_backend_local.reading import LocalReader
+from bleepstore_backend_local.staging import LocalStaged, sync_file, sync_folder, write_all
 
 VERSION = 1
 STORE_ID = "store-id"
@@ -92,7 +92,6 @@ class LocalBackend(BlobFolder, StorageBackend):
         self._lock: IO[bytes] | None = None
         self._threads_until = 0.0
         self._blocks_read = 0
-        self._room: memoryview | None = None
 
     async def start(self, store_id: str, *, fresh: bool) -> None:
         """Create or open the folder, and lock it."""
@@ -228,7 +227,7 @@ class LocalBackend(BlobFolder, StorageBackend):
         await asyncio.get_running_loop().run_in_executor(None, self._close)
 
     def _close(self) -> None:
-        self._writers.shutdown()
+        self._end_writes()
         self.remover.close()
         if hasattr(self, "journal"):
             self.journal.close()
@@ -238,7 +237,7 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     async def stage(self, name: str, *, size: int | None = None, target: Target | None = None) -> StagedBlob:
         """Begin a write. The file is created with the first piece."""
-        return LocalStaged(self, name, size, target.label if target and self.keeps_labels else None)
+        return LocalStaged(self, name, target.label if target and self.keeps_labels else None)
 
     async def read_label(self, name: str) -> bytes | None:
         """The label in the extended attribute of a blob's file."""
@@ -248,19 +247,17 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> BlobReader:
         """Open a span of a blob. Its first piece is already read and checked."""
-        path = self.path(blob.name)
+        path = f"{self.root}/blobs/{blob.name[-2:]}/{blob.name}"
         cached = self._open_cached(path, blob, start, length)
         if cached is not None:
             return cached
         return await self._open(LocalReader.open, path, blob, start, length)
 
-    def _open_cached(self, path: Path, blob: Blob, start: int, length: int | None) -> LocalReader | None:
+    def _open_cached(self, path: str, blob: Blob, start: int, length: int | None) -> LocalReader | None:
         began = time.monotonic()
-        if began < self._threads_until or not library.cache_info().currsize:
-            return None  # a thread must also load the checksum library
-        if self._room is None:
-            self._room = memoryview(bytearray(PIECE))
-        reader = LocalReader.open_cached(path, blob, start, length, self._room)
+        if began < self._threads_until:
+            return None
+        reader = LocalReader.open_cached(path, blob, start, length)
         now = time.monotonic()
         if now - began > NOTICEABLE and self._has_read_disk():
             # The directory entry was not in the cache. The next ones are probably not there either.

@@ -24,8 +24,8 @@ import struct
 import sys
 from array import array
 from collections.abc import Callable
-from functools import cache
 
+from anycrc import Model  # type: ignore[import-untyped]
 from bleepstore.storage import Buffer, Damaged
 
 BLOCK = 64 * 1024
@@ -36,17 +36,9 @@ FOOTER = struct.Struct("<QIII8s")
 _HEAD = struct.Struct("<QII")
 
 
-@cache
-def library() -> Callable[[Buffer, int], int]:
-    """The function that computes CRC32C. Imported on first use, because the import takes 50 ms and 6 MB."""
-    from awscrt.checksums import crc32c  # type: ignore[import-untyped]
-
-    return crc32c  # type: ignore[no-any-return]
-
-
-def crc32c(data: Buffer, before: int = 0) -> int:
-    """The CRC32C of ``data``. ``before``: the CRC32C of the bytes in front of it."""
-    return library()(data, before)
+crc32c: Callable[[Buffer, int], int] = Model("CRC32-ISCSI").calc
+"""The CRC32C of some bytes, after that of the bytes in front of them. It keeps the interpreter's lock: to
+get that back takes longer than the 3 us for a block."""
 
 
 class BlockSums:
@@ -105,14 +97,14 @@ def read_trailer(trailer: bytes, size: int, blob: str) -> array[int]:
 
 def check_blocks(data: Buffer, first: int, sums: array[int], blob: str) -> None:
     """Compare whole blocks with their checksums. ``first``: number of the first block. Raises Damaged."""
-    view, compute = memoryview(data), library()
+    view = memoryview(data)
     for n, at in enumerate(range(0, len(view), BLOCK), first):
-        if compute(view[at : at + BLOCK], 0) != sums[n]:
+        if crc32c(view[at : at + BLOCK], 0) != sums[n]:
             raise Damaged(f"block {n} of blob {blob} is not what was written")
 
 
 def _proof(table: bytes, size: int, version: int, blob: str) -> int:
-    return crc32c(table + _HEAD.pack(size, BLOCK, version) + (blob.encode() if version > 1 else b""))
+    return crc32c(table + _HEAD.pack(size, BLOCK, version) + (blob.encode() if version > 1 else b""), 0)
 
 
 def _little(sums: array[int]) -> array[int]:

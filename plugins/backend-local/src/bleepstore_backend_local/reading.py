@@ -14,14 +14,16 @@ from array import array
 from collections.abc import AsyncIterator
 from pathlib import Path
 
-from bleepstore.storage import Blob, BlobMissing, BlobReader, Buffer, Damaged
+from bleepstore.storage import Blob, BlobMissing, BlobReader, Damaged
+from bleepstore.storage.piece_memory import PieceMemory
 
 from bleepstore_backend_local.faults import faults
 from bleepstore_backend_local.format import BLOCK, check_blocks, read_trailer, trailer_size
 from bleepstore_backend_local.system_calls import read_cached
 
-PIECE = 16 * BLOCK
-"""Size of the pieces that are read and sent: 1 MiB. With 256 KiB, GETs of 1 MiB take a fifth longer."""
+PIECE = 8 * BLOCK
+"""Size of the pieces that are read and sent: 512 KiB, which stay in the cache of the processor from their
+read to their sending. Smaller pieces need too many calls."""
 
 
 class LocalReader(BlobReader):
@@ -33,15 +35,15 @@ class LocalReader(BlobReader):
         self._blob = blob
         self._start = start
         self._end = end
-        self._room: memoryview | None = None
-        """The buffer for reads from the cache. ``None``: the next pieces are read in threads."""
+        self._is_cached = False
+        """Whether the next piece is read from the cache. Otherwise it is read in a thread."""
         self._first = b""
         self._sums: array[int] = array("I")
         self._running: asyncio.Future[bytes] | None = None
 
     @classmethod
     def open(
-        cls, path: Path, blob: Blob, start: int, length: int | None, *, from_disk: bool = False
+        cls, path: Path | str, blob: Blob, start: int, length: int | None, *, from_disk: bool = False
     ) -> LocalReader:
         """Open the file, read its trailer and the first piece. Raises StorageFault.
 
@@ -66,13 +68,10 @@ class LocalReader(BlobReader):
         return reader
 
     @classmethod
-    def open_cached(
-        cls, path: Path, blob: Blob, start: int, length: int | None, room: memoryview
-    ) -> LocalReader | None:
+    def open_cached(cls, path: Path | str, blob: Blob, start: int, length: int | None) -> LocalReader | None:
         """Open a blob on the event loop, without waiting for the disk.
 
-        ``room``: a buffer of PIECE bytes for all readers of an event loop. Returns ``None`` if a read would
-        wait, or after any error. Call :meth:`open` then.
+        Returns ``None`` if a read would wait, or after any error. Call :meth:`open` then.
         """
         end = blob.size if length is None else min(start + length, blob.size)
         if read_cached is None or end <= start:
@@ -82,10 +81,11 @@ class LocalReader(BlobReader):
         except OSError:
             return None
         reader = cls(file, blob, start, end)
-        reader._room = room
+        reader._is_cached = True
         with contextlib.suppress(Damaged):
-            trailer = _read_cached(file, room[: trailer_size(blob.size) + 1], blob.size)
-            reader._sums = read_trailer(bytes(trailer), blob.size, blob.name)
+            trailer = memoryview(bytearray(trailer_size(blob.size) + 1))
+            size = read_cached(file, trailer, blob.size)
+            reader._sums = read_trailer(bytes(trailer[:size]), blob.size, blob.name)
             reader._first = reader._read_cached(start - start % BLOCK)
         if reader._first:
             return reader
@@ -98,14 +98,14 @@ class LocalReader(BlobReader):
         last = min(-(-self._end // BLOCK) * BLOCK, self._blob.size)
         return min(piece, last - at)
 
-    def _checked(self, data: Buffer, at: int) -> bytes:
+    def _checked(self, data: bytes, at: int) -> bytes:
         """Check the piece at ``at``, where a block begins, and return its part in the span.
 
         Raises Damaged.
         """
         check_blocks(data, at // BLOCK, self._sums, self._blob.name)
         front, back = max(self._start - at, 0), self._end - at
-        return bytes(data if front == 0 and back >= len(data) else data[front:back])
+        return data if front == 0 and back >= len(data) else data[front:back]
 
     def _read(self, at: int) -> bytes:
         want = self._bounds(at, PIECE)
@@ -116,10 +116,11 @@ class LocalReader(BlobReader):
         return self._checked(data, at)
 
     def _read_cached(self, at: int) -> bytes:
-        assert self._room is not None
-        want = self._bounds(at, PIECE)
-        data = _read_cached(self._file, self._room[:want], at)
-        return self._checked(data, at) if len(data) == want else b""
+        """The piece at ``at``, or ``b""`` if it is not completely in the page cache."""
+        assert read_cached is not None
+        memory = PieceMemory(self._bounds(at, PIECE))
+        memory.filled = read_cached(self._file, memory.free(), at)
+        return self._checked(memory.take(), at) if memory.filled == memory.size else b""
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
         """Yield the pieces. If threads read them, the next one is read while the last one is sent."""
@@ -129,7 +130,7 @@ class LocalReader(BlobReader):
         while piece:
             at += PIECE
             running = None
-            if at < self._end and self._room is None:
+            if at < self._end and not self._is_cached:
                 self._running = running = loop.run_in_executor(None, self._read, at)
             yield piece
             if at >= self._end:
@@ -138,7 +139,7 @@ class LocalReader(BlobReader):
                 piece = self._read_cached(at)
                 if piece:
                     continue
-                self._room = None
+                self._is_cached = False
                 self._running = running = loop.run_in_executor(None, self._read, at)
             # If the caller is cancelled, the read continues, and ``close`` waits for it.
             piece = await asyncio.shield(running)
@@ -167,11 +168,6 @@ class LocalReader(BlobReader):
         if self._from_disk:
             _uncache(file)
         os.close(file)
-
-
-def _read_cached(file: int, room: memoryview, at: int) -> memoryview:
-    """The bytes at ``at`` that are in the page cache, at most ``len(room)``."""
-    return room[: read_cached(file, room, at)] if read_cached is not None else room[:0]
 
 
 def _uncache(file: int) -> None:
