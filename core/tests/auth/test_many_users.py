@@ -110,6 +110,21 @@ async def test_second_request_of_many_users_decodes_nothing(users, decoded):
         assert decoded == {"user": MANY, "policy": MANY, "expression": MANY}
 
 
+async def test_new_entry_removes_those_that_are_older_than_an_hour(users, monkeypatch):
+    names = ("alice", "bob", "carol")
+    await users.store(*(users.new(name, policies={"p": policy(f"{name}/*")}) for name in names))
+    assert await users.may_read("alice", "alice/k")
+    assert await users.may_read("bob", "bob/k")
+    caches = (user_policy._compiled, users.authenticator._signers)
+    assert [len(cache) for cache in caches] == [2, 2]
+    for module in (policy_cache, signer_cache):
+        later = module.monotonic() + module.MAX_AGE + 1
+        monkeypatch.setattr(module, "monotonic", lambda later=later: later)
+    assert await users.may_read("carol", "carol/k")
+    assert [len(cache) for cache in caches] == [1, 1]
+    assert await users.may_read("alice", "alice/k")
+
+
 async def test_changed_policy_applies_at_once_and_others_stay_compiled(users, decoded):
     alice, bob = (users.new(name, policies={"p": policy(f"{name}/*")}) for name in ("alice", "bob"))
     await users.store(alice, bob)

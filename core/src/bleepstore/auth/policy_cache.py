@@ -6,6 +6,7 @@ import sys
 import threading
 from collections import deque
 from collections.abc import Hashable
+from time import monotonic
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -13,6 +14,8 @@ if TYPE_CHECKING:
 
 MAX_BYTES = 96 * 1024 * 1024
 """Maximum estimated memory of a cache. A policy of 500 characters counts as about 7 KB."""
+MAX_AGE = 3600.0
+"""Seconds after which an entry gives way to a new one, so that changed policies do not fill the memory."""
 _POLICY, _STATEMENT, _VALUE = 600, 900, 400
 """Estimated bytes of the objects of a policy, of a statement, and of a condition or value."""
 
@@ -22,7 +25,8 @@ class PolicyCache(dict[Hashable, "Policy"]):
 
     def __init__(self) -> None:
         super().__init__()
-        self._sizes: deque[tuple[Hashable, int]] = deque()
+        self._sizes: deque[tuple[Hashable, int, float]] = deque()
+        """Key, bytes and time of each entry."""
         self._bytes = 0
         self._lock = threading.Lock()
         """Servers in the threads of one process share the cache of user policies."""
@@ -33,12 +37,13 @@ class PolicyCache(dict[Hashable, "Policy"]):
         with self._lock:
             if key in self:
                 return
-            while self._sizes and self._bytes + size > MAX_BYTES:
-                oldest, freed = self._sizes.popleft()
+            now = monotonic()
+            while self._sizes and (self._bytes + size > MAX_BYTES or now - self._sizes[0][2] > MAX_AGE):
+                oldest, freed, _ = self._sizes.popleft()
                 del self[oldest]
                 self._bytes -= freed
             self[key] = policy
-            self._sizes.append((key, size))
+            self._sizes.append((key, size, now))
             self._bytes += size
 
 

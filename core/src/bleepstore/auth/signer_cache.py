@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Hashable
 from dataclasses import replace
+from time import monotonic
 from typing import Any, TypeVar
 
 from bleepstore.access import User
@@ -12,6 +13,8 @@ from bleepstore.auth.sigv4_verification import Signer
 
 MAX_BYTES = 48 * 1024 * 1024
 """Estimated memory at which the cache is emptied. A signer with a policy of 500 characters takes 2.5 KB."""
+MAX_AGE = 3600.0
+"""Seconds after which a new signer empties the cache, so that those of earlier days do not stay."""
 MAX_CACHED_LENGTH = 1024
 """Maximum length of region and signed headers together, in characters, for a signer in the cache."""
 _SIGNER, _TEXT = 1500, 200
@@ -30,6 +33,7 @@ class SignerCache(dict[tuple[str, str], Signer]):
         super().__init__()
         self._shared: dict[Any, Any] = {}
         self._bytes = 0
+        self._emptied = monotonic()
 
     def add(self, signer: Signer) -> None:
         """Call it only after a signature was verified, so that anonymous clients cannot fill the cache."""
@@ -38,9 +42,9 @@ class SignerCache(dict[tuple[str, str], Signer]):
             return
         if len(signer.signed) + len(signer.region) >= MAX_CACHED_LENGTH:
             return
-        if self._bytes >= MAX_BYTES:
+        if self._bytes >= MAX_BYTES or monotonic() - self._emptied > MAX_AGE:
             self.clear()
-            self._shared, self._bytes = {}, 0
+            self._shared, self._bytes, self._emptied = {}, 0, monotonic()
         identity = signer.identity
         if identity.user is not None:
             identity = replace(identity, user=self._with_shared_policies(identity.user))
