@@ -136,3 +136,17 @@ async def test_one_long_task_continues_in_each_round_of_the_loop():
         await asyncio.sleep(0)
         assert len(steps) - before <= 1
     assert steps.index("b") == 1
+
+
+def test_call_for_which_no_thread_starts_is_never_made(monkeypatch):
+    def no_thread(_):
+        raise RuntimeError("can't start new thread")
+
+    calls, threads = [], SharedThreads(2, "test")
+    with monkeypatch.context() as patch:
+        patch.setattr(threading.Thread, "start", no_thread)
+        with pytest.raises(RuntimeError):
+            threads.submit(calls.append, "refused")
+    threads.submit(calls.append, "later").result(30)
+    threads.shutdown()
+    assert calls == ["later"]

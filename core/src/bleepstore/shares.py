@@ -149,14 +149,21 @@ class SharedThreads(ThreadPoolExecutor):
         self._closed = False
 
     def submit(self, fn: Callable[_P, _T], /, *args: _P.args, **kwargs: _P.kwargs) -> Future[_T]:
-        """Call ``fn`` in a thread when it is the account's turn. Raises RuntimeError after ``shutdown``."""
+        """Call ``fn`` in a thread when it is the account's turn.
+
+        Raises RuntimeError after ``shutdown``, or if no thread can start. Then ``fn`` is not called.
+        """
         future = Future[_T]()
         with self._rota_lock:
             if self._closed:
                 raise RuntimeError("cannot schedule new futures after shutdown")
             self._rota.add(ACCOUNT.get(), (future, partial(fn, *args, **kwargs)))
             if (turn := self._rota.take()) is not None:
-                super().submit(self._work, [turn])
+                try:
+                    super().submit(self._work, [turn])
+                except RuntimeError:  # no thread could start, but the call is in the queue of the others
+                    if future.cancel():
+                        raise
         return future
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:

@@ -212,7 +212,7 @@ def test_forwarded_headers_are_believed_from_trusted_proxies_only() -> None:
     assert headers == sent
     assert TrustedProxies(("10.0.0.1",)).origin("10.0.0.1", "http", headers) == ("10.0.0.2", "https")
     assert headers == sent, "a host that nobody vouches for"
-    assert not TrustedProxies(()).networks
+    assert not TrustedProxies(())
     assert TrustedProxies(("10.0.0.0/8",)).trusts("::ffff:10.1.1.1")
     assert proxies.origin("::1", "http", {"x-forwarded-proto": "gopher"}) == ("::1", "http")
 

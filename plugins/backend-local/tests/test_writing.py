@@ -524,3 +524,32 @@ async def test_name_that_is_settled_during_another_write_leaves_the_journal_afte
         while in_flight() != [other.name]:
             await asyncio.sleep(0.001)
     await other.discard()
+
+
+async def test_write_whose_hashing_gets_no_thread_is_awaited_and_removed(storage, gate, files, monkeypatch):
+    writing, staged = gate(staging, "write_all"), await storage.stage(NAME)
+
+    def no_thread(*_):
+        raise Unavailable("no thread")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(storage, "in_thread", no_thread)
+        await staged.write_unverified(b"piece", lambda: None)
+    await writing.wait()
+    writing.opened.set()
+    with pytest.raises(Unavailable):
+        await staged.publish()
+    await staged.discard()
+    assert files() == []
+
+
+async def test_slow_writes_do_not_limit_the_uploads_to_the_processors(storage, monkeypatch):
+    storage._hashing = HASHERS
+    all_writing = threading.Barrier(WRITERS)
+    monkeypatch.setattr(staging, "write_all", lambda *_: all_writing.wait(30))
+    uploads = [await storage.stage(f"{number:032x}") for number in range(WRITERS)]
+    for staged in uploads:
+        await staged.write_unverified(b"piece", lambda: None)
+    for staged in uploads:
+        await staged.discard()
+    assert not all_writing.broken

@@ -35,6 +35,9 @@ class TrustedProxies:
         self._trust_host = trust_host
         self.networks = tuple(ipaddress.ip_network(p, strict=False) for p in proxies)
 
+    def __bool__(self) -> bool:
+        return bool(self.networks)
+
     def trusts(self, address: str) -> bool:
         """Whether an address belongs to a configured proxy."""
         ip = read_address(address)

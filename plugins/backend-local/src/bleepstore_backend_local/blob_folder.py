@@ -6,10 +6,11 @@ import asyncio
 import contextlib
 import logging
 import os
+import threading
 from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
-from functools import cache, partial
+from functools import cache
 from pathlib import Path
 from typing import ParamSpec, TypeVar
 
@@ -23,7 +24,7 @@ WRITERS = 16
 """Number of threads for writes. A file system can sync many files at once. Reads use other threads, so that
 they do not wait for syncs."""
 HASHERS = max(2, min(os.cpu_count() or 1, WRITERS))
-"""Number of threads that hash. More threads than processors only interrupt each other."""
+"""Number of these threads that hash at the same time. More than processors only interrupt each other."""
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -50,7 +51,7 @@ class BlobFolder:
         self.root = str(root)
         """For each read and write: to join paths with pathlib takes longer than the system calls."""
         self._writers = SharedThreads(WRITERS, "bleepstore-write", spare=1)
-        self._hashers = SharedThreads(HASHERS, "bleepstore-hash", spare=1)
+        self._hashers = threading.Semaphore(HASHERS)
         self._hashing = 0
         """Number of pieces that are being hashed or wait for it."""
         self._calls = 0
@@ -87,8 +88,7 @@ class BlobFolder:
 
     def _end_writes(self) -> None:
         """Wait for the running operations, and accept no more."""
-        self._writers.shutdown()  # first, so that no write begins without the call that waits for it
-        self._hashers.shutdown()
+        self._writers.shutdown()
         self._leave_settled()
 
     def label(self, file: int, name: str, label: bytes) -> None:
@@ -112,7 +112,7 @@ class BlobFolder:
             self._leave_settled()
             return work(*args, **kwargs)
 
-        running = asyncio.wrap_future(self._submit(self._writers, call))
+        running = asyncio.wrap_future(self._submit(call))
         self._calls += 1
         running.add_done_callback(self._call_ended)
         return running
@@ -123,12 +123,14 @@ class BlobFolder:
 
     def hash_and_write(self, verify: Callable[[], None], write: Callable[[], None]) -> asyncio.Future[None]:
         """Call both functions in threads. The future is done when neither runs. Raises Unavailable."""
-        if 2 * (self._hashing + 1) <= HASHERS:
-            writing = self._submit(self._writers, write)
-            work = partial(_hash_during, verify, writing)
+        if 2 * (self._hashing + 1) > HASHERS:
+            running = self.in_thread(self._hash_before, verify, write)
         else:
-            work = partial(_hash_before, verify, write)
-        running = asyncio.wrap_future(self._submit(self._hashers, work))
+            writing = self._submit(write)
+            try:
+                running = self.in_thread(self._hash_during, verify, writing)
+            except Unavailable as error:
+                running = asyncio.ensure_future(_raise_after(writing, error))
         self._hashing += 1
         running.add_done_callback(self._hashed)
         return running
@@ -136,24 +138,29 @@ class BlobFolder:
     def _hashed(self, _: object) -> None:
         self._hashing -= 1
 
-    def _submit(self, threads: SharedThreads, work: Callable[[], T]) -> Future[T]:
+    def _hash_before(self, verify: Callable[[], None], write: Callable[[], None]) -> None:
+        with self._hashers:
+            verify()
+        write()  # a slow disk must not stop the hashing
+
+    def _hash_during(self, verify: Callable[[], None], writing: Future[None]) -> None:
         try:
-            return threads.submit(work)
+            with self._hashers:
+                verify()
+        finally:
+            writing.exception()  # waits: the file must not be closed during the write
+        writing.result()
+
+    def _submit(self, work: Callable[[], T]) -> Future[T]:
+        try:
+            return self._writers.submit(work)
         except RuntimeError as error:
-            raise Unavailable(f"{self._root}: the server is stopping") from error
+            raise Unavailable(f"{self._root}: the server is stopping, or cannot start a thread") from error
 
 
-def _hash_before(verify: Callable[[], None], write: Callable[[], None]) -> None:
-    verify()
-    write()
-
-
-def _hash_during(verify: Callable[[], None], writing: Future[None]) -> None:
-    try:
-        verify()
-    finally:
-        writing.exception()  # waits: the file must not be closed during the write
-    writing.result()
+async def _raise_after(writing: Future[None], error: Exception) -> None:
+    await asyncio.wrap_future(writing)
+    raise error
 
 
 @cache
