@@ -343,3 +343,18 @@ async def test_open_that_is_cancelled_closes_what_it_opens(threads, storage, blo
     async with asyncio.timeout(60):
         while open_files() > before:
             await asyncio.sleep(0)
+
+
+@pytest.mark.parametrize("cached_pieces", [1, 2, 3])
+async def test_blob_that_leaves_the_cache_during_a_read_is_read_completely(
+    put, read, monkeypatch, cached_pieces
+):
+    data, start = os.urandom(3 * reading.PIECE + 5), 70_000
+    blob = await put(data)
+
+    def read_cached(file, room, at):
+        is_cached = at == len(data) or at < cached_pieces * reading.CACHED_PIECE
+        return os.preadv(file, (room,), at) if is_cached else 0
+
+    monkeypatch.setattr(reading, "read_cached", read_cached)
+    assert await read(blob, start) == data[start:]

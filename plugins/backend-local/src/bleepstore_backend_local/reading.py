@@ -21,9 +21,11 @@ from bleepstore_backend_local.faults import faults
 from bleepstore_backend_local.format import BLOCK, check_blocks, read_trailer, trailer_size
 from bleepstore_backend_local.system_calls import read_cached
 
-PIECE = 8 * BLOCK
-"""Size of the pieces that are read and sent: 512 KiB, which stay in the cache of the processor from their
-read to their sending. Smaller pieces need too many calls."""
+PIECE = 16 * BLOCK
+"""Size of the pieces that threads read: 1 MiB. Each needs a switch to a thread and back."""
+CACHED_PIECE = 8 * BLOCK
+"""Size of the pieces from the page cache: 512 KiB, which stay in the cache of the processor until they are
+sent. Smaller pieces need too many calls."""
 
 
 class LocalReader(BlobReader):
@@ -118,7 +120,7 @@ class LocalReader(BlobReader):
     def _read_cached(self, at: int) -> bytes:
         """The piece at ``at``, or ``b""`` if it is not completely in the page cache."""
         assert read_cached is not None
-        memory = PieceMemory(self._bounds(at, PIECE))
+        memory = PieceMemory(self._bounds(at, CACHED_PIECE))
         memory.filled = read_cached(self._file, memory.free(), at)
         return self._checked(memory.take(), at) if memory.filled == memory.size else b""
 
@@ -128,7 +130,7 @@ class LocalReader(BlobReader):
         at = self._start - self._start % BLOCK
         loop = asyncio.get_running_loop()
         while piece:
-            at += PIECE
+            at += CACHED_PIECE if self._is_cached else PIECE
             running = None
             if at < self._end and not self._is_cached:
                 self._running = running = loop.run_in_executor(None, self._read, at)
