@@ -1,6 +1,9 @@
+import asyncio
 import secrets
-from collections.abc import AsyncIterator, Awaitable, Callable
+import threading
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 from bleepstore.storage import Blob
@@ -73,3 +76,36 @@ def in_flight(root: Path) -> Callable[[], list[str]]:
         return sorted(name for path in (root / "journal").iterdir() for name in path.read_text().split())
 
     return in_flight
+
+
+class Gate:
+    """Makes an operation wait in its thread."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, owner: Any, name: str) -> None:
+        self.reached = threading.Event()
+        self.opened = threading.Event()
+        work = getattr(owner, name)
+
+        def gated(*args: Any, **kwargs: Any) -> Any:
+            self.reached.set()
+            assert self.opened.wait(30)
+            return work(*args, **kwargs)
+
+        monkeypatch.setattr(owner, name, gated)
+
+    async def wait(self) -> None:
+        """Until somebody stands before the gate."""
+        assert await asyncio.to_thread(self.reached.wait, 30)
+
+
+@pytest.fixture
+def gate(monkeypatch) -> Iterator[Callable[..., Gate]]:
+    gates = []
+
+    def make(owner: Any, name: str) -> Gate:
+        gates.append(Gate(monkeypatch, owner, name))
+        return gates[-1]
+
+    yield make
+    for one in gates:
+        one.opened.set()

@@ -5,8 +5,7 @@ import errno
 import os
 import subprocess
 import sys
-import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +14,7 @@ from bleepstore.storage import ENDINGS, BackendFailed, Blob, BlobMissing, OutOfS
 from bleepstore.testing.storage import MIB, STORE, open_files, random_bytes
 from bleepstore_backend_local import staging, system_calls
 from bleepstore_backend_local.backend import LocalBackend
-from bleepstore_backend_local.blob_folder import HASHERS, WRITERS
+from bleepstore_backend_local.blob_folder import WRITERS
 from bleepstore_backend_local.format import trailer_size
 
 pytestmark = pytest.mark.anyio
@@ -32,39 +31,6 @@ def failing(number: int, after: int = 0) -> Callable[..., Any]:
         return os.pwrite(file, data, os.fstat(file).st_size)
 
     return fail
-
-
-class Gate:
-    """Makes an operation wait in its thread."""
-
-    def __init__(self, monkeypatch: pytest.MonkeyPatch, owner: Any, name: str) -> None:
-        self.reached = threading.Event()
-        self.opened = threading.Event()
-        work = getattr(owner, name)
-
-        def gated(*args: Any, **kwargs: Any) -> Any:
-            self.reached.set()
-            assert self.opened.wait(30)
-            return work(*args, **kwargs)
-
-        monkeypatch.setattr(owner, name, gated)
-
-    async def wait(self) -> None:
-        """Until somebody stands before the gate."""
-        assert await asyncio.to_thread(self.reached.wait, 30)
-
-
-@pytest.fixture
-def gate(monkeypatch) -> Iterator[Callable[..., Gate]]:
-    gates = []
-
-    def make(owner: Any, name: str) -> Gate:
-        gates.append(Gate(monkeypatch, owner, name))
-        return gates[-1]
-
-    yield make
-    for one in gates:
-        one.opened.set()
 
 
 async def test_file_is_synced_then_renamed_then_its_folder_is_synced(root, storage, monkeypatch):
@@ -441,75 +407,6 @@ def test_disk_is_asked_for_a_span_of_a_file(tmp_path):
         assert system_calls._sync_file_range(file.fileno(), 0, MIB, system_calls._WRITE) == 0
 
 
-@pytest.fixture(params=["busy", "quiet"])
-def load(request, storage):
-    """Whether other uploads occupy the threads that hash."""
-    storage._hashing = HASHERS if request.param == "busy" else 0
-    return request.param
-
-
-async def test_piece_is_hashed_and_written_by_one_thread_if_the_server_is_busy(
-    storage, load, read, monkeypatch
-):
-    hashed, written, write_all = [], [], staging.write_all
-
-    def write(file, data):
-        written.append(threading.get_ident())
-        write_all(file, data)
-
-    monkeypatch.setattr(staging, "write_all", write)
-    pieces, staged = [random_bytes(100_000) for _ in range(3)], await storage.stage(NAME)
-    for piece in pieces:
-        await staged.write_unverified(piece, lambda: hashed.append(threading.get_ident()))
-    assert await read(await staged.publish()) == b"".join(pieces)
-    assert [one == other for one, other in zip(hashed, written[:3], strict=True)] == [load == "busy"] * 3
-
-
-def wrong_digest():
-    raise ValueError("another digest")
-
-
-async def test_last_piece_with_wrong_digest_is_not_published(storage, load, files, in_flight):
-    staged = await storage.stage(NAME)
-    await staged.write_unverified(b"first", lambda: None)
-    await staged.write_unverified(b"last", wrong_digest)
-    with pytest.raises(ValueError, match="another digest"):
-        await staged.publish()
-    assert not storage.path(NAME).exists()
-    await staged.discard()
-    assert (files(), in_flight(), storage.unwritten) == ([], [], 0)
-
-
-async def test_failed_write_of_a_hashed_piece_is_raised_by_the_next_call(storage, load, files, monkeypatch):
-    staged = await storage.stage(NAME)
-    monkeypatch.setattr(staging, "write_all", failing(errno.ENOSPC))
-    await staged.write_unverified(b"piece", lambda: None)
-    with pytest.raises(OutOfSpace):
-        await staged.publish()
-    await staged.discard()
-    assert files() == []
-
-
-async def test_wrong_digest_does_not_close_the_file_during_its_write(storage, gate, files):
-    writing, refused = gate(staging, "write_all"), threading.Event()
-
-    def refuse():
-        refused.set()
-        wrong_digest()
-
-    staged = await storage.stage(NAME)
-    await staged.write_unverified(b"piece", refuse)
-    await writing.wait()
-    assert await asyncio.to_thread(refused.wait, 30)
-    discarding = asyncio.create_task(staged.discard())
-    for _ in range(20):
-        await storage.in_thread(int)
-    assert (discarding.done(), files()) == (False, [NAME])
-    writing.opened.set()
-    await discarding
-    assert files() == []
-
-
 async def test_name_that_is_settled_during_another_write_leaves_the_journal_after_it(
     storage, gate, in_flight
 ):
@@ -524,32 +421,3 @@ async def test_name_that_is_settled_during_another_write_leaves_the_journal_afte
         while in_flight() != [other.name]:
             await asyncio.sleep(0.001)
     await other.discard()
-
-
-async def test_write_whose_hashing_gets_no_thread_is_awaited_and_removed(storage, gate, files, monkeypatch):
-    writing, staged = gate(staging, "write_all"), await storage.stage(NAME)
-
-    def no_thread(*_):
-        raise Unavailable("no thread")
-
-    with monkeypatch.context() as patch:
-        patch.setattr(storage, "in_thread", no_thread)
-        await staged.write_unverified(b"piece", lambda: None)
-    await writing.wait()
-    writing.opened.set()
-    with pytest.raises(Unavailable):
-        await staged.publish()
-    await staged.discard()
-    assert files() == []
-
-
-async def test_slow_writes_do_not_limit_the_uploads_to_the_processors(storage, monkeypatch):
-    storage._hashing = HASHERS
-    all_writing = threading.Barrier(WRITERS)
-    monkeypatch.setattr(staging, "write_all", lambda *_: all_writing.wait(30))
-    uploads = [await storage.stage(f"{number:032x}") for number in range(WRITERS)]
-    for staged in uploads:
-        await staged.write_unverified(b"piece", lambda: None)
-    for staged in uploads:
-        await staged.discard()
-    assert not all_writing.broken

@@ -72,7 +72,7 @@ INTENT_COLUMNS = (
 )
 _new = object.__new__
 """Each read of an object creates four records. To set their fields is three times as fast as to call their
-classes with keywords. A record that is created so has no defaults."""
+classes with keywords. Such a record has no defaults, and ``frozen`` is only checked by mypy."""
 
 
 def bucket_record(row: Sequence[Any]) -> BucketRecord:

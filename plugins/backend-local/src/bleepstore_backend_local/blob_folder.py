@@ -123,7 +123,7 @@ class BlobFolder:
 
     def hash_and_write(self, verify: Callable[[], None], write: Callable[[], None]) -> asyncio.Future[None]:
         """Call both functions in threads. The future is done when neither runs. Raises Unavailable."""
-        if 2 * (self._hashing + 1) > HASHERS:
+        if 2 * (self._hashing + 1) > HASHERS:  # there are not two processors for each piece
             running = self.in_thread(self._hash_before, verify, write)
         else:
             writing = self._submit(write)

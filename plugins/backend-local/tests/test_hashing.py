@@ -1,0 +1,117 @@
+"""Writes whose pieces the backend also hashes: in which threads, and what remains after an error."""
+
+import asyncio
+import errno
+import os
+import threading
+
+import pytest
+from bleepstore.storage import OutOfSpace, Unavailable
+from bleepstore.testing.storage import random_bytes
+from bleepstore_backend_local import staging
+from bleepstore_backend_local.blob_folder import HASHERS, WRITERS
+
+pytestmark = pytest.mark.anyio
+NAME = "0" * 31 + "a"
+
+
+@pytest.fixture(params=["busy", "quiet"])
+def load(request, storage):
+    """Whether other uploads occupy the threads that hash."""
+    storage._hashing = HASHERS if request.param == "busy" else 0
+    return request.param
+
+
+async def test_piece_is_hashed_and_written_by_one_thread_if_the_server_is_busy(
+    storage, load, read, monkeypatch
+):
+    hashed, written, write_all = [], [], staging.write_all
+
+    def write(file, data):
+        written.append(threading.get_ident())
+        write_all(file, data)
+
+    monkeypatch.setattr(staging, "write_all", write)
+    pieces, staged = [random_bytes(100_000) for _ in range(3)], await storage.stage(NAME)
+    for piece in pieces:
+        await staged.write_unverified(piece, lambda: hashed.append(threading.get_ident()))
+    assert await read(await staged.publish()) == b"".join(pieces)
+    assert [one == other for one, other in zip(hashed, written[:3], strict=True)] == [load == "busy"] * 3
+
+
+def wrong_digest():
+    raise ValueError("another digest")
+
+
+async def test_last_piece_with_wrong_digest_is_not_published(storage, load, files, in_flight):
+    staged = await storage.stage(NAME)
+    await staged.write_unverified(b"first", lambda: None)
+    await staged.write_unverified(b"last", wrong_digest)
+    with pytest.raises(ValueError, match="another digest"):
+        await staged.publish()
+    assert not storage.path(NAME).exists()
+    await staged.discard()
+    assert (files(), in_flight(), storage.unwritten) == ([], [], 0)
+
+
+async def test_failed_write_of_a_hashed_piece_is_raised_by_the_next_call(storage, load, files, monkeypatch):
+    staged = await storage.stage(NAME)
+
+    def disk_full(*_):
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+    monkeypatch.setattr(staging, "write_all", disk_full)
+    await staged.write_unverified(b"piece", lambda: None)
+    with pytest.raises(OutOfSpace):
+        await staged.publish()
+    await staged.discard()
+    assert files() == []
+
+
+async def test_wrong_digest_does_not_close_the_file_during_its_write(storage, gate, files):
+    writing, refused = gate(staging, "write_all"), threading.Event()
+
+    def refuse():
+        refused.set()
+        wrong_digest()
+
+    staged = await storage.stage(NAME)
+    await staged.write_unverified(b"piece", refuse)
+    await writing.wait()
+    assert await asyncio.to_thread(refused.wait, 30)
+    discarding = asyncio.create_task(staged.discard())
+    for _ in range(20):
+        await storage.in_thread(int)
+    assert (discarding.done(), files()) == (False, [NAME])
+    writing.opened.set()
+    await discarding
+    assert files() == []
+
+
+async def test_write_whose_hashing_gets_no_thread_is_awaited_and_removed(storage, gate, files, monkeypatch):
+    writing, staged = gate(staging, "write_all"), await storage.stage(NAME)
+
+    def no_thread(*_):
+        raise Unavailable("no thread")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(storage, "in_thread", no_thread)
+        await staged.write_unverified(b"piece", lambda: None)
+    await writing.wait()
+    writing.opened.set()
+    with pytest.raises(Unavailable):
+        await staged.publish()
+    await staged.discard()
+    assert files() == []
+
+
+async def test_slow_writes_do_not_limit_the_uploads_to_the_processors(storage, monkeypatch):
+    storage._hashing = HASHERS
+    all_writing = threading.Barrier(WRITERS)
+    monkeypatch.setattr(staging, "write_all", lambda *_: all_writing.wait(30))
+    uploads = [await storage.stage(f"{number:032x}") for number in range(WRITERS)]
+    for staged in uploads:
+        await staged.write_unverified(b"piece", lambda: None)
+    for staged in uploads:
+        await staged.discard()
+    assert not all_writing.broken
