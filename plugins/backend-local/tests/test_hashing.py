@@ -22,21 +22,32 @@ def load(request, storage):
     return request.param
 
 
-async def test_piece_is_hashed_and_written_by_one_thread_if_the_server_is_busy(
-    storage, load, read, monkeypatch
-):
-    hashed, written, write_all = [], [], staging.write_all
+async def test_busy_server_hashes_and_then_writes_a_piece_in_one_thread(storage, read, monkeypatch):
+    storage._hashing = HASHERS
+    calls, write_all = [], staging.write_all
 
     def write(file, data):
-        written.append(threading.get_ident())
+        calls.append(("write", threading.get_ident()))
         write_all(file, data)
 
     monkeypatch.setattr(staging, "write_all", write)
-    pieces, staged = [random_bytes(100_000) for _ in range(3)], await storage.stage(NAME)
-    for piece in pieces:
-        await staged.write_unverified(piece, lambda: hashed.append(threading.get_ident()))
-    assert await read(await staged.publish()) == b"".join(pieces)
-    assert [one == other for one, other in zip(hashed, written[:3], strict=True)] == [load == "busy"] * 3
+    data, staged = random_bytes(100_000), await storage.stage(NAME)
+    await staged.write_unverified(data, lambda: calls.append(("hash", threading.get_ident())))
+    assert await read(await staged.publish()) == data
+    thread = calls[0][1]
+    assert calls[:2] == [("hash", thread), ("write", thread)]
+
+
+async def test_quiet_server_hashes_and_writes_a_piece_at_the_same_time(storage, read, gate):
+    writing = gate(staging, "write_all")
+
+    def verify():
+        assert writing.reached.wait(30)
+        writing.opened.set()
+
+    data, staged = random_bytes(100_000), await storage.stage(NAME)
+    await staged.write_unverified(data, verify)
+    assert await read(await staged.publish()) == data
 
 
 def wrong_digest():
