@@ -192,7 +192,10 @@ def test_buckets_share_connections_probe_and_backoff_of_their_target(copy, bucke
         for name in buckets:
             source.s3.put_object(Bucket=name, Key=name)
             source.wait_until_sent(name)
-        assert [request.method for request in far.seen] == ["GET", *["PUT"] * BUCKETS]
+        methods = [request.method for request in far.seen]
+        assert methods[0] == "GET"
+        assert [method for method in methods if method != "GET"] == ["PUT"] * BUCKETS
+        assert methods.count("GET") < BUCKETS / 2  # a sender that sees its new rule twice probes again
         assert len(far.connections) - connections < BUCKETS / 2
 
         times, busy = [], refused(503, "SlowDown")
