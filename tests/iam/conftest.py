@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 from typing import Any
 
 import boto3
 import pytest
 from botocore.config import Config
 from iam_policies import policy
+from query_calls import KeyPair
 from server_process import FIRST, ServerProcess
 from warm_server import WarmServer
 
@@ -25,15 +25,6 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServerProcess]:
     finally:
         server.kill()
     assert "Traceback" not in server.log.read_text()
-
-
-@dataclass(frozen=True)
-class KeyPair:
-    """An access key of a user."""
-
-    user: str
-    access_key: str
-    secret_key: str
 
 
 Connect = Callable[..., Any]
@@ -51,6 +42,7 @@ def connect(server: ServerProcess) -> Connect:
             region_name="us-east-1",
             aws_access_key_id=pair.access_key,
             aws_secret_access_key=pair.secret_key,
+            aws_session_token=getattr(pair, "token", None),
             config=Config(retries={"total_max_attempts": 1}, **config),
         )
 
@@ -96,3 +88,21 @@ def new_user(iam: Any) -> Callable[..., KeyPair]:
         return KeyPair(name, key["AccessKeyId"], key["SecretAccessKey"])
 
     return new_user
+
+
+@pytest.fixture(scope="session")
+def new_session(connect: Connect) -> Callable[..., KeyPair]:
+    """Calls AssumeRole with a key pair, and a session policy of these statements."""
+
+    def new_session(parent: Any, *statements: dict[str, Any], **parameters: Any) -> KeyPair:
+        parameters = {
+            "RoleArn": "arn:aws:iam::123456789012:role/any",
+            "RoleSessionName": "job-1",
+        } | parameters
+        if statements:
+            parameters["Policy"] = policy(*statements)
+        keys = connect("sts", parent).assume_role(**parameters)["Credentials"]
+        user = getattr(parent, "user", "")
+        return KeyPair(user, keys["AccessKeyId"], keys["SecretAccessKey"], keys["SessionToken"])
+
+    return new_session

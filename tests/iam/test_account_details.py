@@ -123,15 +123,10 @@ def test_unsupported_resources_are_empty_lists_or_not_found(iam):
         iam.get_role(RoleName="reader")
 
 
-def test_temporary_credentials_are_refused_with_the_reason(iam, connect, new_user):
-    role = {"RoleArn": "arn:aws:iam::123456789012:role/reader", "RoleSessionName": "session"}
-    for call in (
-        lambda: iam.create_role(RoleName="reader", AssumeRolePolicyDocument="{}"),
-        lambda: connect("sts", new_user()).assume_role(**role),
-    ):
-        with refused("NotImplemented", 501) as reply:
-            call()
-        assert reply["Error"]["Message"].startswith("This server has no roles and no temporary credentials")
+def test_create_role_is_refused_with_the_reason(iam):
+    with refused("NotImplemented", 501) as reply:
+        iam.create_role(RoleName="reader", AssumeRolePolicyDocument="{}")
+    assert reply["Error"]["Message"].startswith("This server has no roles. AssumeRole accepts any RoleArn")
 
 
 def test_authorization_details_require_the_right_to_the_whole_account(connect, new_user):

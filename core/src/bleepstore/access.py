@@ -75,6 +75,23 @@ class ServiceCaller(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Session:
+    """Temporary credentials from STS. Since API 2.5."""
+
+    name: str
+    """The name that the client chose, or else the temporary access key."""
+    access_key: str
+    """The temporary access key."""
+    id: str
+    """``UserId`` of GetCallerIdentity."""
+    arn: str
+    """``Arn`` of GetCallerIdentity. The client chooses its names, so it does not prove who signed."""
+    issued: int
+    """Milliseconds since 1970."""
+    token: Secret
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Identity:
     """Who sent a request. ``account`` is ``None`` for anonymous requests."""
 
@@ -82,6 +99,7 @@ class Identity:
     user: User | None = None
     """The user of the account; ``None`` if the account itself signed."""
     access_key: str = ""
+    """In a session: the permanent key that requested the session."""
     signature: str = ""
     """The signature algorithm: ``AWS4-HMAC-SHA256``, or ``AWS`` for Version 2."""
     iam_seq: int | None = None
@@ -89,11 +107,23 @@ class Identity:
     until the server stops."""
     service: ServiceCaller | None = None
     """Set if the server writes for the configuration of a bucket. ``account`` is then the first one."""
+    session: Session | None = None
+    """Set if temporary credentials of the account or user signed. Since API 2.5."""
+    limits: tuple[tuple[PolicyText, ...], ...] = ()
+    """The policy of the access key, and the policies of the session. The server refuses an access unless each
+    of the two allows it, whatever the authorizers vote. Since API 2.5."""
+    expires: int | None = None
+    """When the access key or the session ends, in milliseconds since 1970. Since API 2.5."""
 
     @property
     def anonymous(self) -> bool:
         """Whether the request has no signature."""
         return self.account is None
+
+    @property
+    def is_restricted(self) -> bool:
+        """Whether a session or a key with an expiry or a policy signed. They cannot manage users or keys."""
+        return self.expires is not None or bool(self.limits)
 
 
 ANONYMOUS = Identity()
@@ -117,11 +147,30 @@ class Accounts(Protocol):
         """The account with an e-mail address, ignoring case."""
 
 
+class UserKey(NamedTuple):
+    """An active access key of a user. Since API 2.5."""
+
+    user: User
+    secret: Secret
+    seq: int
+    """Changes if the key is disabled or replaced, or its user is renamed. That ends the key's sessions."""
+    expires: int | None = None
+    """Milliseconds since 1970."""
+    policy: PolicyText | None = None
+    """It narrows the rights of the user."""
+
+
 class Users(Protocol):
     """The users of the first account (implemented in ``auth.stored_users``)."""
 
     async def credentials(self, access_key: str) -> tuple[User, Secret] | None:
-        """The user and the secret key for an active access key, at the metadata's present ``iam_seq``."""
+        """The user and the secret key for an active access key, at the metadata's present ``iam_seq``.
+
+        ``None`` for a key with an expiry or a policy: see :meth:`key`.
+        """
+
+    async def key(self, access_key: str) -> UserKey | None:
+        """An active access key, also an expired one. The caller must apply its expiry and its policy."""
 
     async def user(self, name: str) -> User | None:
         """The user with a name."""
@@ -134,6 +183,9 @@ class Users(Protocol):
 
     def new_secret(self, access_key: str, salt: str) -> tuple[Secret, str]:
         """The secret key for a new access key, and the name of the key from which it was derived."""
+
+    def seal(self, access_key: str, secret: Secret) -> tuple[str, str]:
+        """A chosen secret key in its stored form, and the name of the key with which it was encrypted."""
 
 
 class ChunkSigner(Protocol):

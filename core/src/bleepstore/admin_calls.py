@@ -57,12 +57,14 @@ class Call:
     @property
     def caller(self) -> str:
         """Who calls, for the log."""
-        user, account = self.identity.user, self.identity.account
+        user, account, session = self.identity.user, self.identity.account, self.identity.session
         if user is not None:
-            return f"user {user.name}"
-        if account is None or account.is_administrator:
-            return "the first account"
-        return f"account {account.display_name}"
+            name = f"user {user.name}"
+        elif account is None or account.is_administrator:
+            name = "the first account"
+        else:
+            name = f"account {account.display_name}"
+        return name if session is None else f"{name} (session {session.name})"
 
     def number(self, name: str, default: int, *, minimum: int = 1, maximum: int) -> int:
         """A parameter of the query. Raises AdminError InvalidArgument."""

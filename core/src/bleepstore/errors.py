@@ -39,6 +39,7 @@ CODES: dict[str, tuple[int, str]] = {
     ),
     "EntityTooLarge": (400, "Your proposed upload exceeds the maximum allowed size"),
     "EntityTooSmall": (400, "Your proposed upload is smaller than the minimum allowed size"),
+    "ExpiredToken": (400, "The provided token has expired."),
     "IdempotencyParameterMismatch": (
         400,
         "An earlier request had the same client token and other parameters.",

@@ -13,9 +13,10 @@ import logging
 from collections.abc import Mapping
 from urllib.parse import unquote
 
-from bleepstore.access import AclRight, Decision, Identity, Permission, Scope
+from bleepstore.access import AclRight, Decision, Permission, Scope
 from bleepstore.admin.bucket_rights import authorize
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json
+from bleepstore.auth.decision import decide_by_policies
 from bleepstore.auth.refused_attempts import RefusedAttempts
 from bleepstore.auth.signers import renewed_identity
 from bleepstore.auth.strict_json import read_json
@@ -134,20 +135,16 @@ class AdminApi(Service):
             return await authorize(x, path["bucket"], alternative=row.alternative if row else None)
         if x.identity.account is None:
             raise AdminError("AccessDenied", UNSIGNED)
-        if not (x.identity.account.is_administrator and await self._user_may(x, x.identity)):
-            raise AdminError("AccessDenied", f"{x.operation.permission.action} is for administrators.")
+        text = f"{x.operation.permission.action} is for administrators."
+        if not x.identity.account.is_administrator:
+            raise AdminError("AccessDenied", text)
+        if x.identity.user is not None:
+            assert self._services.users is not None
+            self._services.users.note_use(x.identity.access_key, "bleepstore", x.now)
+        access = Access(identity=x.identity, permission=x.operation.permission, exchange=x)
+        if await decide_by_policies(access, "*") is not Decision.ALLOW:
+            raise AdminError("AccessDenied", f"{text} Refused: {access.rule}." if x.identity.limits else text)
         return None
-
-    async def _user_may(self, x: Exchange, identity: Identity) -> bool:
-        """Whether the policies of a user allow the call. The account itself may make every call."""
-        if identity.user is None:
-            return True
-        from bleepstore.auth.user_policy import user_decision
-
-        assert self._services.users is not None
-        self._services.users.note_use(identity.access_key, "bleepstore", x.now)
-        access = Access(identity=identity, permission=x.operation.permission, exchange=x)
-        return await user_decision(access, identity.user, "*") is Decision.ALLOW
 
 
 def _not_found(methods: list[str]) -> AdminError:

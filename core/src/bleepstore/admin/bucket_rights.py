@@ -5,6 +5,7 @@ from __future__ import annotations
 from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.admin_calls import AdminError
 from bleepstore.auth.decision import is_allowed, refusal
+from bleepstore.auth.refusal_reasons import refusal_message
 from bleepstore.exchange import Access, Exchange
 from bleepstore.metadata import BucketRecord
 
@@ -50,7 +51,6 @@ async def authorize(
         if await is_allowed(for_keys):
             return bucket
     x.refusal = refusal(access)
-    who = "" if user is None else f"User: {user.arn} is not authorized to perform this operation: {x.refusal}"
-    error = AdminError("AccessDenied", who or None)
+    error = AdminError("AccessDenied", refusal_message(x.identity, x.refusal))
     error.add_note(x.refusal)
     raise error

@@ -11,7 +11,7 @@ from bleepstore.values import dataclass
 
 SINCE = 1_423_248_000_000
 """2015-02-06, when AWS created its managed policies."""
-_NOTHING = document({"Effect": "Deny", "Action": "*", "Resource": "*"})
+NOTHING = document({"Effect": "Deny", "Action": "*", "Resource": "*"})
 
 
 @dataclass(slots=True, kw_only=True)
@@ -50,7 +50,7 @@ async def attached_policy(item: str, metadata: MetadataEngine) -> PolicyText | N
         return PolicyText(f"policy {item.removeprefix(MANAGED_ARN)}", MANAGED[item])
     arn, _, unique_id = item.rpartition("#")
     if not arn.startswith("arn:"):
-        return PolicyText(f"policy {item}, which this release does not know,", _NOTHING)
+        return PolicyText(f"policy {item}, which this release does not know,", NOTHING)
     name = arn.rpartition("/")[2]
     found = await metadata.iam_document(PolicyRecord.document(name))
     policy = None if found is None else PolicyRecord.load(found.body)
@@ -59,9 +59,9 @@ async def attached_policy(item: str, metadata: MetadataEngine) -> PolicyText | N
     return PolicyText(f"policy {policy.name}", policy.text)
 
 
-async def boundary_policy(item: str, metadata: MetadataEngine) -> PolicyText:
-    """The text of a user's permissions boundary. If the policy was deleted, it allows nothing."""
+async def limiting_policy(item: str, kind: str, metadata: MetadataEngine) -> PolicyText:
+    """The text of a ``kind`` of limit, such as a permissions boundary. A deleted policy allows nothing."""
     found = await attached_policy(item, metadata)
     if found is None:
-        return PolicyText(f"permissions boundary {attached_arn(item)}, which was deleted,", _NOTHING)
-    return found._replace(origin=f"permissions boundary {found.origin.removeprefix('policy ')}")
+        return PolicyText(f"{kind} {attached_arn(item)}, which was deleted,", NOTHING)
+    return found._replace(origin=f"{kind} {found.origin.removeprefix('policy ')}")

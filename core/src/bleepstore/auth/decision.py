@@ -1,14 +1,17 @@
-"""The decision about an access, from the votes of all authorizers and the policies of the calling user.
+"""The decision about an access, from the votes of all authorizers and the policies of the caller.
+
+The policy of an access key and the policies of a session are *limits*. They come last, so that nothing gets
+around them, and they never add a right.
 
 Authority: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_evaluation-logic.html
 """
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
 from copy import copy
 from dataclasses import replace
 from functools import cache
+from typing import Protocol
 
 from bleepstore.access import Decision, User
 from bleepstore.auth.actions import OF_VERSIONS
@@ -16,6 +19,16 @@ from bleepstore.exchange import Access, Exchange
 
 _ALLOW, _DENY, _ABSTAIN = Decision.ALLOW, Decision.DENY, Decision.ABSTAIN
 _OF_SIGNATURE = ("x-amz-content-sha256", "x-amz-date", "x-amz-security-token")
+
+
+class _UserPolicy(Protocol):
+    """The module :mod:`bleepstore.auth.user_policy`."""
+
+    async def user_decision(self, access: Access, user: User, resource: str | None = None) -> Decision: ...
+
+    async def within_limits(
+        self, access: Access, decision: Decision, resource: str | None = None
+    ) -> Decision: ...
 
 
 async def vote(access: Access) -> Decision:
@@ -38,11 +51,33 @@ async def decide(access: Access) -> Decision:
 
     Sets ``access.rule`` to the rule that decided. It is a text for people: use only the result in code.
     """
-    decision, user = await vote(access), access.identity.user
-    if user is None or decision is _DENY:
-        return decision
+    decision, identity = await vote(access), access.identity
+    if identity.user is not None and decision is not _DENY:
+        decision = await _with_user(access, identity.user, decision)
+    if identity.limits and decision is not _DENY:
+        decision = await _user_policy().within_limits(access, decision)
+    return decision
+
+
+async def decide_by_policies(access: Access, resource: str) -> Decision:
+    """As :func:`decide`, for the ARN of a resource outside of S3. Authorizers are not asked.
+
+    An account has all rights, unless its session has a policy. The caller checks which account it is.
+    """
+    decision, identity = _ALLOW, access.identity
+    if identity.user is not None:
+        decision = await _user_policy().user_decision(access, identity.user, resource)
+        if decision is _ABSTAIN and not access.rule:
+            access.rule = f"no policy of user {identity.user.name} allows {access.permission.action}"
+    if identity.limits and decision is not _DENY:
+        decision = await _user_policy().within_limits(access, decision, resource)
+    return decision
+
+
+async def _with_user(access: Access, user: User, decision: Decision) -> Decision:
+    """The decision for a user, if ``decision`` is the vote for its account."""
     access.rule = ""
-    given = await _user_decision()(access, user)
+    given = await _user_policy().user_decision(access, user)
     if given is _DENY:
         return given
     if given is _ALLOW:
@@ -60,11 +95,11 @@ async def decide(access: Access) -> Decision:
 
 
 @cache
-def _user_decision() -> Callable[[Access, User], Awaitable[Decision]]:
+def _user_policy() -> _UserPolicy:
     """The module takes 1 MB, and most servers have no users. An import statement would slow each request."""
-    from bleepstore.auth.user_policy import user_decision
+    from bleepstore.auth import user_policy
 
-    return user_decision
+    return user_policy
 
 
 async def is_allowed(access: Access) -> bool:

@@ -3,7 +3,7 @@
 ::
 
     user/alice       a user with its access keys and inline policies
-    key/AKIA...      the name of the user who has this access key
+    key/AKIA...      the name of the user who has this access key; each write ends the key's sessions
     used/AKIA...     the day on which it was used last
     group/writers    a group with its inline policies
     policy/lake      a managed policy with its versions
@@ -29,11 +29,13 @@ from bleepstore.turns import in_turns
 from bleepstore.values import dataclass
 
 BOUNDARY = "boundary:"
+_NEWER_KEY_FIELDS = ("sealed", "expires", "policy")
+"""They are stored only if they are set, because older releases fail on unknown fields."""
 
 
 @dataclass(slots=True, kw_only=True)
 class KeyRecord:
-    """An access key. Its secret key is derived from ``auth.key_file`` (:mod:`bleepstore.auth.key_file`)."""
+    """An access key. Its secret key needs ``auth.key_file`` (:mod:`bleepstore.auth.key_file`)."""
 
     id: str
     created: int
@@ -41,6 +43,16 @@ class KeyRecord:
     made_from: str
     """Name of the key in the file."""
     active: bool = True
+    sealed: str = ""
+    """A chosen secret key, encrypted. Otherwise the secret key is derived from ``salt``."""
+    expires: int | None = None
+    policy: str = ""
+    """A document that narrows the rights of the user."""
+
+    @property
+    def needs_key_level(self) -> bool:
+        """Whether older releases cannot read this key."""
+        return any(getattr(self, name) for name in _NEWER_KEY_FIELDS)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -152,6 +164,10 @@ class UserRecord(Entity):
         fields = asdict(self)
         if boundary := fields.pop("boundary"):
             fields["attached"].append(BOUNDARY + boundary)
+        fields["keys"] = [
+            {name: value for name, value in key.items() if value or name not in _NEWER_KEY_FIELDS}
+            for key in fields["keys"]
+        ]
         return json.dumps(fields, separators=(",", ":")).encode()
 
     @classmethod

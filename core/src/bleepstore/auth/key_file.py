@@ -1,25 +1,32 @@
-"""The file from which the secret keys of users are derived (``auth.key_file``).
+"""The file that protects the secret keys of users (``auth.key_file``).
 
-Secret keys of users are not stored. A secret key is the HMAC-SHA256 of the access key id and a random salt,
-which are both in the metadata. The key of the HMAC is in this file, outside of the data directory. So
-backups, snapshots and the log of a cluster contain no usable key pair, and need no encryption.
+A generated secret key is not stored. It is the HMAC-SHA256 of the access key id and a random salt, which are
+both in the metadata. A chosen secret key is stored *sealed*: encrypted by AES-GCM, with the access key id as
+associated data. Both need a key from this file, which is outside of the data directory. So backups, snapshots
+and the log of a cluster contain no usable key pair, and need no encryption.
 
-Each line of the file is a key of at least 32 characters. New key pairs are derived from the first line. The
-other lines are for older key pairs that were derived from them.
+Each line of the file is a key of at least 32 characters. New key pairs use the first line. The other lines
+are for older key pairs.
 """
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import hmac
 import os
 import secrets
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from bleepstore.secret import Secret
 
+if TYPE_CHECKING:
+    from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
 MIN_KEY_LENGTH = 32
 """Minimum length of a key, in characters."""
+NONCE_BYTES = 12
 
 
 class KeyFileUnusable(Exception):
@@ -46,11 +53,28 @@ class KeyFile:
 
     def secret(self, access_key: str, salt: str, name: str) -> Secret | None:
         """The secret key of a key pair that was derived from the key ``name``; ``None`` without that key."""
+        key = self._key(name)
+        return None if key is None else _secret(key, access_key, salt)
+
+    def unseal(self, access_key: str, sealed: str, name: str) -> Secret | None:
+        """The secret key that was sealed with the key ``name``; ``None`` without that key, or if damaged."""
+        from cryptography.exceptions import InvalidTag
+
+        key = self._key(name)
+        if key is None:
+            return None
         try:
-            key = self._keys().get(name)
+            data = base64.b64decode(sealed)
+            plain = _cipher(key).decrypt(data[:NONCE_BYTES], data[NONCE_BYTES:], access_key.encode())
+        except (InvalidTag, ValueError):
+            return None
+        return Secret(plain.decode())
+
+    def _key(self, name: str) -> bytes | None:
+        try:
+            return self._keys().get(name)
         except OSError:
             return None
-        return None if key is None else _secret(key, access_key, salt)
 
     def names(self) -> frozenset[str]:
         """The names of the keys in the file; empty if the file cannot be read."""
@@ -64,11 +88,26 @@ class KeyFile:
 
         ``make``: create the file if it is missing. Raises KeyFileUnusable.
         """
+        name, key = self._first(make=make)
+        return _secret(key, access_key, salt), name
+
+    def seal(self, access_key: str, secret: Secret, *, make: bool) -> tuple[str, str]:
+        """A chosen secret key in its stored form, and the name of the key with which it was sealed.
+
+        ``make``: create the file if it is missing. Raises KeyFileUnusable.
+        """
+        name, key = self._first(make=make)
+        nonce = secrets.token_bytes(NONCE_BYTES)
+        data = nonce + _cipher(key).encrypt(nonce, secret.reveal().encode(), access_key.encode())
+        return base64.b64encode(data).decode(), name
+
+    def _first(self, *, make: bool) -> tuple[str, bytes]:
+        """The name and the key for new key pairs. Raises KeyFileUnusable."""
         try:
             if make:
                 self._make()
             for name, key in self._keys().items():
-                return _secret(key, access_key, salt), name
+                return name, key
         except OSError as error:
             raise KeyFileUnusable(f"auth.key_file: {self.path}: {error.strerror}") from error
         raise KeyFileUnusable(
@@ -128,3 +167,10 @@ def _name(key: bytes) -> str:
 
 def _secret(key: bytes, access_key: str, salt: str) -> Secret:
     return Secret(hmac.digest(key, f"{access_key} {salt}".encode(), "sha256").hex()[:40])
+
+
+def _cipher(key: bytes) -> AESGCM:
+    from cryptography.hazmat.primitives.ciphers.aead import AESGCM  # most servers never need the library
+
+    # The text has no space, so this is never the secret key of a generated pair.
+    return AESGCM(hmac.digest(key, b"seal", "sha256"))

@@ -6,6 +6,7 @@ As on AWS, the reply often says only that access is denied. The reason is a note
 
 from __future__ import annotations
 
+from bleepstore.access import Identity
 from bleepstore.errors import CODES, S3Error
 from bleepstore.exchange import Exchange
 
@@ -43,3 +44,32 @@ def host_was_replaced(x: Exchange) -> bool:
         return False
     server = x.services.settings.server
     return bool(server.trusted_proxies) and not server.trust_forwarded_host
+
+
+def caller_arn(identity: Identity) -> str:
+    """The ARN of the user or the account."""
+    assert identity.account is not None
+    return f"arn:aws:iam::{identity.account.number}:root" if identity.user is None else identity.user.arn
+
+
+def caller_name(identity: Identity) -> str:
+    """The ARN of a user or an account, and the name of its session."""
+    arn = caller_arn(identity)
+    return arn if identity.session is None else f"{arn} (session {identity.session.name})"
+
+
+def refusal_message(identity: Identity, reason: str) -> str | None:
+    """The message of AccessDenied. Only users, and sessions of the first account, may know the reason."""
+    account = identity.account
+    if account is None or not account.is_administrator or not (identity.user or identity.session):
+        return None
+    return f"User: {caller_name(identity)} is not authorized to perform this operation: {reason}"
+
+
+def refuse_session(identity: Identity, action: str) -> None:
+    """Raises S3Error AccessDenied for a session. ``action`` would start work that continues after its end."""
+    if identity.session is not None:
+        reason = f"temporary credentials cannot {action}, because the work would continue after their end"
+        error = S3Error("AccessDenied", f"Sign with a permanent access key: {reason}.")
+        error.add_note(reason)
+        raise error

@@ -22,6 +22,7 @@ BAD_CREDENTIALS = frozenset(
     {
         "AuthorizationHeaderMalformed",
         "AuthorizationQueryParametersError",
+        "ExpiredToken",
         "InvalidToken",
     }
 )

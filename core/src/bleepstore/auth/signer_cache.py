@@ -8,7 +8,8 @@ from dataclasses import replace
 from time import monotonic
 from typing import Any, TypeVar
 
-from bleepstore.access import User
+from bleepstore.access import PolicyText, User
+from bleepstore.auth.signers import signing_access_key
 from bleepstore.auth.sigv4_verification import Signer
 
 MAX_BYTES = 48 * 1024 * 1024
@@ -24,7 +25,7 @@ H = TypeVar("H", bound=Hashable)
 
 
 class SignerCache(dict[tuple[str, str], Signer]):
-    """Signers by credential and signed headers. The caller checks the ``iam_seq`` of a signer that it gets.
+    """Signers by credential and signed headers. The caller checks that a signer is still valid.
 
     Equal policies and names of headers are stored once, because many users have the same ones.
     """
@@ -48,18 +49,22 @@ class SignerCache(dict[tuple[str, str], Signer]):
         identity = signer.identity
         if identity.user is not None:
             identity = replace(identity, user=self._with_shared_policies(identity.user))
+        if identity.limits:
+            identity = replace(identity, limits=tuple(map(self._shared_policies, identity.limits)))
         headers = signer.signed, signer.names, signer.known
         signed, names, known = self._share(headers, 2 * len(signer.signed) + _TEXT * len(signer.names))
-        key = f"{identity.access_key}/{signer.scope}", signed
+        key = f"{signing_access_key(identity)}/{signer.scope}", signed
         if (outdated := self.get(key)) is not None:
             self._bytes -= _own_bytes(outdated)
         self[key] = replace(signer, identity=identity, signed=signed, names=names, known=known, cached=True)
         self._bytes += _own_bytes(signer)
 
     def _with_shared_policies(self, user: User) -> User:
-        policies = tuple(self._share(text, sys.getsizeof(text.document)) for text in user.policies)
         boundary = user.boundary and self._share(user.boundary, sys.getsizeof(user.boundary.document))
-        return replace(user, policies=policies, boundary=boundary)
+        return replace(user, policies=self._shared_policies(user.policies), boundary=boundary)
+
+    def _shared_policies(self, policies: tuple[PolicyText, ...]) -> tuple[PolicyText, ...]:
+        return tuple(self._share(text, sys.getsizeof(text.document)) for text in policies)
 
     def _share(self, value: H, size: int) -> H:
         """The stored value that equals ``value``. A new value is stored, and counts as ``size`` bytes."""
@@ -73,6 +78,8 @@ class SignerCache(dict[tuple[str, str], Signer]):
 def _own_bytes(signer: Signer) -> int:
     """The estimated memory of a signer, without the values that it shares."""
     size, user = _SIGNER + 3 * len(signer.region), signer.identity.user
+    if signer.token:
+        size += len(signer.token) + 5 * _TEXT
     if user is None:
         return size
     tags = sum(_TEXT + len(name) + len(value) for name, value in user.tags.items())

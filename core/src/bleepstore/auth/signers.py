@@ -1,36 +1,44 @@
-"""Finds the owner of an access key: a configured account, or a user in the metadata."""
+"""Finds who signed with a permanent or a temporary access key, and keeps this identity current."""
 
 from __future__ import annotations
 
 from bleepstore.access import Accounts, Identity
-from bleepstore.errors import S3Error
+from bleepstore.auth.permanent_keys import find_permanent_key
 from bleepstore.exchange import Exchange
 from bleepstore.secret import Secret
 
 
 async def find_signer(
-    x: Exchange, accounts: Accounts, access_key: str, scheme: str
+    x: Exchange, accounts: Accounts, access_key: str, scheme: str, token: str = ""
 ) -> tuple[Identity, Secret]:
-    """The owner of an access key, and the secret key. Raises S3Error InvalidAccessKeyId."""
-    pair = accounts.credentials(access_key)
-    if pair is not None:
-        return Identity(account=pair[0], access_key=access_key, signature=scheme), pair[1]
-    users, iam_seq = x.services.users, x.services.metadata.iam_seq
-    found = None if users is None or iam_seq is None else await users.credentials(access_key)
-    if found is None:
-        raise S3Error("InvalidAccessKeyId", AWSAccessKeyId=access_key[:128])
-    identity = Identity(
-        account=accounts.first, user=found[0], access_key=access_key, signature=scheme, iam_seq=iam_seq
-    )
-    return identity, found[1]
+    """The owner of an access key, and the secret key. ``token``: the session token of the request.
+
+    Raises S3Error InvalidAccessKeyId, InvalidToken, ExpiredToken.
+    """
+    if token:
+        from bleepstore.auth.sessions import find_session  # most servers have no sessions
+
+        return await find_session(x, accounts, access_key, scheme, token)
+    key = await find_permanent_key(x, accounts, access_key, scheme)
+    return key.identity, key.secret
+
+
+def is_current(identity: Identity, x: Exchange) -> bool:
+    """Whether an identity from an earlier request is valid for this one, with the same rights."""
+    if identity.expires is not None and identity.expires <= x.now:
+        return False
+    return identity.iam_seq is None or identity.iam_seq == x.services.metadata.iam_seq
 
 
 async def renewed_identity(x: Exchange) -> Identity:
-    """The identity of the request, with the current policies of the user.
-
-    Raises S3Error InvalidAccessKeyId if the user or its access key was deleted, or the key was disabled.
-    """
-    identity = x.identity
-    if identity.iam_seq in (None, x.services.metadata.iam_seq):
+    """The identity of the request, with the current policies. Raises S3Error as :func:`find_signer` does."""
+    identity, session = x.identity, x.identity.session
+    if is_current(identity, x):
         return identity
-    return (await find_signer(x, x.services.accounts, identity.access_key, identity.signature))[0]
+    access_key, token = (session.access_key, session.token.reveal()) if session else (identity.access_key, "")
+    return (await find_signer(x, x.services.accounts, access_key, identity.signature, token))[0]
+
+
+def signing_access_key(identity: Identity) -> str:
+    """The access key that the client sent."""
+    return identity.access_key if identity.session is None else identity.session.access_key

@@ -16,7 +16,7 @@ from urllib.parse import unquote_to_bytes
 from bleepstore.access import Accounts, Authentication, Identity
 from bleepstore.auth.presigned_headers import customer_key_headers
 from bleepstore.auth.signers import find_signer
-from bleepstore.auth.sigv4 import check_clock
+from bleepstore.auth.sigv4 import QUERY_TOKEN, TOKEN, check_clock
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Authenticator, Exchange
 from bleepstore.http.dates import iso_time
@@ -86,28 +86,27 @@ class SignatureV2(Authenticator):
         if access_key is None or signature is None or "policy" not in fields:
             return None
         text = fields["policy"].encode().decode("latin-1")
-        return (await self._signed(x, access_key, (text,), signature))[0]
+        return (await self._signed(x, access_key, fields.get(TOKEN, ""), (text,), signature))[0]
 
     async def _verified(self, x: Exchange, access_key: str, signature: str, date: str) -> Authentication:
         # Only some parameters of the query are signed. Those that select the operation must be.
         unsigned = {part.partition("=")[0] for part in x.operation.query} - _SIGNED_QUERY - {"list-type"}
         if unsigned:
             raise S3Error("InvalidRequest", f"Signature Version 2 does not cover {min(unsigned)}.")
-        if x.headers.get("x-amz-security-token") or x.query.get("x-amz-security-token"):
-            raise S3Error("InvalidToken")
+        token = x.headers.get(TOKEN) or x.query.get(TOKEN) or x.query.get(QUERY_TOKEN, "")
         texts = {
             _string_to_sign(x, headers, date, path): spaced
             for headers in _header_readings(x)
             for path, spaced in _path_readings(x)
         }
-        identity, text = await self._signed(x, access_key, tuple(texts), signature)
+        identity, text = await self._signed(x, access_key, token, tuple(texts), signature)
         return Authentication(identity=identity, plus_is_space=texts[text])
 
     async def _signed(
-        self, x: Exchange, access_key: str, texts: Sequence[str], signature: str
+        self, x: Exchange, access_key: str, token: str, texts: Sequence[str], signature: str
     ) -> tuple[Identity, str]:
         """Who signed one of these texts, and which of them. Raises S3Error."""
-        identity, secret = await find_signer(x, self._accounts, access_key, SCHEME.strip())
+        identity, secret = await find_signer(x, self._accounts, access_key, SCHEME.strip(), token)
         for text in texts:
             digest = hmac.digest(secret.reveal().encode(), text.encode("latin-1"), "sha1")
             if hmac.compare_digest(base64.b64encode(digest), signature.encode()):

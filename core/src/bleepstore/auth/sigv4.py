@@ -20,7 +20,7 @@ from bleepstore.auth.chunks import RunningSignature
 from bleepstore.auth.presigned_headers import customer_key_headers
 from bleepstore.auth.regions import CLASSIC_REGION
 from bleepstore.auth.signer_cache import SignerCache
-from bleepstore.auth.signers import find_signer
+from bleepstore.auth.signers import find_signer, is_current, signing_access_key
 from bleepstore.auth.sigv4_verification import Claim, Signer, verify
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Authenticator, Exchange
@@ -30,6 +30,8 @@ SKEW = 15 * 60 * 1000
 """Maximum difference between the clocks of client and server, in milliseconds."""
 WEEK = 604_800
 """Maximum lifetime of a presigned URL, in seconds."""
+TOKEN, QUERY_TOKEN = "x-amz-security-token", "X-Amz-Security-Token"
+"""The session token in a header or a form, and in a presigned URL."""
 REGION_LOOKUPS = frozenset({"ListBuckets", "GetBucketLocation"})
 """Operations that clients sign for us-east-1 before they know the region of a bucket."""
 STREAMING = frozenset(
@@ -84,9 +86,6 @@ class SignatureV4(Authenticator):
             return await self._ask_version_2(x)
         else:
             raise invalid_argument("Unsupported Authorization Type", "Authorization", _shown(authorization))
-        if x.headers.get("x-amz-security-token") or query.get("X-Amz-Security-Token"):
-            # All keys of this server are permanent. Session tokens belong to credentials of other servers.
-            raise S3Error("InvalidToken", "The provided token is malformed or otherwise invalid.")
         _check_signed(x, claim)
         plus_is_space = verify(x, claim)
         signer, chunks = claim.signer, None
@@ -129,15 +128,16 @@ class SignatureV4(Authenticator):
         if fields["x-amz-algorithm"] != ALGORITHM:
             message = "The X-Amz-Algorithm form field is not supported: it must be AWS4-HMAC-SHA256"
             raise invalid_argument(message, "x-amz-algorithm", fields["x-amz-algorithm"])
-        if fields.get("x-amz-security-token"):
-            raise S3Error("InvalidToken")
-        signer = await self._signer(x, fields["x-amz-credential"], "", fields["x-amz-date"], _malformed)
+        token = fields.get(TOKEN, "")
+        signer = await self._signer(
+            x, fields["x-amz-credential"], token, "", fields["x-amz-date"], _malformed
+        )
         _check_form_date(x, signer.day, fields["x-amz-date"])
         given = fields["x-amz-signature"].encode()
         if not hmac.compare_digest(sign(signer.key, fields["policy"]).encode(), given):
             raise S3Error(
                 "SignatureDoesNotMatch",
-                AWSAccessKeyId=signer.identity.access_key,
+                AWSAccessKeyId=signing_access_key(signer.identity),
                 StringToSign=fields["policy"],
                 SignatureProvided=fields["x-amz-signature"][:256],
             )
@@ -151,7 +151,8 @@ class SignatureV4(Authenticator):
         usual = _USUAL_HEADER(authorization)
         credential, signed, signature = usual.groups() if usual else _read_authorization(authorization)
         date, at = _header_date(x)
-        signer = await self._signer(x, credential, signed, date, _malformed)
+        token = x.headers.get(TOKEN) or x.query.get(QUERY_TOKEN, "")
+        signer = await self._signer(x, credential, token, signed, date, _malformed)
         check_clock(x, at, date)
         payload = x.headers.get("x-amz-content-sha256")
         if payload is None:
@@ -175,8 +176,9 @@ class SignatureV4(Authenticator):
         at = _parse_date(date)
         if at is None:
             raise _parameters("X-Amz-Date must be in the ISO8601 Long Format \"yyyyMMdd'T'HHmmss'Z'\"")
+        token = query.get(QUERY_TOKEN) or x.headers.get(TOKEN, "")
         signer = await self._signer(
-            x, query["X-Amz-Credential"], query["X-Amz-SignedHeaders"], date, _bad_credential
+            x, query["X-Amz-Credential"], token, query["X-Amz-SignedHeaders"], date, _bad_credential
         )
         if not at <= x.now < at + expires * 1000:
             _check_lifetime(x, at, expires, {"X-Amz-Expires": str(expires)})
@@ -187,12 +189,12 @@ class SignatureV4(Authenticator):
     # --- header and URL ---------------------------------------------------------------------------
 
     async def _signer(
-        self, x: Exchange, credential: str, signed: str, date: str, fault: Callable[..., S3Error]
+        self, x: Exchange, credential: str, token: str, signed: str, date: str, fault: Callable[..., S3Error]
     ) -> Signer:
         """The signer for a credential. ``date``: of the request. ``fault``: creates errors."""
         signer = self._signers.get((credential, signed))
-        if signer is not None and signer.identity.iam_seq not in (None, x.services.metadata.iam_seq):
-            signer = None  # the rights of the user may have changed, or the key may have been deleted
+        if signer is not None and not (signer.token == token and is_current(signer.identity, x)):
+            signer = None
         if signer is None:
             access_key, day, region = _read_credential(credential, x.operation.service, fault)
         else:
@@ -210,7 +212,7 @@ class SignatureV4(Authenticator):
             )
         if signer is not None:
             return signer
-        identity, secret = await find_signer(x, self._accounts, access_key, ALGORITHM)
+        identity, secret = await find_signer(x, self._accounts, access_key, ALGORITHM, token)
         names, service = tuple(signed.split(";")), x.operation.service
         if len(names) - len(set(names)) > MAX_REPEATED_NAMES:
             raise fault("SignedHeaders repeats names of headers.")
@@ -223,6 +225,7 @@ class SignatureV4(Authenticator):
             signed=signed,
             names=names,
             known=frozenset(names),
+            token=token,
         )
 
 

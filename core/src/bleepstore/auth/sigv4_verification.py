@@ -22,6 +22,7 @@ from bleepstore.auth.canonical import (
     string_to_sign,
 )
 from bleepstore.auth.presigned_headers import moved_headers
+from bleepstore.auth.signers import signing_access_key
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.http.mounting import sent_paths
@@ -46,6 +47,8 @@ class Signer:
     names: tuple[str, ...]
     known: frozenset[str]
     """``names`` as a set."""
+    token: str = field(default="", repr=False)
+    """The session token."""
     cached: bool = False
 
 
@@ -118,7 +121,7 @@ def _mismatch(x: Exchange, claim: Claim, headers: Mapping[str, str]) -> S3Error:
     request = without_customer_keys(request)
     return S3Error(
         "SignatureDoesNotMatch",
-        AWSAccessKeyId=claim.signer.identity.access_key,
+        AWSAccessKeyId=signing_access_key(claim.signer.identity),
         StringToSign=text,
         SignatureProvided=claim.signature[:256],
         StringToSignBytes=text.encode().hex(" "),

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from bleepstore.access import Account, PolicyText, User
+from bleepstore.access import Account, PolicyText, User, UserKey
 from bleepstore.auth.key_file import KeyFile
 from bleepstore.http.dates import iso_time
 from bleepstore.metadata import MetadataBusy, MetadataEngine, MetadataFull, MetadataUnavailable, Refused
@@ -16,7 +16,7 @@ from bleepstore.problems import Problem
 from bleepstore.secret import Secret
 
 if TYPE_CHECKING:
-    from bleepstore.auth.iam_records import Entity, GroupRecord, UserRecord
+    from bleepstore.auth.iam_records import Entity, GroupRecord, KeyRecord, UserRecord
 
 DAY = 86_400_000
 """Milliseconds."""
@@ -49,19 +49,30 @@ class StoredUsers:
         """The name of each group's document by the id of the group, when all groups were last read."""
 
     async def credentials(self, access_key: str) -> tuple[User, Secret] | None:
+        key = await self.key(access_key)
+        return None if key is None or key.expires or key.policy else (key.user, key.secret)
+
+    async def key(self, access_key: str) -> UserKey | None:
         # Imported here: most servers have no users.
         from bleepstore.auth.iam_records import UserRecord, key_document
 
         owner = await self._metadata.iam_document(key_document(access_key))
         found = owner and await self._metadata.iam_document(UserRecord.document(owner.body.decode()))
-        if not found:
+        if not (owner and found):
             return None
         record = UserRecord.load(found.body)
         key = next((key for key in record.keys if key.id == access_key and key.active), None)
-        secret = key and self._key_file.secret(key.id, key.salt, key.made_from)
-        if not secret:
+        secret = key and self.secret_of(key)
+        if not (key and secret):
             return None
-        return await self._user(record), secret
+        policy = PolicyText("the policy of the access key", key.policy) if key.policy else None
+        return UserKey(await self._user(record), secret, owner.seq, key.expires, policy)
+
+    def secret_of(self, key: KeyRecord) -> Secret | None:
+        """``None`` if the key file lacks the key for it."""
+        if key.sealed:
+            return self._key_file.unseal(key.id, key.sealed, key.made_from)
+        return self._key_file.secret(key.id, key.salt, key.made_from)
 
     async def user(self, name: str) -> User | None:
         from bleepstore.auth.iam_records import UserRecord
@@ -72,9 +83,9 @@ class StoredUsers:
     async def _user(self, record: UserRecord) -> User:
         boundary = None
         if record.boundary:
-            from bleepstore.auth.attached_policies import boundary_policy
+            from bleepstore.auth.attached_policies import limiting_policy
 
-            boundary = await boundary_policy(record.boundary, self._metadata)
+            boundary = await limiting_policy(record.boundary, "permissions boundary", self._metadata)
         return User(
             name=record.name,
             id=record.id,
@@ -192,3 +203,7 @@ class StoredUsers:
         """As :meth:`bleepstore.auth.key_file.KeyFile.new_secret`. Raises KeyFileUnusable."""
         # In a cluster all nodes need the same file, so none of them may create one.
         return self._key_file.new_secret(access_key, salt, make=not self._metadata.replicated)
+
+    def seal(self, access_key: str, secret: Secret) -> tuple[str, str]:
+        """As :meth:`bleepstore.auth.key_file.KeyFile.seal`. Raises KeyFileUnusable."""
+        return self._key_file.seal(access_key, secret, make=not self._metadata.replicated)

@@ -1,10 +1,11 @@
-"""Decides about requests of a user by all policies of the user and its groups.
+"""Decides about requests by the policies of a user and its groups, of an access key, and of a session.
 
 Authority: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements.html
 """
 
 from __future__ import annotations
 
+import json
 import re
 from typing import Any
 
@@ -33,6 +34,7 @@ _ACTION = re.compile(r"\*|[a-zA-Z0-9-]+:[a-zA-Z0-9*?]+")
 _RESOURCE = re.compile(r"\*|arn:[^:]*:[^:]*:[^:]*:[^:]*:.+", re.DOTALL)
 _USER_NAME = re.compile(r"\$\{aws:username\}", re.IGNORECASE)
 _compiled = PolicyCache()
+_ALLOW, _DENY = Decision.ALLOW, Decision.DENY
 
 
 async def user_decision(access: Access, user: User, resource: str | None = None) -> Decision:
@@ -40,11 +42,10 @@ async def user_decision(access: Access, user: User, resource: str | None = None)
 
     A permissions boundary can deny the request. Rights that it does not allow have no effect.
     """
-    needed, related = [access.permission.action], list[str]()
-    if access.bucket is not None:
+    if access.bucket is None:
+        needed, related, resource = _without_bucket(access, resource)
+    else:
         needed, related = await required_actions(access, access.bucket)
-    elif resource is None:  # a bucket that does not exist yet, or the list of all buckets
-        resource = ARN + (access.exchange.bucket_name or "")
     decision = _policy(user.policies, user.name).decide(access, needed, related, resource=resource)
     if user.boundary is None or decision is Decision.DENY:
         return decision
@@ -60,8 +61,34 @@ async def user_decision(access: Access, user: User, resource: str | None = None)
     return decision if limit is Decision.ALLOW else limit
 
 
+async def within_limits(access: Access, decision: Decision, resource: str | None = None) -> Decision:
+    """Narrow a decision by ``Identity.limits``. ``resource``: the ARN of a resource outside of S3."""
+    if access.bucket is None:
+        needed, related, resource = _without_bucket(access, resource)
+    else:
+        needed, related = await required_actions(access, access.bucket)
+    identity, rule = access.identity, access.rule
+    name = identity.access_key if identity.user is None else identity.user.name
+    for texts in identity.limits:
+        limit = _policy(texts, name).decide(access, needed, related, resource=resource)
+        if limit is _DENY:
+            return limit
+        if limit is not _ALLOW and decision is _ALLOW:
+            origins = " with ".join(text.origin for text in texts)
+            decision, rule = limit, f"{origins} does not allow {' and '.join(needed)}"
+    access.rule = rule
+    return decision
+
+
+def _without_bucket(access: Access, resource: str | None) -> tuple[list[str], list[str], str]:
+    """Actions and resource outside of S3, for a new bucket, or for the list of buckets."""
+    if resource is None:
+        resource = ARN + (access.exchange.bucket_name or "")
+    return [access.permission.action], [], resource
+
+
 def _policy(texts: tuple[PolicyText, ...], name: str) -> Policy:
-    """All these policies of a user as one."""
+    """All these policies as one."""
     if len(texts) == 1:
         return _cached_policy(texts[0], name)
     statements: list[Statement] = []
@@ -81,7 +108,7 @@ def _cached_policy(text: PolicyText, name: str) -> Policy:
 
 def read_user_policy(document: str, name: str, origin: str = "") -> Policy:
     """Read a policy of the user with this name. Raises S3Error MalformedPolicy."""
-    expanded = _USER_NAME.sub(name, document)
+    expanded = _USER_NAME.sub(lambda _: json.dumps(name)[1:-1], document)
     if expanded != document:
         read_root(document.encode())  # a mistake is reported with its column in the original text
     return read_policy(expanded.encode(), _statement, origin)

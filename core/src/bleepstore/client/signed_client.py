@@ -21,6 +21,7 @@ from bleepstore.secret import Secret
 
 ADMIN = "/_bleepstore/v1"
 IAM_VERSION = "2010-05-08"
+STS_VERSION = "2011-06-15"
 FORM = "application/x-www-form-urlencoded; charset=utf-8"
 MAX_ERROR = 256 * 1024
 """Maximum size of an error document, in bytes."""
@@ -91,8 +92,17 @@ class Client(S3Calls):
 
     async def iam(self, action: str, **parameters: str) -> Element:
         """The result of an action of IAM."""
-        body = urlencode({"Action": action, "Version": IAM_VERSION, **parameters}).encode()
-        reply = await self.request("POST", "/", headers={"content-type": FORM}, body=body, service="iam")
+        return await self._form_call("iam", IAM_VERSION, action, parameters)
+
+    async def sts(self, action: str, **parameters: str) -> Element:
+        """The result of an action of STS."""
+        return await self._form_call("sts", STS_VERSION, action, parameters)
+
+    async def _form_call(
+        self, service: str, version: str, action: str, parameters: Mapping[str, str]
+    ) -> Element:
+        body = urlencode({"Action": action, "Version": version, **parameters}).encode()
+        reply = await self.request("POST", "/", headers={"content-type": FORM}, body=body, service=service)
         root = _parsed(reply.status, await reply.read())
         result = root.find(f"{{*}}{action}Result")
         return root if result is None else result

@@ -14,6 +14,7 @@ from bleepstore.exchange import Exchange, Operation
 from bleepstore.iam.configured_users import ConfiguredUser, configured_users, first_account
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.metadata.commands import PutIamDocuments
+from bleepstore.metadata.commands.store_commands import KEY_LEVEL_DOCUMENT
 
 E = TypeVar("E", bound=Named)
 
@@ -189,6 +190,9 @@ class Call:
     async def commit(self) -> None:
         """Write the changes. Raises Refused IAM_CHANGED if another call was faster, and engine errors."""
         changed = {entity.document(entity.name): entity.dump() for entity in self._changed}
+        users = (entity for entity in self._changed if isinstance(entity, UserRecord))
+        if any(key.needs_key_level for user in users for key in user.keys):
+            changed[KEY_LEVEL_DOCUMENT] = b""
         if documents := {**self._documents, **changed}:
             services = self.x.services
             await services.metadata.apply(

@@ -1,13 +1,18 @@
-"""Authorizes calls of IAM: for the first account, and for its users whose policies allow the call.
+"""Authorizes calls of STS and IAM. IAM is for the first account, and for its users by their policies.
 
 Authority: https://docs.aws.amazon.com/service-authorization/latest/reference/list_awsidentityandaccessmanagementiam.html
 """
 
 from __future__ import annotations
 
+from dataclasses import replace
+from itertools import product
+
 from bleepstore.access import Decision
 from bleepstore.auth.condition_keys import RESOURCE_TAG, request_tag_facts
+from bleepstore.auth.decision import decide_by_policies
 from bleepstore.auth.iam_records import GroupRecord, Named, PolicyRecord, UserRecord, attached_arn
+from bleepstore.auth.refusal_reasons import caller_name
 from bleepstore.exchange import Access
 from bleepstore.iam import (
     account_details,
@@ -21,11 +26,13 @@ from bleepstore.iam.call import Call
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.iam.iam_tags import requested_tags
 
-WITHOUT_PERMISSION = frozenset({"sts:GetCallerIdentity", "sts:AssumeRole"})
-"""Actions that need no permission. AssumeRole fails later, with the reason."""
+READS = ("Get", "List", "Simulate", "GenerateCredentialReport")
+"""The beginnings of the names of all actions of IAM that change nothing."""
+ALSO_NEEDS = {"AddAccessKey": "iam:CreateAccessKey"}
+"""A second permission for actions that AWS does not have, so that a deny of AWS's action applies."""
 ON_CALLER = frozenset(
     {"GetUser", "GetLoginProfile", "DeleteLoginProfile", *unsupported_actions.USER_LISTS}
-    | {"CreateAccessKey", "ListAccessKeys", "UpdateAccessKey", "DeleteAccessKey"}
+    | {"CreateAccessKey", "AddAccessKey", "ListAccessKeys", "UpdateAccessKey", "DeleteAccessKey"}
 )
 """Actions on the calling user, if the call names no user."""
 ON_POLICY = frozenset(
@@ -39,6 +46,7 @@ ON_ACCOUNT = frozenset(
     | {*simulation.ACTIONS, *account_details.ACTIONS, *credential_report.ACTIONS}
 )
 """Actions that are not about a single user, group or policy."""
+MAX_ARN = 2048
 BOUNDARY, POLICY = "iam:permissionsboundary", "iam:policyarn"
 """Condition keys: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_iam-condition-keys.html"""
 
@@ -46,29 +54,53 @@ BOUNDARY, POLICY = "iam:permissionsboundary", "iam:policyarn"
 async def authorize(call: Call) -> None:
     """Raises IamError AccessDenied, MissingAuthenticationToken."""
     identity, operation = call.x.identity, call.x.operation
-    action = operation.permission.action
     if identity.account is None:
         raise IamError("MissingAuthenticationToken")
     if identity.user is not None:
         assert call.x.services.users is not None
         call.x.services.users.note_use(identity.access_key, operation.service, call.x.now)
-    if action in WITHOUT_PERMISSION:
+    if operation.service == "sts":
+        await _authorize_sts(call)
         return
     if not identity.account.is_administrator:
         raise IamError("AccessDenied", "Only the first account (auth.access_key) and its users can call IAM.")
-    if identity.user is None:
+    if identity.user is None and not identity.is_restricted:
         return
-    from bleepstore.auth.user_policy import user_decision
-
     resources, facts = await _subject(call)
+    actions = (operation.permission.action, ALSO_NEEDS.get(operation.name, ""))
+    if identity.is_restricted and not operation.name.startswith(READS):
+        kind = "temporary credentials" if identity.session else "a key with an expiry or a policy"
+        raise _denied(call, actions[0], resources[0], f"{kind} cannot manage users or keys", shown=True)
     facts |= request_tag_facts(requested_tags(call), RESOURCE_TAG)
-    access = Access(identity=identity, permission=call.x.operation.permission, exchange=call.x, facts=facts)
-    for resource in resources:
-        if await user_decision(access, identity.user, resource) is not Decision.ALLOW:
-            text = f"User: {identity.user.arn} is not authorized to perform: {action} on resource: {resource}"
-            error = IamError("AccessDenied", text)
-            error.add_note(access.rule or f"no policy of user {identity.user.name} allows {action}")
-            raise error
+    for action, resource in product(filter(None, actions), resources):
+        permission = replace(operation.permission, action=action)
+        access = Access(identity=identity, permission=permission, exchange=call.x, facts=facts)
+        if await decide_by_policies(access, resource) is not Decision.ALLOW:
+            raise _denied(call, action, resource, access.rule)
+
+
+async def _authorize_sts(call: Call) -> None:
+    """A session adds no rights, so it needs no allow. An explicit deny refuses it."""
+    x = call.x
+    if x.operation.name == "GetCallerIdentity":
+        return
+    action = x.operation.permission.action
+    resource = (x.operation.name == "AssumeRole" and call.parameters.get("RoleArn", "")[:MAX_ARN]) or "*"
+    if x.identity.session is not None:
+        raise _denied(call, action, resource, "temporary credentials cannot request others", shown=True)
+    access = Access(identity=x.identity, permission=x.operation.permission, exchange=x)
+    if await decide_by_policies(access, resource) is Decision.DENY:
+        raise _denied(call, action, resource, access.rule)
+
+
+def _denied(call: Call, action: str, resource: str, reason: str, *, shown: bool = False) -> IamError:
+    """The log has the ``reason``. ``shown``: the client gets it too."""
+    text = (
+        f"User: {caller_name(call.x.identity)} is not authorized to perform: {action} on resource: {resource}"
+    )
+    error = IamError("AccessDenied", f"{text}, because {reason}" if shown else text)
+    error.add_note(reason)
+    return error
 
 
 async def _subject(call: Call) -> tuple[list[str], dict[str, str | None]]:

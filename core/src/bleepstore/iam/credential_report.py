@@ -52,7 +52,7 @@ async def get_credential_report(call: Call) -> Result:
 
 async def _row(call: Call, user: UserRecord, name: str) -> list[str]:
     row = [name, user.arn(call.account.number), _time(user.created), *_NO_PASSWORD_NOR_MFA]
-    for key in user.keys:
+    for key in user.keys[:MAX_ACCESS_KEYS]:  # the report has no columns for more
         row += await _key(call, key)
     for _ in range(MAX_ACCESS_KEYS - len(user.keys)):
         row += ["false", NONE, NONE, NONE, NONE]

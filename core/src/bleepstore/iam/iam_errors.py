@@ -16,6 +16,7 @@ CODES: dict[str, tuple[int, str]] = {
     "ConcurrentModification": (409, "The entity was changed by another request. Please try again."),
     "DeleteConflict": (409, "Cannot delete entity, must remove what depends on it first."),
     "EntityAlreadyExists": (409, "The entity already exists."),
+    "ExpiredToken": (400, "The security token included in the request is expired."),
     "IncompleteSignature": (400, "The request signature does not conform to AWS standards."),
     "InvalidAction": (400, "The action or operation requested is not valid."),
     "InvalidClientTokenId": (403, "The security token included in the request is invalid."),
@@ -25,6 +26,7 @@ CODES: dict[str, tuple[int, str]] = {
     "MissingAuthenticationToken": (403, "Request is missing Authentication Token"),
     "NoSuchEntity": (404, "The entity cannot be found."),
     "NotImplemented": (501, "The operation is not implemented."),
+    "PackedPolicyTooLarge": (400, "The session policies are too large."),
     "RequestExpired": (400, "The request is too old, or its time is in the future."),
     "ServiceFailure": (500, "The request processing has failed because of an unknown error."),
     "ServiceUnavailable": (503, "The request has failed due to a temporary failure of the server."),
@@ -56,7 +58,7 @@ def iam_error(fault: Exception) -> IamError:
     if isinstance(fault, IamError):
         return fault
     if isinstance(fault, OUTAGES):
-        return IamError("ServiceUnavailable")
+        return IamError("ServiceUnavailable", str(fault) or None if isinstance(fault, MetadataBusy) else None)
     if isinstance(fault, S3Error):
         code = _FROM_S3.get(fault.code, fault.code)
         if code not in CODES:

@@ -48,14 +48,19 @@ async def find_policy(call: Call, parameter: str = "PolicyArn", *, change: bool 
     Raises IamError ValidationError, NoSuchEntity, AccessDenied.
     """
     arn = call.parameter(parameter, ARN)
-    policy = built_in_policy(arn) or await call.find(PolicyRecord, arn.rpartition("/")[2])
-    if policy is None or policy.arn(call.account.number) != arn:
+    policy = await policy_with_arn(call, arn)
+    if policy is None:
         raise IamError("NoSuchEntity", f"Policy {arn} does not exist or is not attachable.")
     if change:
         if isinstance(policy, BuiltInPolicy):
             raise IamError("AccessDenied", f"Policy {arn} is the same on every server and cannot be changed.")
         call.keep(policy)
     return policy
+
+
+async def policy_with_arn(call: Call, arn: str) -> PolicyRecord | None:
+    policy = built_in_policy(arn) or await call.find(PolicyRecord, arn.rpartition("/")[2])
+    return policy if policy is not None and policy.arn(call.account.number) == arn else None
 
 
 def read_document(call: Call) -> str:

@@ -84,6 +84,8 @@ class QueryService(Service):
             parameters = await _parameters(body)
         except ValueError as error:
             raise IamError("ValidationError", "The request body is not a form in UTF-8.") from error
+        if self._name == "sts":  # MinIO's client for Java sends the parameters in the query
+            parameters = {**x.query, **parameters}
         name = parameters.get("Action", "")
         return Operation(
             name=name if name in ACTIONS[self._name] else "",

@@ -23,8 +23,8 @@ from bleepstore.access import (
 )
 from bleepstore.auth.actions import ARN, OF_VERSIONS
 from bleepstore.auth.condition_keys import ELSEWHERE, KEYS, normalized
-from bleepstore.auth.decision import decide, refusal
-from bleepstore.auth.user_policy import read_user_policy, user_decision
+from bleepstore.auth.decision import decide, decide_by_policies, refusal
+from bleepstore.auth.user_policy import read_user_policy
 from bleepstore.byte_order_marks import without_mark
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange, Load, Operation
@@ -152,18 +152,15 @@ async def _policies_alone(
 ) -> tuple[str, str]:
     """The decision by policies about an action of any service, and the rule that decided."""
     account = identity.account
-    if identity.user is None:
-        if account is None:
-            return "implicitDeny", f"anonymous requests have no policy that allows {action}"
-        if action.lower().startswith("iam:") and not account.is_administrator:
-            return "implicitDeny", "only the first account (auth.access_key) and its users can call IAM"
-        return "allowed", "an account has all rights to its own resources"
+    if account is None:
+        return "implicitDeny", f"anonymous requests have no policy that allows {action}"
+    if action.lower().startswith("iam:") and not account.is_administrator:
+        return "implicitDeny", "only the first account (auth.access_key) and its users can call IAM"
     permission = Permission(action=action, right=AclRight.SIGNED, on=Scope.SERVICE)
     x = _exchange(call, identity, call.x.operation)
     access = Access(identity=identity, permission=permission, exchange=x, facts=facts)
-    decision = await user_decision(access, identity.user, resource)
-    rule = access.rule or f"no policy of user {identity.user.name} allows {action}"
-    return _DECISIONS[decision], rule
+    decision = await decide_by_policies(access, resource)
+    return _DECISIONS[decision], access.rule or "an account has all rights to its own resources"
 
 
 async def _request(

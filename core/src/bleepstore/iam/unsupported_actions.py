@@ -27,7 +27,7 @@ ACCOUNT_LISTS = {
 }
 """Actions that return an empty list for the account, with the element of the list."""
 ROLE_ACTIONS = ("GetRole", "ListAttachedRolePolicies", "ListRolePolicies")
-NO_ROLES = "This server has no roles and no temporary credentials (AssumeRole): use the access key of a user."
+NO_ROLES = "This server has no roles. AssumeRole accepts any RoleArn, and gives the rights of the caller."
 
 
 def _nothing(element: str) -> Action:
@@ -55,8 +55,7 @@ async def role(call: Call) -> Result:
     raise IamError("NoSuchEntity", f"The role with name {call.parameter('RoleName')} cannot be found.")
 
 
-async def make_role(call: Call) -> Result:
-    """CreateRole, and AssumeRole of STS."""
+async def create_role(call: Call) -> Result:
     raise IamError("NotImplemented", NO_ROLES)
 
 
@@ -66,5 +65,5 @@ ACTIONS: dict[str, Action] = {
     "DeleteLoginProfile": login_profile,
     "GetAccountPasswordPolicy": get_account_password_policy,
     **dict.fromkeys(ROLE_ACTIONS, role),
-    "CreateRole": make_role,
+    "CreateRole": create_role,
 }

@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, TypeVar
 
 from bleepstore.access import AclRight, Decision, Permission, Scope, account_number
 from bleepstore.auth.actions import POLICY_ACTIONS
-from bleepstore.auth.decision import decide, refusal, vote
+from bleepstore.auth.decision import decide, refusal
 from bleepstore.auth.object_permissions import READ_TAGS
-from bleepstore.auth.refusal_reasons import access_denied
+from bleepstore.auth.refusal_reasons import access_denied, refusal_message
 from bleepstore.auth.regions import region_of
 from bleepstore.auth.signers import renewed_identity
 from bleepstore.errors import S3Error
@@ -327,14 +327,11 @@ async def _allowed(
     access.bucket, access.object, access.upload = bucket, record, upload
     access.key, access.version, access.key_prefix = key, version, None
     access.rule = ""
-    if identity.user is None:
-        if await vote(access) is _ALLOW:
-            return True
-    else:
+    if identity.user is not None:
         assert x.services.users is not None
         x.services.users.note_use(identity.access_key, x.operation.service, x.now)
-        if await decide(access) is _ALLOW:
-            return True
+    if await decide(access) is _ALLOW:
+        return True
     x.refusal = refusal(access)
     return False
 
@@ -344,10 +341,8 @@ def denied(x: Exchange, headers: Mapping[str, str] | None = None, hidden: str = 
 
     ``hidden``: the beginning of the reason, which only administrators may know.
     """
-    user, message = x.identity.user, None
-    if user is not None:
-        message = f"User: {user.arn} is not authorized to perform this operation: {x.refusal}"
-    elif x.identity.service is not None:
+    message = refusal_message(x.identity, x.refusal)
+    if x.identity.service is not None:
         message = f"The destination refuses the replica: {x.refusal}"
     error = S3Error("AccessDenied", message, headers=headers)
     error.add_note(hidden + x.refusal)

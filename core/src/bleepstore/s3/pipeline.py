@@ -235,6 +235,7 @@ _NO_HEADER_PARAMETERS = frozenset(
         "X-Amz-Credential",
         "X-Amz-Date",
         "X-Amz-Expires",
+        "X-Amz-Security-Token",
         "X-Amz-Signature",
         "X-Amz-SignedHeaders",
         "list-type",

@@ -16,6 +16,7 @@ from bleepstore.xml.shapes import AnalyticsConfiguration
 
 
 async def check(x: Exchange, requested: AnalyticsConfiguration) -> None:
+    author = Author(x)
     check_filter(requested.filter)
     assert requested.storage_class_analysis is not None
     export = requested.storage_class_analysis.data_export
@@ -26,7 +27,7 @@ async def check(x: Exchange, requested: AnalyticsConfiguration) -> None:
     assert destination is not None
     if export.output_schema_version != "V_1" or destination.format != "CSV":
         raise S3Error("MalformedXML")
-    source, author, filter = x.loaded_bucket, Author(x), ObjectFilter(requested.filter)
+    source, filter = x.loaded_bucket, ObjectFilter(requested.filter)
     key = export_key(destination.prefix, source.name, requested.id or "")
     await check_destination(x, destination.bucket or "", key)
     await author.require_listing(source, filter.prefix, versions=False)

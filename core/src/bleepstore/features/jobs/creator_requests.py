@@ -14,7 +14,7 @@ from typing import Any
 from urllib.parse import quote, urlencode
 
 from bleepstore.access import Authentication, Identity
-from bleepstore.auth.signers import find_signer
+from bleepstore.auth.signers import find_signer, is_current
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Authenticator, Exchange, Reply, Services
 from bleepstore.features.jobs.errors import JobFailed, bad_request, is_temporary
@@ -60,8 +60,11 @@ async def describe_creator(x: Exchange) -> str:
 
 
 def is_creator(identity: Identity, job: JobRecord) -> bool:
-    """Whether this user or account has created the job."""
-    return bool(json.loads(job.creator)[1] == _name(identity))
+    """Whether this user or account has created the job, and does not sign with fewer rights now."""
+    access_key, name, *_ = json.loads(job.creator)
+    if identity.limits and (identity.session is not None or identity.access_key != access_key):
+        return False
+    return bool(name == _name(identity))
 
 
 def _name(identity: Identity) -> str:
@@ -79,14 +82,15 @@ class _Creator(Authenticator):
     async def authenticate(self, x: Exchange) -> Authentication:
         """Raises JobFailed if the access key is no longer valid."""
         identity = self._identity
-        if identity is None or identity.iam_seq not in (None, x.services.metadata.iam_seq):
+        if identity is None or not is_current(identity, x):
             try:
                 identity, _ = await find_signer(x, x.services.accounts, self._access_key, "AWS4-HMAC-SHA256")
             except S3Error:
                 identity = Identity()
             if _name(identity) != self._name:
                 raise JobFailed(
-                    "AccessDenied", "The access key that created the job was deleted or disabled."
+                    "AccessDenied",
+                    "The access key that created the job was deleted or disabled, or has expired.",
                 )
             self._identity = identity
         return Authentication(identity=identity)

@@ -11,6 +11,7 @@ import logging
 
 from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
+from bleepstore.auth.refusal_reasons import refuse_session
 from bleepstore.http.dates import http_date
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.default_retention import OBJECT_LOCK
@@ -171,6 +172,7 @@ async def get_keep_deleted(call: Call) -> Json:
 async def set_keep_deleted(call: Call) -> Json:
     """SetKeepDeleted: also enables versioning."""
     bucket, days = await _changeable_bucket(call), call.content["days"]
+    refuse_session(call.identity, "configure lifecycle rules")
     if type(days) is not int or not 1 <= days <= MAX_DAYS:
         raise AdminError("InvalidArgument", f"days must be a whole number from 1 to {MAX_DAYS}.")
     await keep_deleted(call.services, bucket.id, days)

@@ -10,6 +10,7 @@ from __future__ import annotations
 import re
 
 from bleepstore import xml
+from bleepstore.auth.refusal_reasons import refuse_session
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.metadata.lifecycle_rules import LIFECYCLE
@@ -58,6 +59,7 @@ def _minimum(x: Exchange) -> str:
 async def _check(x: Exchange, requested: tuple[LifecycleConfiguration, bytes]) -> bytes:
     from bleepstore.features.lifecycle.checks import check_rules
 
+    refuse_session(x.identity, "configure lifecycle rules")
     configuration, text = requested
     storage, settings = x.services.storage, x.services.settings.storage
     check_rules(

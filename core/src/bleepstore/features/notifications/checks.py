@@ -14,6 +14,7 @@ from collections import Counter
 from collections.abc import Iterable
 from itertools import combinations
 
+from bleepstore.auth.refusal_reasons import refuse_session
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange
 from bleepstore.features.notifications.rules import (
@@ -72,6 +73,7 @@ async def check(x: Exchange, requested: NotificationConfiguration) -> Notificati
     configurations = target_configurations(requested)
     if not configurations:
         return None
+    refuse_session(x.identity, "configure notifications")
     await _check_rules(requested)
     names = _target_names(Targets.of(x.services), (arn_of(one) for one in configurations))
     if closed := [arn for name, arn in names.items() if not is_source(x.services, name, x.loaded_bucket)]:

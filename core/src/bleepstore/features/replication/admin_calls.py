@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from bleepstore.access import AclRight, Decision, Permission, Scope
 from bleepstore.admin.bucket_rights import LIST_BUCKET
 from bleepstore.admin_calls import Call, CallSpec, Json, iso
-from bleepstore.auth.user_policy import user_decision
+from bleepstore.auth.decision import decide_by_policies
 from bleepstore.exchange import Access
 from bleepstore.features import lazy
 from bleepstore.features.replication import UNUSABLE
@@ -58,11 +58,11 @@ async def _statuses(call: Call, bucket: BucketRecord) -> Sequence[RuleStatus]:
 
 async def is_administrator(call: Call) -> bool:
     """Whether the caller could read the same errors with ListReplicationRules."""
-    account, user = call.identity.account, call.identity.user
+    account = call.identity.account
     if account is None or not account.is_administrator:
         return False
     access = Access(identity=call.identity, permission=READ_ALL, exchange=call.exchange)
-    return user is None or await user_decision(access, user, "*") is Decision.ALLOW
+    return await decide_by_policies(access, "*") is Decision.ALLOW
 
 
 def public_error(text: str) -> str:

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from bleepstore.metadata.commands.command_base import (
-    Command,
-)
+from bleepstore.metadata.commands.command_base import Command
 from bleepstore.values import dataclass
+
+KEY_LEVEL = 12
+"""Feature level of access keys with a chosen secret, an expiry or a policy."""
+KEY_LEVEL_DOCUMENT = f"level/{KEY_LEVEL}"
+"""A :class:`PutIamDocuments` that has this empty document needs :data:`KEY_LEVEL`."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -31,11 +34,15 @@ class PutIamDocuments(Command):
 
     is_short = True
     frees = True  # so that a stolen key can be disabled even if the disk is full
-    level = 2
 
     documents: Mapping[str, bytes | None]
     unchanged: Mapping[str, int]
     """The expected seq of documents by name; 0: there is no such document."""
+
+    def _level(self) -> int:
+        return KEY_LEVEL if KEY_LEVEL_DOCUMENT in self.documents else 2
+
+    level = property(_level)  # see Command.level; published without a type
 
 
 @dataclass(slots=True, kw_only=True)

@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from bleepstore.access import AclRight, Decision, Permission, Scope, ServiceCaller
 from bleepstore.auth.actions import OF_VERSIONS
 from bleepstore.auth.decision import decide, implied_request, refusal
+from bleepstore.auth.refusal_reasons import refuse_session
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange
 from bleepstore.metadata import BucketRecord, Encryption
@@ -34,6 +35,7 @@ class Author:
     """The sender of a request that puts a configuration. All methods raise S3Error with the code ``code``."""
 
     def __init__(self, x: Exchange, code: str = "AccessDenied") -> None:
+        refuse_session(x.identity, "configure replication, reports or logs")
         self._x = implied_request(x, "PutObject")
         self._code = code
 

@@ -14,6 +14,7 @@ from urllib.parse import parse_qsl, quote
 
 from bleepstore import xml
 from bleepstore.access import AclRight, Permission, Scope
+from bleepstore.auth.refusal_reasons import refuse_session
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Handler, Load, Operation, Reply
 from bleepstore.features.jobs import shapes
@@ -100,7 +101,7 @@ async def list_job_tasks(x: Exchange) -> Reply:
     Other users than the creator get none, because they may not be allowed to see the keys.
     """
     job, (after, limit) = await requested_job(x), _paging(x)
-    if x.identity.user is not None and not is_creator(x.identity, job):
+    if (x.identity.user is not None or x.identity.limits) and not is_creator(x.identity, job):
         return control_document(ListJobTasksResult())
     tasks = await reads_of(x).tasks(job.seq, after=after or 0, limit=limit + 1, failed="failed" in x.query)
     entries = tuple(
@@ -134,6 +135,8 @@ async def update_job_status(x: Exchange) -> Reply:
         raise bad_request(
             "requestedJobStatus must be Ready or Cancelled, and its reason at most 256 characters."
         )
+    if requested == statuses.READY:
+        refuse_session(x.identity, "confirm a job")
     if requested == statuses.READY and is_dry_run(xml.read(shapes.CreateJobRequest, job.request)):
         raise JobError("JobStatusException", "The job is a dry run, which can only be cancelled.")
     status, expected = _REQUESTED[requested]

@@ -8,9 +8,9 @@ and change only their own jobs unless they are administrators.
 from __future__ import annotations
 
 from bleepstore.access import AclRight, Decision, Permission, Scope, account_number
-from bleepstore.auth.decision import vote
+from bleepstore.auth.decision import decide_by_policies, vote
+from bleepstore.auth.refusal_reasons import refuse_session
 from bleepstore.auth.regions import default_region
-from bleepstore.auth.user_policy import user_decision
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange
 from bleepstore.features.jobs.creator_requests import is_creator
@@ -59,11 +59,11 @@ async def job_to_change(x: Exchange) -> JobRecord:
 
     A job runs with the rights of its creator, which another user would borrow by confirming it.
     """
-    job, user = await requested_job(x), x.identity.user
-    if user is not None and not is_creator(x.identity, job):
+    job = await requested_job(x)
+    if not is_creator(x.identity, job):
         access = Access(identity=x.identity, permission=CHANGE_ANY_JOB, exchange=x)
-        if await user_decision(access, user, job_arn(x, job.owner, job.id)) is not Decision.ALLOW:
-            x.refusal = f"the job has another creator, and the user lacks {CHANGE_ANY_JOB.action}"
+        if await decide_by_policies(access, job_arn(x, job.owner, job.id)) is not Decision.ALLOW:
+            x.refusal = f"the job has another creator, and the caller lacks {CHANGE_ANY_JOB.action}"
             raise S3Error("AccessDenied", "Only the creator of a job or an administrator can change it.")
     return job
 
@@ -73,9 +73,11 @@ async def authorize_job_call(x: Exchange) -> None:
     identity, action = x.identity, x.operation.permission.action
     access = Access(identity=identity, permission=x.operation.permission, exchange=x)
     decision = await vote(access)
-    if decision is Decision.ALLOW and identity.user is not None and identity.account is not None:
+    if decision is Decision.ALLOW and identity.account is not None:
         resource = job_arn(x, identity.account.id, _job_id(x) or "*")
-        decision = await user_decision(access, identity.user, resource)
+        decision = await decide_by_policies(access, resource)
     if decision is not Decision.ALLOW:
         x.refusal = access.rule or f"no policy allows {action}"
         raise denied(x)
+    if action == "s3:CreateJob":
+        refuse_session(identity, "create a job or add tasks")

@@ -1,0 +1,44 @@
+"""Finds the owner of a permanent access key: a configured account, or a user in the metadata."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from bleepstore.access import Accounts, Identity
+from bleepstore.errors import S3Error
+from bleepstore.exchange import Exchange
+from bleepstore.http.dates import iso_time
+from bleepstore.secret import Secret
+
+
+class PermanentKey(NamedTuple):
+    identity: Identity
+    secret: Secret
+    seq: int = 0
+    """As in :class:`bleepstore.access.UserKey`."""
+
+
+async def find_permanent_key(x: Exchange, accounts: Accounts, access_key: str, scheme: str) -> PermanentKey:
+    """The key of an account or a user. Raises S3Error InvalidAccessKeyId."""
+    pair = accounts.credentials(access_key)
+    if pair is not None:
+        return PermanentKey(Identity(account=pair[0], access_key=access_key, signature=scheme), pair[1])
+    users, iam_seq = x.services.users, x.services.metadata.iam_seq
+    key = None if users is None or iam_seq is None else await users.key(access_key)
+    if key is None:
+        raise S3Error("InvalidAccessKeyId", AWSAccessKeyId=access_key[:128])
+    if key.expires is not None and key.expires <= x.now:
+        message = f"The access key has expired at {iso_time(key.expires)}."
+        error = S3Error("InvalidAccessKeyId", message, AWSAccessKeyId=access_key)
+        error.add_note(f"the access key {access_key} of user {key.user.name} has expired")
+        raise error
+    identity = Identity(
+        account=accounts.first,
+        user=key.user,
+        access_key=access_key,
+        signature=scheme,
+        iam_seq=iam_seq,
+        limits=() if key.policy is None else ((key.policy,),),
+        expires=key.expires,
+    )
+    return PermanentKey(identity, key.secret, key.seq)
