@@ -1,5 +1,12 @@
-"""Rights of users, for all buckets or for one, as in ``bleepstore user add --rights``."""
+"""Rights of users, for all buckets, one bucket or a folder, as in ``bleepstore user add --rights``."""
 
-from bleepstore.auth.built_in_policies import RIGHTS, call_to_grant
+from bleepstore.auth.built_in_policies import (
+    RIGHTS,
+    bucket_and_folder,
+    call_to_grant,
+    granted_rights,
+    rights_in,
+    statements,
+)
 
-__all__ = ["RIGHTS", "call_to_grant"]
+__all__ = ["RIGHTS", "bucket_and_folder", "call_to_grant", "granted_rights", "rights_in", "statements"]
