@@ -107,6 +107,7 @@ class EncryptingServer(WarmServer):
             region_name=self.region,
             aws_access_key_id=account.access_key,
             aws_secret_access_key=account.secret_key,
+            aws_session_token=getattr(account, "token", None),
             config=Config(retries={"total_max_attempts": 1}, signature_version="s3v4"),
         )
         if https:

@@ -7,6 +7,7 @@ from datetime import UTC, datetime, timedelta
 from encrypting_server import MODES
 from iam_policies import policy
 from job_server import JobServer, arn
+from query_calls import connect
 from replicating_server import ReplicatingServer
 from server_process import FIRST, Account
 from signed_wire import Wire
@@ -31,13 +32,7 @@ class GuardedServer(JobServer):
 
     def start(self):
         super().start()
-        self.iam = self.session().client(
-            "iam",
-            endpoint_url=self.url,
-            region_name=self.region,
-            aws_access_key_id=FIRST.access_key,
-            aws_secret_access_key=FIRST.secret_key,
-        )
+        self.iam = connect(self.url, "iam", FIRST)
         return self
 
     def user(self, *statements):
@@ -54,6 +49,8 @@ class GuardedServer(JobServer):
     def admin_call(self, method, path, content=None, account=FIRST, **headers):
         """Status and JSON of a call of the admin API."""
         body = b"" if content is None else json.dumps(content).encode()
+        if token := getattr(account, "token", None):
+            headers["x_amz_security_token"] = token
         reply = Wire(self, account).ask(method, f"/_bleepstore/v1{path}", body, **headers)
         return reply.status, json.loads(reply.body)
 

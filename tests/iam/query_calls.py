@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlencode
 
+import boto3
 import httpx
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
+from botocore.config import Config
 from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 from defusedxml.ElementTree import fromstring
+from iam_policies import policy
 
 
 @dataclass(frozen=True)
@@ -23,6 +27,32 @@ class KeyPair:
     access_key: str
     secret_key: str
     token: str | None = None
+
+
+_sdk_session = functools.cache(boto3.session.Session)
+"""One session reads the models of the services only once."""
+
+
+def connect(url: str, service: str, pair: Any, attempts: int = 1) -> Any:
+    """A client of a service of any server."""
+    return _sdk_session().client(
+        service,
+        endpoint_url=url,
+        region_name="us-east-1",
+        aws_access_key_id=pair.access_key,
+        aws_secret_access_key=pair.secret_key,
+        aws_session_token=getattr(pair, "token", None),
+        config=Config(retries={"total_max_attempts": attempts}),
+    )
+
+
+def request_session(url: str, parent: Any, *statements: dict[str, Any]) -> KeyPair:
+    """Call AssumeRole, with a session policy of these statements."""
+    role = {"RoleArn": "arn:aws:iam::123456789012:role/any", "RoleSessionName": "job-1"}
+    limit = {"Policy": policy(*statements)} if statements else {}
+    keys = connect(url, "sts", parent).assume_role(**role, **limit)["Credentials"]
+    user = getattr(parent, "user", "")
+    return KeyPair(user, keys["AccessKeyId"], keys["SecretAccessKey"], keys["SessionToken"])
 
 
 def outcome(call: Callable[..., Any], *arguments: Any, **parameters: Any) -> str:

@@ -1,15 +1,18 @@
 """A user with all rights but one deny tries every path that reads or writes objects for that user.
 
+The deny is in a policy of the user, the bucket, the access key or the session.
+
 A new operation, job operation, admin call or bucket configuration must join PATHS or WITHOUT_OBJECTS.
 """
 
+import re
 import secrets
 import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
-from itertools import compress
+from itertools import compress, product
 from typing import Any
 
 import built_in_operations
@@ -33,8 +36,9 @@ from guarded_scene import (
 )
 from iam_policies import allow, deny, policy
 from job_server import arn
+from query_calls import KeyPair, add_access_key, request_session
 from replicating_server import put_rules, rule
-from server_process import Account
+from server_process import FIRST, Account
 
 DENIES = {
     "prefix": ("s3:*", "secret/*", {}),
@@ -65,7 +69,7 @@ class Scene:
     """It has object lock."""
     other: str
     """A destination with object lock and default encryption."""
-    user: Account
+    user: Account | KeyPair
     s3: Any
     control: Any
 
@@ -358,6 +362,10 @@ WITHOUT_OBJECTS = {
     """,
 }
 """The names that need no row in PATHS, by the reason."""
+LASTING_WORK = {path for path in PATHS if path.startswith(("S3", "PutBucket"))}
+"""Jobs and configurations. Sessions cannot start them."""
+WITHOUT_TOKEN = {"bleepstore mv"}
+"""Commands sign with the key pair of the configuration, which has no session token."""
 
 
 @pytest.fixture(scope="module")
@@ -376,15 +384,23 @@ def new_scene(server, name, place):
     default = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": "one"}}
     server.s3.put_bucket_encryption(Bucket=other, ServerSideEncryptionConfiguration={"Rules": [default]})
     user, keys = server.user(allow("s3:*"))
+    denies = {}
     if name is not None:
         action, pattern, condition = DENIES[name]
         denies = {one: deny(action, f"{one}/{pattern}") | {"Condition": condition} for one in (bucket, other)}
-        if place == "user":
-            server.set_rights(user, allow("s3:*"), *denies.values())
-        else:
-            principal = {"Principal": {"AWS": server.iam.get_user(UserName=user)["User"]["Arn"]}}
-            for one, statement in denies.items():
-                server.s3.put_bucket_policy(Bucket=one, Policy=policy(statement | principal))
+    statements = (allow("s3:*"), *denies.values())
+    if place == "bucket":
+        principal = {"Principal": {"AWS": server.iam.get_user(UserName=user)["User"]["Arn"]}}
+        for one, statement in denies.items():
+            server.s3.put_bucket_policy(Bucket=one, Policy=policy(statement | principal))
+    elif place == "key":
+        keys = add_access_key(server.url, FIRST, UserName=user, PolicyDocument=policy(*statements))
+    elif place == "session":
+        keys = request_session(server.url, FIRST, *statements)
+    else:
+        server.set_rights(user, *statements)
+        if place == "user of a session":
+            keys = request_session(server.url, keys)
     return Scene(server, bucket, other, keys, server.client(keys), server.control_client(keys))
 
 
@@ -394,22 +410,37 @@ def is_stopped(scene, attempt):
     except Refused:
         return True
     except ClientError as error:
-        if error.operation_name != "HeadObject" and " denies " not in error.response["Error"]["Message"]:
+        message = error.response["Error"]["Message"]
+        if error.operation_name != "HeadObject" and not re.search(" denies |a permanent access key", message):
             raise
         return True
     return False
 
 
+def stopped_paths(scene, paths):
+    with ThreadPoolExecutor(8) as threads:  # jobs wait for the server
+        return set(
+            compress(paths, threads.map(partial(is_stopped, scene), (PATHS[path][1] for path in paths)))
+        )
+
+
+def concerned_paths(name):
+    return {path for path, (denies, _) in PATHS.items() if name in denies.split()}
+
+
 @pytest.mark.parametrize(
     ("name", "place"),
-    [(None, "user"), *((name, "user") for name in DENIES), ("prefix", "bucket"), ("tag", "bucket")],
+    [*product((None, *DENIES), ("user", "key")), ("prefix", "bucket"), ("tag", "bucket")],
 )
 def test_deny_stops_exactly_the_paths_that_it_concerns(server, name, place):
-    scene = new_scene(server, name, place)
-    with ThreadPoolExecutor(8) as threads:  # jobs wait for the server
-        results = threads.map(partial(is_stopped, scene), (attempt for _, attempt in PATHS.values()))
-        stopped = set(compress(PATHS, results))
-    assert stopped == {path for path, (denies, _) in PATHS.items() if name in denies.split()}
+    assert stopped_paths(new_scene(server, name, place), list(PATHS)) == concerned_paths(name)
+
+
+@pytest.mark.parametrize("name", [None, *DENIES])
+@pytest.mark.parametrize("place", ["session", "user of a session"])
+def test_session_is_stopped_by_the_deny_and_starts_no_lasting_work(server, name, place):
+    stopped = stopped_paths(new_scene(server, name, place), sorted(PATHS.keys() - WITHOUT_TOKEN))
+    assert stopped == (concerned_paths(name) | LASTING_WORK) - WITHOUT_TOKEN
 
 
 def test_table_has_every_path():

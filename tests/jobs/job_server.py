@@ -39,6 +39,7 @@ def control_client(server, account=FIRST):
         region_name=server.region,
         aws_access_key_id=account.access_key,
         aws_secret_access_key=account.secret_key,
+        aws_session_token=getattr(account, "token", None),
         config=Config(retries={"total_max_attempts": 1}),
     )
 
