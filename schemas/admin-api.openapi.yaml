@@ -1441,12 +1441,15 @@ components:
           description: The position for the next call.
     Request:
       type: object
-      required: [time, id, user, operation, method, bucket, key, status, error, rule, whole, in, out, ms, address, console]
+      required: [time, id, user, session, operation, method, bucket, key, status, error, rule, whole, in, out, ms, address, console]
       additionalProperties: false
       properties:
         time: {type: string, format: date-time}
         id: {type: string}
         user: {type: string}
+        session:
+          type: [string, "null"]
+          description: The name of the session, if temporary credentials of the user signed. The client chooses it.
         operation: {type: string}
         method: {type: string}
         bucket: {type: string}

@@ -143,7 +143,7 @@ def _requests(
     requests = []
     for line in lines:
         try:
-            request = {"console": False, **json.loads(line)}
+            request = {"console": False, "session": None, **json.loads(line)}
             del request["level"], request["logger"]
         except (ValueError, KeyError):  # another worker has just overwritten a part of the line
             missed = True

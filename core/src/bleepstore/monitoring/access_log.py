@@ -79,6 +79,8 @@ def _text(entries: Iterable[Entry]) -> str:
             f"{status} {operation or method} {quoted(name)} {client} "
             f"in={received or '0'} out={sent} ms={ms} id={request}"
         )
+        if who.session is not None:
+            line += f" session={quoted(who.session.name)}"
         if error or not whole:
             line += f" error={error or 'BrokenOff'}"
         if rule:
@@ -117,9 +119,10 @@ def _json_text(entries: Iterable[Entry]) -> str:
             last_key, last_address = who.access_key, address
             user, client = quoted(_user(who)), quoted(address)
         ms = tenths[int(10_000 * seconds)] if seconds < 0.1 else int(1000 * seconds)
+        session = "" if who.session is None else f', "session": {quoted(who.session.name)}'
         lines.append(
             f'{{"time": "{clock}.{thousandths[at % 1000]}Z", "level": "info", "logger": "bleepstore.access", '
-            f'"id": "{request}", "user": {user}, "operation": "{operation}", '
+            f'"id": "{request}", "user": {user}{session}, "operation": "{operation}", '
             f'"method": {quoted(method)}, "bucket": {quoted(bucket or "")}, "key": {quoted(key or "")}, '
             f'"status": {status}, "error": "{error}", "rule": {quoted(rule)}, '
             f'"whole": {"true" if whole else "false"}, "in": {received or "0"}, "out": {sent}, '

@@ -61,11 +61,13 @@ def _print(requests: Sequence[Json], options: Namespace) -> None:
 def _line(request: Json) -> Shown:
     moved = f"{format_bytes(request['in'])} in, {format_bytes(request['out'])} out"
     reasons = (request["error"], request["rule"], "" if request["whole"] else "aborted")
+    session = request.get("session")  # older servers do not send it
+    caller = f"{request['user']} (session {session})" if session else request["user"]
     return styled(
         (f"{request['time']} ", "dim"),
         (f"{request['status']} ", COLOURS.get(request["status"] // 100, "")),
         (f"{request['operation'] or request['method']} ", "bold"),
         (f"{request['bucket']}/{request['key']}" if request["key"] else request["bucket"], ""),
-        (f"  {request['user']}  {request['ms']} ms  {moved}  {request['address']}", "dim"),
+        (f"  {caller}  {request['ms']} ms  {moved}  {request['address']}", "dim"),
         *((f"  {reason}", "red") for reason in reasons if reason),
     )
