@@ -26,6 +26,7 @@ from bleepstore.auth.policy_language import (
     read_texts,
 )
 from bleepstore.auth.policy_users import Binding
+from bleepstore.auth.policy_variables import pattern_of
 from bleepstore.auth.service_accounts import is_service_account
 from bleepstore.errors import S3Error
 from bleepstore.http.wildcards import Names, Wildcard, wildcard
@@ -159,13 +160,14 @@ def _action(text: str) -> Wildcard:
 
 def _resource(text: str, bucket: str) -> Wildcard:
     name, slash, _ = text.removeprefix(ARN).partition("/")
-    if not text.startswith(ARN) or not wildcard(name).matches(bucket):
-        if slash or "*" not in name or not text.startswith(ARN):
+    buckets = pattern_of(name)
+    if not text.startswith(ARN) or not buckets.matches(bucket):
+        if slash or "*" not in buckets.text or not text.startswith(ARN):
             raise malformed("Policy has invalid resource")
         # Without a slash the wildcard may reach into the keys: BUCKET*
-        if not wildcard(name).matches(f"{bucket}/"):
+        if not buckets.matches(f"{bucket}/"):
             raise malformed("Policy has invalid resource")
-    return wildcard(text)
+    return pattern_of(text)
 
 
 def no_principal(name: str, kind: str = "AWS") -> S3Error:

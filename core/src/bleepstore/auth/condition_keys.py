@@ -273,6 +273,11 @@ def _resource_account(access: Access, key: str) -> str:
     return account_number(access.bucket.owner)
 
 
+def _token_issue_time(access: Access, _: str) -> str | None:
+    session = access.identity.session
+    return None if session is None else iso_time(session.issued)
+
+
 def _principal_type(access: Access, _: str) -> str:
     if access.identity.user is not None:
         return "User"
@@ -329,11 +334,10 @@ _OUTSIDE = """
 aws:calledvia aws:calledviafirst aws:calledvialast aws:federatedprovider aws:multifactorauthage
 aws:multifactorauthpresent aws:principalorgid aws:principalorgpaths aws:principalservicename
 aws:principalservicenameslist aws:sourceaccount aws:sourcearn aws:sourceorgid aws:sourceorgpaths aws:sourcevpc
-aws:sourcevpce aws:tokenissuetime aws:vpcsourceip s3:accesspointnetworkorigin s3:dataaccesspointaccount
-s3:dataaccesspointarn
+aws:sourcevpce aws:vpcsourceip s3:accesspointnetworkorigin s3:dataaccesspointaccount s3:dataaccesspointarn
 """
-"""Keys of organizations, private networks, AWS's services, sessions and access points. On AWS, a request from
-outside does not have them either."""
+"""Keys of organizations, private networks, AWS's services and access points. On AWS, a request from outside
+does not have them either."""
 
 _ELSEWHERE = """
 aws:assumedroot aws:chatbotsourcearn aws:ec2instancesourceprivateipv4 aws:ec2instancesourcevpc
@@ -370,6 +374,7 @@ KEYS: dict[str, Key] = {
     "aws:principalaccount": Key(_principal_account),
     "aws:principaltag": Key(_principal_tag, tagged=True),
     "aws:principaltype": Key(_principal_type),
+    "aws:tokenissuetime": Key(_token_issue_time),
     "iam:permissionsboundary": Key(_absent, _BOUNDED),
     "iam:policyarn": Key(_absent, _ATTACHING),
     "aws:resourceaccount": Key(_resource_account),

@@ -13,7 +13,8 @@ from datetime import UTC, datetime
 from functools import lru_cache, partial
 from typing import Any, NamedTuple
 
-from bleepstore.http.wildcards import Wildcard, wildcard
+from bleepstore.auth.policy_variables import pattern_of, plain_text
+from bleepstore.http.wildcards import Wildcard
 
 
 class Operator(NamedTuple):
@@ -51,6 +52,10 @@ def is_null(found: str, wanted: bool) -> bool:
 
 def _equal_ignoring_case(found: str, wanted: str) -> bool:
     return len(found) <= len(wanted) and found.lower() == wanted  # a long header is not converted each time
+
+
+def _lower(text: str) -> str:
+    return plain_text(text).lower()
 
 
 def _ordered(convert: Callable[[str], float], allowed: Sequence[int], found: str, wanted: float) -> bool:
@@ -106,16 +111,16 @@ _ORDERS = {
     "GreaterThanEquals": (0, 1),
 }
 OPERATORS: dict[str, Operator] = {
-    "StringEquals": Operator(operator.eq, str),
-    "StringNotEquals": Operator(operator.eq, str, negated=True),
-    "StringEqualsIgnoreCase": Operator(_equal_ignoring_case, str.lower),
-    "StringNotEqualsIgnoreCase": Operator(_equal_ignoring_case, str.lower, negated=True),
-    "StringLike": Operator(like, wildcard),
-    "StringNotLike": Operator(like, wildcard, negated=True),
-    "ArnEquals": Operator(like, wildcard),
-    "ArnNotEquals": Operator(like, wildcard, negated=True),
-    "ArnLike": Operator(like, wildcard),
-    "ArnNotLike": Operator(like, wildcard, negated=True),
+    "StringEquals": Operator(operator.eq, plain_text),
+    "StringNotEquals": Operator(operator.eq, plain_text, negated=True),
+    "StringEqualsIgnoreCase": Operator(_equal_ignoring_case, _lower),
+    "StringNotEqualsIgnoreCase": Operator(_equal_ignoring_case, _lower, negated=True),
+    "StringLike": Operator(like, pattern_of),
+    "StringNotLike": Operator(like, pattern_of, negated=True),
+    "ArnEquals": Operator(like, pattern_of),
+    "ArnNotEquals": Operator(like, pattern_of, negated=True),
+    "ArnLike": Operator(like, pattern_of),
+    "ArnNotLike": Operator(like, pattern_of, negated=True),
     "Bool": Operator(lambda found, wanted: (found[:5].lower() == "true") is wanted, _boolean),
     "IpAddress": Operator(_in_network, _network),
     "NotIpAddress": Operator(_in_network, _network, negated=True),

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Mapping, Set
+from dataclasses import replace
 from typing import Any, Literal, TypeAlias
 
 from bleepstore.access import account_number
@@ -23,6 +24,7 @@ from bleepstore.auth.condition_keys import (
     value_of,
 )
 from bleepstore.auth.condition_operators import OPERATORS, is_null, like, like_any
+from bleepstore.auth.policy_variables import has_special_characters, variable_problem
 from bleepstore.exchange import Access
 from bleepstore.values import dataclass
 
@@ -32,7 +34,8 @@ server has (``here``) or has not (``elsewhere``). No request needs the last, so 
 them."""
 ANY, ALL = "ForAnyValue:", "ForAllValues:"
 MISMATCH = "Conditions do not apply to combination of actions and resources in statement"
-_SERVICE_KEY = re.compile(r"(?!aws:|s3:|iam:|sts:)[a-z0-9-]+:[a-z0-9.-]+")
+_SERVICE_KEY = re.compile(r"(?!aws:|s3:|iam:|sts:)[a-z0-9-]+:[a-z0-9.-]+(:.+)?")
+"""A key of another service, such as ``kms:viaservice`` or ``kms:encryptioncontext:aws:s3:arn``."""
 
 
 class InvalidCondition(ValueError):
@@ -56,6 +59,10 @@ class Condition:
     """In lower case, except the name of a tag after its slash."""
     values: tuple[Any, ...]
     """The policy's values, read as the operator needs them."""
+    has_special_characters: bool = False
+    """A value has ``${*}``, ``${?}`` or ``${$}``."""
+    needs_key_level: bool = False
+    """Releases before feature level 12 reject the key, or the key with this operator."""
 
     @property
     def name(self) -> str:
@@ -84,8 +91,14 @@ class Condition:
         return any(self.compare(found, wanted) for wanted in self.values) is not self.negated
 
 
-def read_conditions(block: Any, *, allow: bool, about: Subject) -> tuple[Condition, ...]:
-    """The conditions of a statement that allows or denies. Raises :class:`InvalidCondition`."""
+def read_conditions(
+    block: Any, *, allow: bool, about: Subject, other_services: Set[str] = frozenset()
+) -> tuple[Condition, ...]:
+    """The conditions of a statement that allows or denies. Raises :class:`InvalidCondition`.
+
+    ``other_services``: services of the statement's actions that this server does not have. Their keys are
+    meant for these actions. On AWS, requests to S3 do not have them either.
+    """
     if not isinstance(block, Mapping):
         raise InvalidCondition("Conditions must be an object")
     found = list[Condition]()
@@ -96,12 +109,18 @@ def read_conditions(block: Any, *, allow: bool, about: Subject) -> tuple[Conditi
             condition = _read(str(name), str(key), values, about)
             is_known = KEYS.get(condition.name, ELSEWHERE).read is not None
             if not is_known and condition.result_if_missing is allow and about != "elsewhere":
-                effect = "allow the requests that it should exclude" if allow else "deny nothing"
-                raise InvalidCondition(
-                    f"No request has the condition key {key[:128]} on this server, so {name} would {effect}"
-                )
+                if condition.name.partition(":")[0] not in other_services:
+                    raise _without_effect(name, key, allow=allow)
+                condition = replace(condition, needs_key_level=True)
             found.append(condition)
     return tuple(found)
+
+
+def _without_effect(operator: str, key: str, *, allow: bool) -> InvalidCondition:
+    effect = "allow the requests that it should exclude" if allow else "deny nothing"
+    return InvalidCondition(
+        f"No request has the condition key {key[:128]} on this server, so {operator} would {effect}"
+    )
 
 
 def check_actions(conditions: Iterable[Condition], actions: Set[str], named: Set[str]) -> None:
@@ -134,6 +153,9 @@ def _read(name: str, key: str, values: Any, about: Subject) -> Condition:
     listed = values if isinstance(values, list) else [values]
     if not listed:
         raise InvalidCondition(f"The condition key {key[:128]} has no value")
+    for value in listed:
+        if isinstance(value, str) and (problem := variable_problem(value)):
+            raise InvalidCondition(problem)
     try:
         texts = [_text(value) for value in listed]
         if key == COPY_SOURCE:
@@ -148,7 +170,17 @@ def _read(name: str, key: str, values: Any, about: Subject) -> Condition:
         result_if_missing = any(wanted)
     else:
         result_if_missing = if_exists or match_all or (known.negated and not set_operator)
-    return Condition(operator, known.compare, known.negated, match_all, result_if_missing, key, wanted)
+    return Condition(
+        operator,
+        known.compare,
+        known.negated,
+        match_all,
+        result_if_missing,
+        key,
+        wanted,
+        has_special_characters=any(map(has_special_characters, texts)),
+        needs_key_level=key.partition("/")[0].count(":") > 1,
+    )
 
 
 def _read_key(text: str, about: Subject) -> str:
@@ -170,8 +202,5 @@ def _text(value: Any) -> str:
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, str | int | float):
-        text = str(value)
-        if "${" in text:
-            raise ValueError(text)  # policy variables are not implemented
-        return text
+        return str(value)
     raise ValueError(value)

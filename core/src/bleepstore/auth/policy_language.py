@@ -8,17 +8,18 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/access-policy-l
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Set
 from dataclasses import replace
 from typing import Any
 
 from bleepstore.access import Decision
 from bleepstore.auth.actions import ARN
 from bleepstore.auth.policy_conditions import Condition, InvalidCondition, Subject, read_conditions
+from bleepstore.auth.policy_variables import variable_problem
 from bleepstore.auth.strict_json import InvalidJson, read_json
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access
-from bleepstore.http.wildcards import Wildcard
+from bleepstore.http.wildcards import MarkedWildcard, Wildcard
 from bleepstore.values import dataclass
 
 VERSIONS = ("2008-10-17", "2012-10-17")
@@ -57,25 +58,12 @@ class PatternSet:
     def has_prefix(self, prefix: str) -> bool:
         """Whether everything with this prefix is included. False if that is not certain."""
         if self.negated:
-            return not any(_matches_some(pattern, prefix) for pattern in self.patterns)
-        return any(_matches_all(pattern, prefix) for pattern in self.patterns)
+            return not any(pattern.matches_some(prefix) for pattern in self.patterns)
+        return any(pattern.matches_all(prefix) for pattern in self.patterns)
 
     def touches_prefix(self, prefix: str) -> bool:
         """Whether anything with this prefix is included. True if that is not certain."""
         return not PatternSet(self.patterns, not self.negated).has_prefix(prefix)
-
-
-def _matches_all(pattern: Wildcard, prefix: str) -> bool:
-    """Whether a pattern matches all texts with a prefix."""
-    return pattern.text.endswith("*") and pattern.matches(prefix)
-
-
-def _matches_some(pattern: Wildcard, prefix: str) -> bool:
-    """Whether a pattern matches any text with a prefix. Its first ``*`` can take the rest of the prefix."""
-    head, star, _ = pattern.text.partition("*")
-    if not star and len(head) < len(prefix):
-        return False
-    return all(wanted in ("?", character) for wanted, character in zip(head, prefix, strict=False))
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,6 +86,12 @@ class Statement:
     """``NotPrincipal`` excepts a user even if the list lacks its account, as in older releases."""
     services: frozenset[str] = frozenset()
     """The services among the principals, such as ``s3.amazonaws.com``."""
+
+    @property
+    def has_special_characters(self) -> bool:
+        """Whether a resource or a condition has ``${*}``, ``${?}`` or ``${$}``."""
+        in_resources = any(isinstance(pattern, MarkedWildcard) for pattern in self.resources.patterns)
+        return in_resources or any(condition.has_special_characters for condition in self.conditions)
 
     def names(self, access: Access) -> bool:
         """Whether the statement is about the caller. An allow for everyone is not about the service."""
@@ -216,6 +210,14 @@ class Policy:
         return frozenset(name for s in self.statements for name in s.principals if name.startswith("arn:"))
 
     @property
+    def needs_key_level(self) -> bool:
+        """Whether releases before feature level 12 cannot read it."""
+        return any(
+            statement.has_special_characters or any(item.needs_key_level for item in statement.conditions)
+            for statement in self.statements
+        )
+
+    @property
     def public(self) -> bool:
         """Whether it allows something to everyone, as GetBucketPolicyStatus reports.
 
@@ -286,6 +288,9 @@ def read_policy(document: bytes, statement: Callable[[dict[str, Any]], Statement
         replace(statement(item), origin=f"{_statement_name(number, item)} of {origin}")
         for number, item in enumerate(statements, 1)
     )
+    if root.get("Version") != VERSIONS[1] and any(item.has_special_characters for item in read):
+        # On AWS, ${*} is then a wildcard between literal braces, which no author intends.
+        raise malformed(f'A policy with ${{*}}, ${{?}} or ${{$}} must have "Version": "{VERSIONS[1]}"')
     # mc and Terraform write an empty Sid for every statement without one.
     names = [item["Sid"] for item in statements if item.get("Sid")]
     if len(set(names)) < len(names):
@@ -299,7 +304,11 @@ def _statement_name(number: int, item: Mapping[str, Any]) -> str:
 
 
 def read_conditions_of(
-    item: Mapping[str, Any], more: frozenset[str] = frozenset(), *, about: Subject
+    item: Mapping[str, Any],
+    more: frozenset[str] = frozenset(),
+    *,
+    about: Subject,
+    other_services: Set[str] = frozenset(),
 ) -> tuple[Condition, ...]:
     """Read the conditions of a statement, and check its elements. ``more``: other elements it may have.
 
@@ -312,8 +321,9 @@ def read_conditions_of(
         raise malformed(f"Invalid effect: {str(item.get('Effect'))[:128]}")
     if not isinstance(item.get("Sid", ""), str):
         raise malformed("Statement IDs (SID) must be strings")
+    block, allow = item.get("Condition", {}), item["Effect"] == "Allow"
     try:
-        return read_conditions(item.get("Condition", {}), allow=item["Effect"] == "Allow", about=about)
+        return read_conditions(block, allow=allow, about=about, other_services=other_services)
     except InvalidCondition as error:
         raise malformed(str(error)) from None
 
@@ -333,8 +343,11 @@ def read_element(item: Mapping[str, Any], name: str) -> tuple[Any, bool]:
 
 def read_texts(value: Any, name: str) -> list[str]:
     listed = value if isinstance(value, list) else [value]
-    if not listed or not all(isinstance(text, str) and "${" not in text for text in listed):
+    if not listed or not all(isinstance(text, str) for text in listed):
         raise malformed(f"Policy has invalid {name.lower()}")
+    for text in listed:
+        if "${" in text and (name != "Resource" or variable_problem(text)):
+            raise malformed(variable_problem(text) or f"Policy has invalid {name.lower()}")
     return listed
 
 

@@ -24,7 +24,9 @@ from bleepstore.auth.policy_language import (
     read_policy,
     read_root,
 )
+from bleepstore.auth.policy_variables import pattern_of
 from bleepstore.auth.required_actions import required_actions
+from bleepstore.errors import S3Error
 from bleepstore.exchange import Access
 from bleepstore.http.wildcards import Wildcard, wildcard
 
@@ -131,12 +133,20 @@ def check_user_policy(document: str) -> None:
                 raise malformed(f"{MISMATCH}: {condition.key[:128]}")
 
 
+def needs_key_level(document: str) -> bool:
+    """Whether a policy of a user may be stored only from feature level 12 on."""
+    try:
+        return read_user_policy(document, "name").needs_key_level
+    except S3Error:
+        return False  # a damaged policy must not prevent other changes of its user
+
+
 def _statement(item: dict[str, Any]) -> Statement:
     actions = read_patterns(item, "Action", _action)
     services = {pattern.text.partition(":")[0] for pattern in actions.patterns}
     about: Subject = "here" if actions.negated or services & SERVICES else "elsewhere"
     return Statement(
-        conditions=read_conditions_of(item, about=about),
+        conditions=read_conditions_of(item, about=about, other_services=services - SERVICES - {"aws"}),
         allow=item["Effect"] == "Allow",
         principals=frozenset({EVERYONE}),
         not_principal=False,
@@ -154,4 +164,4 @@ def _action(text: str) -> Wildcard:
 def _resource(text: str) -> Wildcard:
     if not _RESOURCE.fullmatch(text):
         raise malformed(f'Resource {text[:256]} must be in ARN format or "*".')
-    return wildcard(text)
+    return pattern_of(text)

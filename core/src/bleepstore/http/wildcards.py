@@ -30,6 +30,9 @@ LONG_PIECE = 256
 """A literal piece of more characters is always found by a regular expression. A policy has few of them."""
 MAX_CACHED_LENGTH = 128
 """Maximum length of a pattern that :func:`wildcard` caches."""
+LITERAL_MARKS = {"*": "\ud800", "?": "\ud801"}
+"""What stands for a literal ``*`` and ``?`` in a :class:`MarkedWildcard`. No key or header can contain these
+lone surrogates."""
 
 
 class Wildcard:
@@ -81,6 +84,35 @@ class Wildcard:
             if at < 0:
                 return False
         return True
+
+    def matches_all(self, prefix: str) -> bool:
+        """Whether it matches all texts with a prefix."""
+        return self.text.endswith("*") and self.matches(prefix)
+
+    def matches_some(self, prefix: str) -> bool:
+        """Whether it matches any text with a prefix. Its first ``*`` can take the rest of the prefix."""
+        head, star, _ = self.text.partition("*")
+        if not star and len(head) < len(prefix):
+            return False
+        return all(wanted in ("?", character) for wanted, character in zip(head, prefix, strict=False))
+
+
+class MarkedWildcard(Wildcard):
+    """A pattern that can have :data:`LITERAL_MARKS`. Texts get the same marks before they are compared."""
+
+    __slots__ = ()
+
+    def matches(self, text: str) -> bool:
+        return super().matches(_marked(text))
+
+    def matches_some(self, prefix: str) -> bool:
+        return super().matches_some(_marked(prefix))
+
+
+@lru_cache(maxsize=8)
+def _marked(text: str) -> str:
+    """Cached, because a policy can compare a long header with a thousand patterns."""
+    return text.replace("*", LITERAL_MARKS["*"]).replace("?", LITERAL_MARKS["?"])
 
 
 def _expression(piece: str) -> str:

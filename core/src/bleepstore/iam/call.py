@@ -9,7 +9,8 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, TypeAlias, TypeVar, cast
 
 from bleepstore.access import Account, User
-from bleepstore.auth.iam_records import Named, UserRecord
+from bleepstore.auth.iam_records import Entity, Named, PolicyRecord, UserRecord
+from bleepstore.auth.user_policy import needs_key_level
 from bleepstore.exchange import Exchange, Operation
 from bleepstore.iam.configured_users import ConfiguredUser, configured_users, first_account
 from bleepstore.iam.iam_errors import IamError
@@ -190,8 +191,7 @@ class Call:
     async def commit(self) -> None:
         """Write the changes. Raises Refused IAM_CHANGED if another call was faster, and engine errors."""
         changed = {entity.document(entity.name): entity.dump() for entity in self._changed}
-        users = (entity for entity in self._changed if isinstance(entity, UserRecord))
-        if any(key.needs_key_level for user in users for key in user.keys):
+        if any(map(_needs_key_level, self._changed)):
             changed[KEY_LEVEL_DOCUMENT] = b""
         if documents := {**self._documents, **changed}:
             services = self.x.services
@@ -203,6 +203,15 @@ class Call:
                     unchanged=self._unchanged,
                 )
             )
+
+
+def _needs_key_level(entity: Named) -> bool:
+    """Whether it has a key or a policy that releases before feature level 12 cannot read."""
+    if isinstance(entity, PolicyRecord):
+        return any(needs_key_level(version.document) for version in entity.versions)
+    if isinstance(entity, UserRecord) and any(key.needs_key_level for key in entity.keys):
+        return True
+    return isinstance(entity, Entity) and any(map(needs_key_level, entity.policies.values()))
 
 
 Result: TypeAlias = "Mapping[str, Any] | None"

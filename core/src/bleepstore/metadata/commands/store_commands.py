@@ -8,7 +8,8 @@ from bleepstore.metadata.commands.command_base import Command
 from bleepstore.values import dataclass
 
 KEY_LEVEL = 12
-"""Feature level of access keys with a chosen secret, an expiry or a policy."""
+"""Feature level of access keys with a chosen secret, an expiry or a policy, and of the stored policies
+that earlier releases cannot read (``Policy.needs_key_level``)."""
 KEY_LEVEL_DOCUMENT = f"level/{KEY_LEVEL}"
 """A :class:`PutIamDocuments` that has this empty document needs :data:`KEY_LEVEL`."""
 

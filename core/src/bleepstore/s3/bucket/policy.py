@@ -12,6 +12,8 @@ from bleepstore.auth.refusal_reasons import access_denied
 from bleepstore.byte_order_marks import decode_text
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
+from bleepstore.metadata.commands import PutIamDocuments
+from bleepstore.metadata.commands.store_commands import KEY_LEVEL_DOCUMENT
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.s3.documents import document, read_body
 from bleepstore.xml.shapes import PolicyStatus
@@ -62,6 +64,11 @@ async def _check(x: Exchange, body: bytes) -> bytes:
         raise no_principal(min(missing))
     if policy.public and (await public_access(x.services, bucket)).block_public_policy:
         raise access_denied("the bucket's public access block refuses public policies (BlockPublicPolicy)")
+    if policy.needs_key_level:
+        marker = {KEY_LEVEL_DOCUMENT: b""}
+        await x.services.metadata.apply(
+            PutIamDocuments(id=x.services.new_id(), at=x.now, documents=marker, unchanged={})
+        )
     await unbind_others(x.services, bucket, await BUCKET_POLICY.stored(x), x.now)
     if may_name_users(body):
         await bind(x.services, bucket, body, Binding(users=users), x.now)

@@ -1,0 +1,105 @@
+"""``${*}``, ``${?}`` and ``${$}`` match these characters, and other variables are refused."""
+
+import json
+import re
+
+import pytest
+from bleepstore.auth.bucket_policy import check
+from bleepstore.auth.policy_language import PatternSet
+from bleepstore.auth.policy_variables import pattern_of, plain_text
+from bleepstore.auth.user_policy import check_user_policy, needs_key_level, read_user_policy
+from bleepstore.errors import S3Error
+from bleepstore.http.wildcards import LONG_TEXT
+from hypothesis import given
+from hypothesis import strategies as st
+
+EXPRESSIONS = {"a": "a", "}": "}", "*": ".*", "?": ".", "${*}": r"\*", "${?}": r"\?", "${$}": r"\$"}
+PARTS = st.lists(st.sampled_from(list(EXPRESSIONS)), max_size=6)
+TEXTS = st.text("a*?$}", max_size=6)
+ALLOW = {"Effect": "Allow", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::b/*"}
+
+
+def document(version="2012-10-17", **changes):
+    return json.dumps({**({"Version": version} if version else {}), "Statement": ALLOW | changes})
+
+
+@given(PARTS, TEXTS, st.sampled_from(["", "b" * LONG_TEXT]))
+def test_pattern_matches_as_its_regular_expression(parts, text, padding):
+    expression = "".join(EXPRESSIONS[part] for part in parts) + padding
+    expected = re.fullmatch(expression, text + padding) is not None
+    assert pattern_of("".join(parts) + padding).matches(text + padding) is expected
+
+
+@given(PARTS, TEXTS, st.text("a*?$", max_size=2))
+def test_answers_about_a_prefix_hold_for_its_keys(parts, prefix, rest):
+    resources = PatternSet((pattern_of("".join(parts)),))
+    assert resources.has_prefix(prefix) <= resources.has(prefix + rest) <= resources.touches_prefix(prefix)
+
+
+def test_special_character_is_not_a_wildcard_for_prefixes_and_keys():
+    star, folder = (PatternSet((pattern_of(text),)) for text in ("b${*}", "b/${*}${?}/*"))
+    assert (star.has_keys(), star.has_prefix("b*"), star.patterns[0].fixed) == (False, False, True)
+    assert (folder.has_prefix("b/*?/"), folder.touches_prefix("b/*")) == (True, True)
+    assert (folder.touches_prefix("b/*a"), folder.patterns[0].fixed) == (False, False)
+
+
+def test_dollar_does_not_begin_a_variable():
+    assert plain_text("${$}{*}${*}") == "${*}*"
+    [statement] = read_user_policy(document(Resource="arn:aws:s3:::${$}{aws:username}"), "bob").statements
+    assert statement.resources.has("arn:aws:s3:::${aws:username}")
+    assert not statement.resources.has("arn:aws:s3:::bob")
+
+
+@pytest.mark.parametrize("variable", ["${aws:userid}", "${}", "${**}", "${aws:username, 'x'}", "${open"])
+def test_other_variable_is_refused_by_name(variable):
+    condition = {"StringLike": {"aws:Referer": ["a", "${*}" + variable]}}
+    for changes in ({"Resource": "arn:aws:s3:::b/${$}" + variable}, {"Condition": condition}):
+        with pytest.raises(S3Error, match=re.escape(f"variable {variable} is not")):
+            check_user_policy(document(**changes))
+
+
+@pytest.mark.parametrize("version", [None, "2008-10-17"])
+def test_special_characters_need_the_current_version(version):
+    condition = {"StringEquals": {"aws:Referer": "${$}"}}
+    for changes in ({"Resource": "arn:aws:s3:::b/${*}"}, {"Condition": condition}):
+        with pytest.raises(S3Error, match='must have "Version": "2012-10-17"'):
+            check_user_policy(document(version, **changes))
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [{"Resource": "arn:aws:s3:::b${*}"}, {"Resource": "arn:aws:s3:::${?}/*"}, {"Action": "s3:Get${*}"}],
+    ids=str,
+)
+def test_bucket_policy_cannot_use_special_character_as_wildcard(accounts, changes):
+    with pytest.raises(S3Error, match="Policy has invalid"):
+        check(document(Principal="*", **changes).encode(), "b", accounts)
+
+
+@pytest.mark.parametrize(
+    ("source", "is_public"), [("arn:aws:s3:::${*}", False), ("arn:aws:s3:::${*}*", True)]
+)
+def test_policy_is_public_only_with_a_real_wildcard(accounts, source, is_public):
+    text = document(Principal="*", Condition={"ArnEquals": {"aws:SourceArn": source}})
+    assert check(text.encode(), "b", accounts).public is is_public
+
+
+@pytest.mark.parametrize(
+    ("changes", "expected"),
+    [
+        ({"Resource": "arn:aws:s3:::b/${$}"}, True),
+        ({"Condition": {"StringEquals": {"aws:Referer": "${?}"}}}, True),
+        ({"Action": "kms:*", "Condition": {"StringLike": {"kms:EncryptionContext:aws:s3:arn": "*"}}}, True),
+        ({"Action": ["s3:*", "kms:*"], "Condition": {"StringLikeIfExists": {"kms:ViaService": "*"}}}, True),
+        ({"Action": ["s3:*", "kms:*"], "Condition": {"StringLike": {"kms:ViaService": "*"}}}, False),
+        ({"Condition": {"Null": {"aws:TokenIssueTime": "true"}}}, False),
+        ({"Condition": {"StringEquals": {"s3:ExistingObjectTag/a:b:c": "d"}}}, False),
+        ({"Sid": "${*}", "Resource": "arn:aws:s3:::b/${aws:username}/$*"}, False),
+    ],
+    ids=str,
+)
+def test_only_policies_that_earlier_releases_refuse_need_the_key_level(changes, expected):
+    text = document(**changes)
+    check_user_policy(text)
+    assert needs_key_level(text) is expected
+    assert needs_key_level(text.replace("{$}", "{\\u0024}")) is expected
