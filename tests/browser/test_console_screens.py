@@ -7,14 +7,17 @@ import json
 import os
 import time
 from dataclasses import replace
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import NamedTuple
 
 import boto3
 import pytest
+from bleepstore.client.rights import call_to_grant
 from bleepstore.problems import Problem, Problems
 from console_picture import landscape
 from console_sign_in import sign_in
+from query_calls import add_access_key, connect, outcome, request_session
 from server_process import FIRST, PATIENCE, Account
 from status_client import problems
 from warm_server import WarmServer
@@ -120,7 +123,26 @@ SCREENS = {
     "document": Screen(f"{PHOTOS}/settings?edit=lifecycle#lifecycle", "#document"),
     "users": Screen("/users", ".pop[open]", "$('main .pop').open = true"),
     "user": Screen("/users?user=writer", ".panel details[open]", "unfold()"),
-    "own keys": Screen("/users", ".lines", person="writer"),
+    "refused user": Screen(
+        "/users",
+        ".pop[open] [role=alert]",
+        "$('#new-user').value = 'kim'; $('#new-secret-key').value = 'short'; $('#new-user').form.submit()",
+    ),
+    "limited keys": Screen("/users?user=catalog", ".expired", "$('.keys details').open = true"),
+    "refused key": Screen(
+        "/users?user=writer",
+        ".new-key[open] [role=alert]",
+        "$('#key-policy').value = '{}'; $('#key-policy').form.submit()",
+    ),
+    "users for a limited key": Screen("/users?user=writer", ".panel .keys", person="limited"),
+    "chosen key": Screen(
+        "/users",
+        ".program",
+        "$('#new-user').value = $('#new-access-key').value = Date.now();"
+        "$('#new-bucket').value = 'absent/raw/';"
+        "$('#new-secret-key').value = 'long enough'; $('#new-user').form.submit()",
+    ),
+    "own keys": Screen("/users", ".new-key[open]", "unfold()", "writer"),
     "new key": Screen(
         "/users", ".program", "$('#new-user').value = Date.now(); $('#new-user').form.submit()"
     ),
@@ -204,6 +226,29 @@ def add_writer(server):
     return writer
 
 
+def add_catalog(server):
+    """A user with keys of all kinds. Returns a key with an expiry. A request of its session is refused."""
+    iam, user = client(server, "iam"), {"UserName": "catalog"}
+    iam.create_user(**user)
+    iam.attach_user_policy(**user, **call_to_grant("admin")[1])
+    folder = call_to_grant("read-only", f"absent/{LONG}/")[1]
+    iam.put_user_policy(**user, **folder)
+    statement = {"Effect": "Allow", "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::photos/{LONG}"}
+    document = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
+    for seconds in (0.2, 2, 20):  # on a busy machine, the time can pass before the call arrives
+        soon = datetime.now(UTC) + timedelta(seconds=seconds)
+        if not outcome(add_access_key, server.url, FIRST, **user, Expiration=soon.isoformat()):
+            break
+    add_access_key(server.url, FIRST, **user, AccessKeyId="<&>", PolicyDocument=folder["PolicyDocument"])
+    add_access_key(server.url, FIRST, **user, PolicyDocument=document)
+    limited = add_access_key(server.url, FIRST, **user, AccessKeyId=LONG, Expiration="2099-01-31T12:00:00Z")
+    keys = request_session(server.url, limited, statement)
+    assert outcome(connect(server.url, "s3", keys).list_buckets) == "403 AccessDenied"
+    while datetime.now(UTC) <= soon:
+        time.sleep(0.02)
+    return limited
+
+
 @pytest.fixture(scope="module")
 def store(tmp_path_factory, app):
     """The address of a console, the keys of its people, and a time before the last changes."""
@@ -213,10 +258,11 @@ def store(tmp_path_factory, app):
     }
     server = WarmServer(tmp_path_factory.mktemp("screens"), settings=settings)
     try:
-        earlier = fill(client(server.start(), "s3"), "arn:minio:sqs::notes:webhook")
+        limited = add_catalog(server.start())
+        earlier = fill(client(server, "s3"), "arn:minio:sqs::notes:webhook")
         add_failing_replication(client(server, "s3"))
         people = {"administrator": FIRST, "writer": add_writer(server), "stranger": Account("", "")}
-        yield server.console, people, earlier
+        yield server.console, {**people, "limited": limited}, earlier
     finally:
         server.kill()
     assert "Traceback" not in server.log.read_text()

@@ -39,6 +39,20 @@ def test_refused_request_has_the_rule(server, wait_for, s3, bucket):
     assert "<details open>" in wait_for(request, request=request)
 
 
+def test_request_with_temporary_credentials_has_the_session_next_to_the_user(server, wait_for, bucket):
+    aws = boto3.session.Session(FIRST.access_key, FIRST.secret_key, region_name=server.region)
+    role = {"RoleArn": "arn:aws:iam::123456789012:role/any", "RoleSessionName": "job-1"}
+    keys = aws.client("sts", endpoint_url=server.url).assume_role(**role)["Credentials"]
+    temporary = {
+        "aws_access_key_id": keys["AccessKeyId"],
+        "aws_secret_access_key": keys["SecretAccessKey"],
+        "aws_session_token": keys["SessionToken"],
+    }
+    aws.client("s3", endpoint_url=server.url, **temporary).put_object(Bucket=bucket, Key="k", Body=b"")
+    page = wait_for(f"{bucket}/k", **{"in": bucket})
+    assert re.findall(r'<td class="user">\S+ <span class="soft">(.*?)<', page) == ["(session job-1)"]
+
+
 def test_request_that_is_not_recorded_is_reported(wait_for):
     wait_for("no longer has the request ABC", request="ABC")
 

@@ -82,7 +82,7 @@ def test_replaced_key_stops_working_when_it_is_disabled(console, server, s3, buc
     old = add(console, name, "read-write", bucket)
     created = console.post("/users/keys", data={"user": name, "action": "create"})
     new = new_key(console.get(created.headers["location"]).text)
-    assert "at most two keys" in console.get(f"/users?user={name}").text
+    assert "then disable the old one" in console.get(f"/users?user={name}").text
     console.post("/users/keys", data={"user": name, "key": old.access_key, "action": "disable"})
     client(server, new).list_objects_v2(Bucket=bucket)
     with pytest.raises(ClientError, match="InvalidAccessKeyId"):

@@ -26,6 +26,7 @@ from bleepstore_console import (
     sign_in,
     static_files,
     upload,
+    user_keys,
     users,
     versions,
 )
@@ -46,6 +47,7 @@ SCREENS = (
     resumable_uploads,
     archive,
     users,
+    user_keys,
     settings,
     versions,
     past_folder,

@@ -7,14 +7,17 @@ from contextlib import contextmanager
 
 from bleepstore.client import Client, ClientError
 
+SIGNED_OUT = ("InvalidAccessKeyId", "InvalidClientTokenId", "SignatureDoesNotMatch")
+"""Errors of S3 and IAM after which the keys of a session are worth nothing."""
+
 
 @contextmanager
 def suppress_error(*expected: int | str) -> Iterator[None]:
-    """Suppress a ClientError that has one of these statuses or codes."""
+    """Suppress a ClientError that has one of these statuses or codes, unless it ends the session."""
     try:
         yield
     except ClientError as error:
-        if error.status not in expected and error.code not in expected:
+        if error.code in SIGNED_OUT or (error.status not in expected and error.code not in expected):
             raise
 
 

@@ -56,6 +56,11 @@ def day(time: datetime | None, now: datetime | None = None) -> str:
     return "yesterday" if days == 1 else f"{days} days ago" if days <= 7 else f"{time:%-d %b %Y}"
 
 
+def utc(time: datetime) -> str:
+    """To the minute: ``31 Jan 2030, 12:00 UTC``."""
+    return f"{time.astimezone(UTC):%-d %b %Y, %H:%M} UTC"
+
+
 def address(path: str, /, **query: Any) -> str:
     """A URL below the console: the path's parts are quoted, and arguments without value are left out."""
     given = {name: value for name, value in query.items() if value not in (None, "", False)}
@@ -71,7 +76,7 @@ def _environment() -> jinja2.Environment:
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    environment.filters.update(size=size, ago=ago, day=day)
+    environment.filters.update(size=size, ago=ago, day=day, utc=utc)
     environment.globals.update(address=address, static=STATIC)
     return environment
 

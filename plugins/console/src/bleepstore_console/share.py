@@ -6,12 +6,15 @@ import ipaddress
 from datetime import UTC, datetime, timedelta
 from urllib.parse import urlsplit
 
+from bleepstore.client import ClientError
 from starlette.responses import JSONResponse, Response
 
+from bleepstore_console.client_calls import SIGNED_OUT
 from bleepstore_console.visitor import Visitor, screen
 
 PERIODS = {3600: "1 hour", 86_400: "1 day", 604_800: "7 days"}
 """Seconds for which a link can work. Signatures end after 7 days at the latest."""
+CLOCK_TOLERANCE = timedelta(minutes=1)
 
 
 async def share(visitor: Visitor) -> Response:
@@ -23,12 +26,32 @@ async def share(visitor: Visitor) -> Response:
     query = {"versionId": version} if version else None
     link = visitor.client.presign("GET", bucket, key, endpoint=endpoint, expires=seconds, query=query)
     until = datetime.now(UTC) + timedelta(seconds=seconds)
-    warning = _warning(endpoint, key)
+    warning, period = _warning(endpoint, key), PERIODS[seconds]
+    if (end := await _end_of_key(visitor, seconds)) and end < until - CLOCK_TOLERANCE:
+        until, period, warning = end, "", f"Your access key expires then. {warning}".strip()
     if visitor.wants_data():
         return JSONResponse({"link": link, "until": until.isoformat(), "warning": warning})
     return await visitor.page(
-        "share.html", bucket=bucket, key=key, link=link, until=until, warning=warning, period=PERIODS[seconds]
+        "share.html", bucket=bucket, key=key, link=link, until=until, warning=warning, period=period
     )
+
+
+async def _end_of_key(visitor: Visitor, seconds: int) -> datetime | None:
+    """When the visitor's key expires, or the end of ``seconds`` if that is earlier. ``None``: unknown.
+
+    Few keys may call ListAccessKeys. A session of STS needs no permission, is not stored, and ends with
+    its key.
+    """
+    if not visitor.server.is_bleepstore:
+        return None
+    try:
+        reply = await visitor.client.sts("AssumeRole", DurationSeconds=str(seconds))
+    except ClientError as error:
+        if error.code in SIGNED_OUT:
+            raise
+        return None
+    end = reply.findtext(".//{*}Expiration")
+    return datetime.fromisoformat(end) if end else None
 
 
 def _warning(endpoint: str, key: str) -> str:

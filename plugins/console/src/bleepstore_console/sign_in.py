@@ -20,6 +20,8 @@ from bleepstore_console.sessions import FailedSignIns, Sessions
 
 WRONG_KEYS = ("InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "AuthorizationHeaderMalformed")
 """Errors of a server for unknown keys. A visitor is not told which of the two was wrong."""
+TEMPORARY_KEY = re.compile(r"ASIA[A-Z0-9]{16}")
+KEY_ENDED = "You were signed out, because your access key has expired, or was disabled or deleted."
 FORM = FormLimits(fields=10, size=16 * KIB)
 CALLER_IDENTITY = b"Action=GetCallerIdentity&Version=2011-06-15"
 
@@ -43,7 +45,7 @@ def page(request: Request, message: str = "", status: int = 200, access_key: str
 
 
 async def show(request: Request) -> Response:
-    return page(request)
+    return page(request, KEY_ENDED if "ended" in request.query_params else "")
 
 
 async def sign_in(request: Request) -> Response:
@@ -60,26 +62,48 @@ async def sign_in(request: Request) -> Response:
     keys = server.default_keys() if "default" in form else (access_key, Secret(secret_key.strip()))
     if keys is None or not all(keys):
         return page(request, "Enter both keys.", 400, access_key)
-    attempt, client = (server.address(request), keys[0]), server.client(request, *keys)
+    attempt = server.address(request), keys[0]
     if wait := failures.wait(attempt):
         return page(request, f"Too many wrong sign-ins. Try again in {wait:.0f} seconds.", 429)
     failures.add(attempt)  # before the answer is known, because requests can come at the same time
-    try:
-        await client.document("GET", "/", {"max-buckets": "1"} if server.is_bleepstore else None)
-    except ClientError as error:
-        if error.code in WRONG_KEYS:
-            return page(request, "These keys are not known to the server.", 403, access_key)
-        failures.forgive(attempt)
-        if error.status != 403 or "default" in form:
-            return page(request, error.message, error.status, access_key)
-        # A user of one bucket may not list all.
-    else:
-        failures.forgive(attempt)
+    refusal = await _try_keys(server, request, *keys)
+    if refusal and refusal.code in WRONG_KEYS and secret_key != secret_key.strip():
+        keys = access_key, Secret(secret_key)  # spaces around it can be part of a chosen secret key
+        refusal = await _try_keys(server, request, *keys)
+    if refusal and refusal.code in WRONG_KEYS:
+        return page(request, _why_unknown(access_key, refusal), 403, access_key)
+    failures.forgive(attempt)
+    if refusal and (refusal.status != 403 or "default" in form):  # a user of one bucket may not list all
+        return page(request, refusal.message, refusal.status, access_key)
+    client = server.client(request, *keys)
     sessions: Sessions = request.app.state.sessions
     session = sessions.open(await _person(server, client), *keys, browser_secret(request))
     response = RedirectResponse(following(request.query_params.get("next", "/")), 303)
     set_cookie(request, response, session.token)
     return response
+
+
+async def _try_keys(
+    server: ConsoleServer, request: Request, access_key: str, secret_key: Secret
+) -> ClientError | None:
+    """The server's error for a list of buckets."""
+    try:
+        client = server.client(request, access_key, secret_key)
+        await client.document("GET", "/", {"max-buckets": "1"} if server.is_bleepstore else None)
+    except ClientError as error:
+        return error
+    return None
+
+
+def _why_unknown(access_key: str, error: ClientError) -> str:
+    if error.message.startswith("The access key has expired"):  # the S3 API reports this to every client
+        return "This access key has expired. An administrator of this server can create a new one."
+    if TEMPORARY_KEY.fullmatch(access_key):
+        return (
+            "This is a temporary access key, which works only with its session token. "
+            "The console needs a permanent access key."
+        )
+    return "These keys are not known to the server."
 
 
 async def _person(server: ConsoleServer, client: Client) -> str:

@@ -6,16 +6,24 @@ import base64
 import csv
 import io
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from functools import cached_property
+from typing import NamedTuple
+from urllib.parse import unquote
 from xml.etree.ElementTree import Element
 
 from bleepstore.client import Client
 
+from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.named_rights import NamedRights, rights_of_policy
+
 CONFIGURED = "/configuration/"
 """Path of the users that are accounts in the configuration. IAM cannot change them."""
-MAX_KEYS = 2
+MAX_KEYS = 100
 """Access keys that a user can have."""
+REPORTED_KEYS = 2
+"""The credential report has columns for this many keys of a user."""
 
 
 @dataclass(frozen=True)
@@ -25,8 +33,8 @@ class Right:
     text: str
     action: str
     """The IAM action that takes it away."""
-    parameter: str
     value: str
+    named: tuple[NamedRights, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -34,8 +42,27 @@ class Key:
     id: str
     is_active: bool
     created: datetime | None
-    used: datetime | None
-    """The day of the last use; ``None``: never."""
+    expires: datetime | None
+    policy: str
+    """The document that narrows the rights of the user; empty if there is none."""
+    used: datetime | None = None
+    """The day of the last use; ``None``: never, or unknown."""
+    is_use_known: bool = False
+
+    @property
+    def is_expired(self) -> bool:
+        return self.expires is not None and self.expires <= datetime.now(UTC)
+
+    @cached_property
+    def named(self) -> tuple[NamedRights, ...]:
+        return rights_of_policy(self.policy)
+
+
+class KeyUse(NamedTuple):
+    """Of all keys of a user."""
+
+    active: int = 0
+    used: datetime | None = None
 
 
 @dataclass(frozen=True)
@@ -58,7 +85,7 @@ async def all_users(client: Client) -> list[User]:
     only_users = {"Filter.member.1": "User"}
     async for detail in client.iam_members("GetAccountAuthorizationDetails", "UserDetailList", **only_users):
         name = _text(detail, "UserName")
-        active, used = keys.get(name, (0, None))
+        active, used = keys.get(name, KeyUse())
         user = User(
             name=name,
             created=_time(_text(detail, "CreateDate")),
@@ -72,42 +99,67 @@ async def all_users(client: Client) -> list[User]:
     return sorted(users, key=lambda user: user.name.lower())
 
 
-async def keys_of(client: Client, user: str | None) -> tuple[Key, ...]:
-    """The keys of a user; ``None``: of the person who asks. Raises ClientError."""
+async def listed_keys(client: Client, user: str | None) -> list[Key]:
+    """The keys of a user, oldest first; ``None``: of the person who asks. Raises ClientError."""
     named = {"UserName": user} if user else {}
-    keys = []
-    async for found in client.iam_members("ListAccessKeys", "AccessKeyMetadata", **named):
-        access_key = _text(found, "AccessKeyId")
-        last = await client.iam("GetAccessKeyLastUsed", AccessKeyId=access_key)
-        used = _time(_text(last, "AccessKeyLastUsed/{*}LastUsedDate"))
-        created = _time(_text(found, "CreateDate"))
-        keys.append(Key(access_key, _text(found, "Status") == "Active", created, used))
-    return tuple(keys)
+    keys = [
+        read_key(member)
+        async for member in client.iam_members("ListAccessKeys", "AccessKeyMetadata", **named)
+    ]
+    return sorted(keys, key=lambda key: key.created.timestamp() if key.created else 0)
+
+
+async def keys_of(client: Client, user: str | None) -> tuple[Key, ...]:
+    """:func:`listed_keys` with their last use, if the visitor may read it."""
+    return tuple([await _with_use(client, key) for key in await listed_keys(client, user)])
+
+
+def read_key(element: Element) -> Key:
+    """A key in a reply of IAM."""
+    return Key(
+        id=_text(element, "AccessKeyId"),
+        is_active=_text(element, "Status") == "Active",
+        created=_time(_text(element, "CreateDate")),
+        expires=_time(_text(element, "Expiration")),
+        policy=unquote(_text(element, "PolicyDocument")),
+    )
+
+
+async def _with_use(client: Client, key: Key) -> Key:
+    with suppress_error(403, 404):
+        last = await client.iam("GetAccessKeyLastUsed", AccessKeyId=key.id)
+        return replace(key, used=_time(_text(last, "AccessKeyLastUsed/{*}LastUsedDate")), is_use_known=True)
+    return key
 
 
 def _rights(detail: Element) -> Iterator[Right]:
     for policy in detail.iterfind("{*}AttachedManagedPolicies/{*}member"):
-        arn = _text(policy, "PolicyArn")
-        yield Right(_text(policy, "PolicyName"), "DetachUserPolicy", "PolicyArn", arn)
+        yield Right(_text(policy, "PolicyName"), "DetachUserPolicy", _text(policy, "PolicyArn"))
     for policy in detail.iterfind("{*}UserPolicyList/{*}member"):
         name = _text(policy, "PolicyName")
-        right, at, bucket = name.partition("@")
-        yield Right(f"{right} in {bucket}" if at else name, "DeleteUserPolicy", "PolicyName", name)
+        named = rights_of_policy(unquote(_text(policy, "PolicyDocument")))
+        text = ", ".join(map(str, named)) or name.replace("@", " in ", 1)
+        yield Right(text, "DeleteUserPolicy", name, named)
     for group in detail.iterfind("{*}GroupList/{*}member"):
         name = group.text or ""
-        yield Right(f"group {name}", "RemoveUserFromGroup", "GroupName", name)
+        yield Right(f"group {name}", "RemoveUserFromGroup", name)
 
 
-async def _use_of_keys(client: Client) -> dict[str, tuple[int, datetime | None]]:
+async def _use_of_keys(client: Client) -> dict[str, KeyUse]:
     """For each user the number of active keys, and the day of the last use."""
     await client.iam("GenerateCredentialReport")
     report = base64.b64decode(_text(await client.iam("GetCredentialReport"), "Content")).decode()
     uses = {}
     for row in csv.DictReader(io.StringIO(report)):
-        numbers = range(1, MAX_KEYS + 1)
+        numbers = range(1, REPORTED_KEYS + 1)
         days = [_time(row[f"access_key_{number}_last_used_date"]) for number in numbers]
         active = sum(row[f"access_key_{number}_active"] == "true" for number in numbers)
-        uses[row["user"]] = active, max(filter(None, days), default=None)
+        if _time(row[f"access_key_{REPORTED_KEYS}_last_rotated"]):  # the user may have more keys
+            with suppress_error(403, 404):
+                if len(keys := await listed_keys(client, row["user"])) > REPORTED_KEYS:
+                    days += [(await _with_use(client, key)).used for key in keys]
+                    active = sum(key.is_active for key in keys)
+        uses[row["user"]] = KeyUse(active, max(filter(None, days), default=None))
     return uses
 
 

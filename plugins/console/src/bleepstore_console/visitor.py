@@ -17,6 +17,7 @@ from starlette.types import Receive, Scope, Send
 
 from bleepstore_console.allowance import Memory
 from bleepstore_console.browser_secret import browser_secret
+from bleepstore_console.client_calls import SIGNED_OUT
 from bleepstore_console.console_server import ConsoleServer
 from bleepstore_console.disconnects import while_connected
 from bleepstore_console.forms import KIB, SMALL_FORM, FormLimits, read_form
@@ -37,8 +38,6 @@ FIELD_MEMORY = 200
 """Bytes that a field needs in addition to its text."""
 MAX_PARAMETER = 4096
 """Characters of a parameter in a URL."""
-SIGNED_OUT = ("InvalidAccessKeyId", "SignatureDoesNotMatch")
-"""Errors after which the keys of a session are worth nothing."""
 
 
 class Visitor:
@@ -159,9 +158,6 @@ class _Screen:
         try:
             return await self._handler(visitor)
         except ClientError as error:
-            if error.code in SIGNED_OUT:
-                visitor.request.app.state.sessions.close(visitor.session)
-                return sign_in_first(visitor.request)
             return await error_page(visitor, error)
 
 
@@ -171,12 +167,13 @@ def _check_query(request: Request) -> None:
         raise ClientError(414, "InvalidArgument", "A parameter in the address of this page is too long.")
 
 
-def sign_in_first(request: Request) -> Response:
-    """Send the browser to the sign-in page; scripts get 401."""
+def sign_in_first(request: Request, *, key_ended: bool = False) -> Response:
+    """Send the browser to the sign-in page; scripts get 401. ``key_ended``: the page gives this reason."""
     if wants_data(request):
         return JSONResponse({"message": "You are signed out."}, 401)
     # A form is not sent again. The visitor comes back to the page that has it.
-    return RedirectResponse(f"/sign-in?{urlencode({'next': _page_address(request)})}", 303)
+    query = {"next": _page_address(request)} | ({"ended": "key"} if key_ended else {})
+    return RedirectResponse(f"/sign-in?{urlencode(query)}", 303)
 
 
 def _page_address(request: Request) -> str:
@@ -189,11 +186,17 @@ def _page_address(request: Request) -> str:
 
 
 async def error_page(visitor: Visitor, error: ClientError) -> Response:
-    """The server's answer as a sentence."""
-    if not visitor.wants_data():
-        with suppress(ClientError):  # the frame needs the server too
+    """The server's answer as a sentence. If the visitor's key no longer works, the session ends."""
+    codes = {error.code}
+    if error.code not in SIGNED_OUT and not visitor.wants_data():
+        try:
             return await visitor.page("error.html", error.status, error=error)
-    return _plain_error(visitor.request, error)
+        except ClientError as of_frame:  # it also has the code that a refused HEAD lacks
+            codes.add(of_frame.code)
+    if codes.isdisjoint(SIGNED_OUT):
+        return _plain_error(visitor.request, error)
+    visitor.request.app.state.sessions.close(visitor.session)
+    return sign_in_first(visitor.request, key_ended=True)
 
 
 def _plain_error(request: Request, error: ClientError) -> Response:
