@@ -150,6 +150,12 @@ def test_user_benchmark_reports_each_number_of_users() -> None:
     assert result.keys() == {"1", "20"}
 
 
+def test_session_benchmark_reports_each_request_and_signer() -> None:
+    result = output_of("session_cost.py", "--requests", "64", "--rounds", "1")
+    assert len(result) == 12
+    assert result["GET, user, session with a policy"]["cpu_us"] > 0
+
+
 def test_replication_metrics_benchmark_queues_all_keys() -> None:
     result = output_of("replication_metrics.py", "--keys", "1500", "--seconds", "1")
     assert (result["queued"], result["counts"]) == (1500, 1)
