@@ -16,7 +16,7 @@ MAX_BYTES = 96 * 1024 * 1024
 """Maximum estimated memory of a cache. A policy of 500 characters counts as about 7 KB."""
 MAX_AGE = 3600.0
 """Seconds after which an entry gives way to a new one, so that changed policies do not fill the memory."""
-_POLICY, _STATEMENT, _VALUE = 600, 900, 400
+_POLICY, _STATEMENT, _VALUE = 1000, 1000, 400
 """Estimated bytes of the objects of a policy, of a statement, and of a condition or value."""
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Callable, Iterable, Mapping, Set
-from dataclasses import replace
+from dataclasses import field, replace
 from typing import Any
 
 from bleepstore.access import Decision
@@ -26,6 +26,8 @@ VERSIONS = ("2008-10-17", "2012-10-17")
 EVERYONE = "*"
 _ALLOW, _DENY, _ABSTAIN = Decision.ALLOW, Decision.DENY, Decision.ABSTAIN
 _STATEMENT = frozenset({"Sid", "Effect", "Condition", "Action", "NotAction", "Resource", "NotResource"})
+MAX_INDEXED_ACTIONS = 32
+"""Of one policy. A simulation can ask about any number of actions."""
 _WIDEST = {4: 8, 6: 32}
 """Shortest prefix of a network, by IP version. A public network with a shorter prefix counts as everyone."""
 _MAX_ADDRESSES = 4 << 24
@@ -123,12 +125,12 @@ class Statement:
             not condition.depends_on_object and condition.holds(access) for condition in self.conditions
         )
 
-    def applies(self, access: Access, action: str, resource: str) -> bool:
-        """Whether the statement is about this request.
+    def applies(self, access: Access, resource: str) -> bool:
+        """Whether the statement is about this request, if it is about its action.
 
         With ``access.key_prefix``, an allow must be about all these objects, and a deny about any of them.
         """
-        if not (self.actions.has(action) and self.names(access)):
+        if not self.names(access):
             return False
         if access.key_prefix is None:
             # Before the body is read, a condition about it is met for an allow, and not met for a deny.
@@ -146,6 +148,8 @@ class Policy:
     """A compiled policy."""
 
     statements: tuple[Statement, ...]
+    _by_action: dict[str, list[Statement]] = field(default_factory=dict, compare=False, repr=False)
+    """The statements about each action that was requested, so that a request compares no action."""
 
     def decide(
         self,
@@ -179,13 +183,18 @@ class Policy:
 
     def _decide_action(self, access: Access, action: str, resource: str, *, may_allow: bool) -> Decision:
         """The first deny that applies decides, otherwise the first allow. It becomes ``access.rule``."""
-        lower, allowing = action.lower(), None
-        for statement in self.statements:
+        statements, allowing = self._by_action.get(action), None
+        if statements is None:
+            lower = action.lower()
+            statements = [statement for statement in self.statements if statement.actions.has(lower)]
+            if len(self._by_action) < MAX_INDEXED_ACTIONS:
+                self._by_action[action] = statements
+        for statement in statements:
             if not statement.allow:
-                if statement.applies(access, lower, resource):
+                if statement.applies(access, resource):
                     access.rule = f"{statement.origin} denies {action}"
                     return _DENY
-            elif may_allow and allowing is None and statement.applies(access, lower, resource):
+            elif may_allow and allowing is None and statement.applies(access, resource):
                 allowing = statement
         if allowing is None:
             return _ABSTAIN
