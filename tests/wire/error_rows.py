@@ -2,14 +2,20 @@
 
 import json
 import re
+import time
 from base64 import b64encode
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from hashlib import md5
 
+import boto3
+from botocore.exceptions import ClientError
 from error_scene import Scene
 from error_table import BUCKET, fresh, location, row, tagging, versioning
+from query_calls import add_access_key
 from raw_http import RawReply, request_bytes
-from server_process import FIRST, Account
+from server_process import FIRST, PATIENCE, Account
+from signed_wire import Wire
 from sigv4_by_hand import Signer
 
 NO_MD5 = "bm90IG1kNQ=="
@@ -70,6 +76,34 @@ row(
     MaxAllowedSkewMilliseconds="900000",
 )
 row("InvalidToken", lambda s: s.wire.ask("GET", s.bucket, x_amz_security_token="token"))
+
+
+def _client(url, service, pair):
+    keys = {"aws_access_key_id": pair.access_key, "aws_secret_access_key": pair.secret_key}
+    return boto3.client(service, endpoint_url=url, region_name="us-east-1", **keys)
+
+
+def _expired_session(s: Scene) -> RawReply:
+    """A session ends with its parent key, so it can be much shorter than 15 minutes."""
+    url, user = s.wire.server.url, s.bucket[1:]
+    _client(url, "iam", FIRST).create_user(UserName=user)
+    session, seconds = None, 1
+    while session is None:  # on a busy machine the key can expire before the session begins
+        assert seconds < PATIENCE
+        expiration = (datetime.now(UTC) + timedelta(seconds=seconds)).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+        seconds *= 2
+        with suppress(ClientError):
+            parent = add_access_key(url, FIRST, UserName=user, Expiration=expiration)
+            session = _client(url, "sts", parent).get_session_token()["Credentials"]
+    wire = Wire(s.wire.server, Account(session["AccessKeyId"], session["SecretAccessKey"]))
+    end = time.monotonic() + PATIENCE
+    while (reply := wire.ask("GET", s.bucket, x_amz_security_token=session["SessionToken"])).status == 403:
+        assert time.monotonic() < end
+        time.sleep(0.05)
+    return reply
+
+
+row("ExpiredToken", _expired_session)
 
 
 def _half_a_header(s: Scene) -> RawReply:

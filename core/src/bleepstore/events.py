@@ -29,14 +29,16 @@ class Origin:
 
     requester: str
     """Id of the user, or canonical id of the account, that signed the request; ``Anonymous`` without a
-    signature. S3 calls it ``userIdentity.principalId``."""
+    signature. For temporary credentials ``:`` and the name of the session follow. S3 calls it
+    ``userIdentity.principalId``."""
     address: str
     """The IP address of the client."""
     request_id: str
     """``x-amz-request-id`` of the reply."""
     access_key: str | None = None
     """The access key that signed the request; empty without a signature. Recorded only for servers with a
-    target in the format ``minio``, and in a cluster from feature level 11 on."""
+    target in the format ``minio``, and in a cluster from feature level 11 on. For temporary credentials: the
+    key that requested them, ``:`` and the name of the session."""
     user_agent: str = ""
     """Recorded together with ``access_key``."""
 

@@ -7,11 +7,17 @@ import re
 from urllib.parse import unquote, urlsplit
 
 _CUSTOMER_KEY = re.compile(r"""(?i)(encryption-customer-key(?:[:=]|"\s*[,:]\s*"))[^\n&"]*""")
+_TOKEN = re.compile(r"""(?i)(x-amz-security-token(?:[:=]|"\s*[,:]\s*"))[^\n&"]*""")
 
 
 def without_customer_keys(text: str) -> str:
     """Replace the keys of SSE-C in headers, a query or a condition of a form's policy."""
     return _CUSTOMER_KEY.sub(r"\1REDACTED", text)
+
+
+def without_secrets(text: str) -> str:
+    """As :func:`without_customer_keys`, and also replace session tokens. Since API 2.5."""
+    return _TOKEN.sub(r"\1REDACTED", without_customer_keys(text))
 
 
 class Secret:

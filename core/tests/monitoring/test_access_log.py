@@ -5,17 +5,19 @@ import json
 import logging
 from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
 import httpx
 import pytest
-from bleepstore.access import ANONYMOUS, Account, Identity
+from bleepstore.access import ANONYMOUS, Account, Identity, Session
 from bleepstore.app import create_app
 from bleepstore.auth.presign import presign
 from bleepstore.monitoring import reply_batches
 from bleepstore.monitoring.access_log import AccessLog
+from bleepstore.secret import Secret
 from bleepstore.server import logs
 from bleepstore.settings import AuthSettings, MetadataSettings, ServerSettings, Settings
 
@@ -61,6 +63,29 @@ def url(method: str, key: str, endpoint: str = "http://s3") -> str:
     auth = AuthSettings()
     keys = {"access_key": auth.access_key, "secret_key": auth.secret_key}
     return presign(method, "bucket", key, **keys, endpoint=endpoint)
+
+
+@pytest.mark.parametrize("as_json", [False, True])
+def test_each_line_has_the_session_of_its_request(as_json: bool) -> None:
+    parent = Identity(account=Account(id="id", display_name="alice"), access_key="parent")
+    sessions = [
+        replace(parent, session=Session(name=name, access_key="", id="", arn="", issued=0, token=Secret("t")))
+        for name in ("one", "two")
+    ]
+    written: list[str] = []
+    AccessLog(errors_only=False, as_json=as_json, write=written.append)(
+        [
+            (0, "ID", 200, "", "GetObject", "GET", "b", "k", who, "::1", 0, 0, 0.0, True, "")
+            for who in (parent, *sessions, parent)
+        ]
+    )
+    before, one, two, after = written[0].split("\n")
+    field = ', "session": "{}"' if as_json else ' session="{}"'
+    assert before == after
+    assert "session" not in before
+    for line, name in ((one, "one"), (two, "two")):
+        assert line != before == line.replace(field.format(name), "")
+        assert not as_json or json.loads(line)["session"] == name
 
 
 async def test_line_has_user_and_operation_but_no_signature(

@@ -16,7 +16,7 @@ from typing import Any
 
 from bleepstore.auth.strict_json import InvalidJson, read_json
 from bleepstore.errors import S3Error
-from bleepstore.secret import without_customer_keys
+from bleepstore.secret import without_secrets
 from bleepstore.values import dataclass
 
 UNCOVERED = frozenset({"x-amz-signature", "policy", "file", "awsaccesskeyid", "signature"})
@@ -150,8 +150,8 @@ def _expiration(text: Any) -> int:
 
 
 def _invalid(message: str) -> S3Error:
-    return S3Error("InvalidPolicyDocument", f"Invalid Policy: {without_customer_keys(message)}")
+    return S3Error("InvalidPolicyDocument", f"Invalid Policy: {without_secrets(message)}")
 
 
 def _denied(message: str) -> S3Error:
-    return S3Error("AccessDenied", f"Invalid according to Policy: {without_customer_keys(message)}")
+    return S3Error("AccessDenied", f"Invalid according to Policy: {without_secrets(message)}")

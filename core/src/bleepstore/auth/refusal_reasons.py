@@ -58,6 +58,11 @@ def caller_name(identity: Identity) -> str:
     return arn if identity.session is None else f"{arn} (session {identity.session.name})"
 
 
+def session_suffix(identity: Identity) -> str:
+    """``:NAME`` for a session, otherwise empty. In events and access logs it follows the caller."""
+    return "" if identity.session is None else f":{identity.session.name}"
+
+
 def refusal_message(identity: Identity, reason: str) -> str | None:
     """The message of AccessDenied. Only users, and sessions of the first account, may know the reason."""
     account = identity.account

@@ -21,7 +21,7 @@ from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Authenticator, Exchange
 from bleepstore.http.dates import iso_time
 from bleepstore.http.headers import percent_decode
-from bleepstore.secret import without_customer_keys
+from bleepstore.secret import without_secrets
 
 SCHEME = "AWS "
 _OVERRIDES = frozenset(
@@ -114,7 +114,7 @@ class SignatureV2(Authenticator):
         raise S3Error(
             "SignatureDoesNotMatch",
             AWSAccessKeyId=access_key,
-            StringToSign=without_customer_keys(texts[0]),
+            StringToSign=without_secrets(texts[0]),
             SignatureProvided=signature[:256],
         )
 

@@ -26,7 +26,7 @@ from bleepstore.auth.signers import signing_access_key
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.http.mounting import sent_paths
-from bleepstore.secret import without_customer_keys
+from bleepstore.secret import without_secrets
 from bleepstore.values import dataclass
 
 BROWSER_SECRETS = {"cookie": "REDACTED", "proxy-authorization": "REDACTED"}
@@ -118,7 +118,7 @@ def _mismatch(x: Exchange, claim: Claim, headers: Mapping[str, str]) -> S3Error:
     shown = {name: BROWSER_SECRETS.get(name, value) for name, value in headers.items()}
     request = next(_requests(x, claim, canonical_path(next(iter(sent_paths(x)))), shown))
     text = string_to_sign(claim.date, claim.signer.scope, request)
-    request = without_customer_keys(request)
+    request = without_secrets(request)
     return S3Error(
         "SignatureDoesNotMatch",
         AWSAccessKeyId=signing_access_key(claim.signer.identity),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bleepstore.auth.refusal_reasons import session_suffix
 from bleepstore.events import NOTIFICATION, Origin
 from bleepstore.exchange import Exchange
 
@@ -19,7 +20,8 @@ def event_origin(x: Exchange) -> str | None:
 def request_origin(x: Exchange) -> str:
     """The origin for the events of a bucket that sends notifications."""
     who = x.identity.user or x.identity.account
-    requester = "Anonymous" if who is None else who.id
+    session = session_suffix(x.identity)
+    requester = "Anonymous" if who is None else who.id + session
     names_client = any(
         target.format == "minio" for target in x.services.settings.notifications.targets.values()
     )
@@ -27,6 +29,6 @@ def request_origin(x: Exchange) -> str:
         requester=requester,
         address=x.client,
         request_id=x.request_id,
-        access_key=x.identity.access_key if names_client else None,
+        access_key=x.identity.access_key + session if names_client else None,
         user_agent=x.headers.get("user-agent", "")[:MAX_USER_AGENT],
     ).dump()

@@ -15,11 +15,12 @@ from functools import lru_cache
 from urllib.parse import quote
 
 from bleepstore.access import Identity, Scope
+from bleepstore.auth.refusal_reasons import session_suffix
 from bleepstore.errors import CODES
 from bleepstore.exchange import EndedReply, Exchange
+from bleepstore.features.access_log.redacted_urls import redacted_url
 from bleepstore.http.cycle import RequestCycle
 from bleepstore.metadata import BucketRecord
-from bleepstore.secret import without_customer_keys
 
 PRINTABLE = "".join(map(chr, range(0x21, 0x7F)))
 IN_WORD = PRINTABLE.replace('"', "")
@@ -28,8 +29,6 @@ IN_QUOTES = IN_WORD + " "
 _NOT_IN_WORD = re.compile(r"[^!#-~]").search
 _NOT_IN_QUOTES = re.compile(r"[^ !#-~]").search
 _NOT_IN_KEY = re.compile(r"[^/.~\w-]", re.ASCII).search
-SECRETS = re.compile(r"(?i)(?<![^?&])(X-Amz-Signature|X-Amz-Security-Token|Signature)=[^&]*")
-"""Query parameters that are replaced. Otherwise readers of the log could use presigned URLs of others."""
 
 RESOURCES = {
     "logging": "LOGGING_STATUS",
@@ -90,9 +89,8 @@ def _line(
     status, error = outcome or (reply.status, x.error)
     headers = getattr(x, "headers", {})
     cipher, tls = _encryption(x)
-    uri = x.raw_path
-    if x.raw_query:
-        uri += "?" + without_customer_keys(SECRETS.sub(r"\1=REDACTED", x.raw_query))
+    uri = x.raw_path + redacted_url(f"?{x.raw_query}") if x.raw_query else x.raw_path
+    referer = headers.get("referer")  # the links of a presigned page send its URL
     return " ".join(
         (
             _time(x.now // 1000),
@@ -108,7 +106,7 @@ def _line(
             "-" if size is None else str(size),
             str(int(reply.seconds * 1000)),
             "-",  # the turn-around time is not measured
-            _quoted(headers.get("referer", "-")),
+            _quoted(redacted_url(referer) if referer else "-"),
             _quoted(headers.get("user-agent", "-")),
             _word(version or "-"),
             x.host_id,
@@ -150,9 +148,10 @@ def _time(second: int) -> str:
 
 
 def _requester(identity: Identity) -> str:
+    """The user or the account, and the name of its session. The ARN of a session would not name the user."""
     if identity.user is not None:
-        return identity.user.arn
-    return "-" if identity.account is None else identity.account.id
+        return identity.user.arn + session_suffix(identity)
+    return "-" if identity.account is None else identity.account.id + session_suffix(identity)
 
 
 def _operation(x: Exchange, reply: EndedReply) -> str:
