@@ -274,8 +274,11 @@ def _resource_account(access: Access, key: str) -> str:
 
 
 def _token_issue_time(access: Access, _: str) -> str | None:
+    """With milliseconds, so that a session that begins just after a revocation is not revoked."""
     session = access.identity.session
-    return None if session is None else iso_time(session.issued)
+    if session is None:
+        return None
+    return iso_time(session.issued).replace(".000Z", f".{session.issued % 1000:03}Z")
 
 
 def _principal_type(access: Access, _: str) -> str:

@@ -20,6 +20,7 @@ from bleepstore.auth.user_policy import check_user_policy
 from bleepstore.byte_order_marks import without_mark
 from bleepstore.http.dates import iso_time
 from bleepstore.iam.call import Action, Call, Result
+from bleepstore.iam.catalog_policies import adapted
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.iam.managed_policies import policy_with_arn
 
@@ -132,6 +133,7 @@ def _policy(call: Call) -> str:
         raise IamError(
             "MalformedPolicyDocument", "The policy has an escape that is not a character."
         ) from None
+    policy = compact(adapted(read_root(policy.encode())))
     check_user_policy(policy)
     return policy
 
