@@ -34,6 +34,8 @@ TOKEN, QUERY_TOKEN = "x-amz-security-token", "X-Amz-Security-Token"
 """The session token in a header or a form, and in a presigned URL."""
 REGION_LOOKUPS = frozenset({"ListBuckets", "GetBucketLocation"})
 """Operations that clients sign for us-east-1 before they know the region of a bucket."""
+GLOBAL_SERVICES = frozenset({"iam", "sts"})
+"""Services whose signatures may name any region. MinIO's clients sign AssumeRole with an empty one."""
 STREAMING = frozenset(
     {
         "STREAMING-AWS4-HMAC-SHA256-PAYLOAD",
@@ -203,6 +205,7 @@ class SignatureV4(Authenticator):
         if (
             region != expected
             and expected
+            and x.operation.service not in GLOBAL_SERVICES
             and not (region == CLASSIC_REGION and x.operation.name in REGION_LOOKUPS)
         ):
             raise fault(f"the region '{region}' is wrong; expecting '{expected}'", region=expected)
