@@ -12,6 +12,7 @@ import threading
 import uuid
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import closing
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
@@ -20,7 +21,7 @@ import boto3
 import pytest
 from botocore.client import Config
 from certificates import Authority
-from endpoint import NAME, SCRIPTS, TOOLS, Endpoint
+from endpoint import NAME, ROLE, SCRIPTS, TOOLS, Endpoint
 from server_process import FIRST, ServerProcess
 
 PATIENCE = 900.0
@@ -79,18 +80,24 @@ def endpoint(
     assert "Traceback" not in server.log.read_text()
 
 
-@pytest.fixture
-def s3(endpoint: Endpoint) -> Iterator[Any]:
-    """A client of our own, to look at what the client under test has done."""
-    client = boto3.session.Session().client(
-        "s3",
+def _client(service: str, endpoint: Endpoint) -> Any:
+    return boto3.session.Session().client(
+        service,
         endpoint_url=endpoint.url,
         verify=str(endpoint.ca) if endpoint.ca else None,
         region_name=endpoint.region,
         aws_access_key_id=endpoint.access_key,
         aws_secret_access_key=endpoint.secret_key,
-        config=Config(signature_version="s3v4", retries={"total_max_attempts": 1}),
+        config=Config(
+            signature_version="s3v4" if service == "s3" else "v4", retries={"total_max_attempts": 1}
+        ),
     )
+
+
+@pytest.fixture
+def s3(endpoint: Endpoint) -> Iterator[Any]:
+    """A client of our own, to look at what the client under test has done."""
+    client = _client("s3", endpoint)
     yield client
     client.close()
 
@@ -107,6 +114,22 @@ def environment(endpoint: Endpoint, bucket: str, tmp_path: Path) -> dict[str, st
     home = tmp_path / "home"
     home.mkdir()
     return endpoint.environment(home, bucket)
+
+
+@pytest.fixture
+def session_keys(endpoint: Endpoint, environment: dict[str, str]) -> dict[str, str]:
+    """Temporary credentials for the folder ``session/`` of the bucket, for a client that cannot call STS."""
+    with closing(_client("sts", endpoint)) as sts:
+        reply = sts.assume_role(
+            RoleArn=ROLE, RoleSessionName="job", Policy=environment["BLEEPSTORE_TEST_POLICY"]
+        )
+    return {name: reply["Credentials"][name] for name in ("AccessKeyId", "SecretAccessKey", "SessionToken")}
+
+
+@pytest.fixture
+def role_profile(endpoint: Endpoint, environment: dict[str, str]) -> None:
+    """Writes the profile ``job``, with ``role_arn`` and ``source_profile``, for clients of this test."""
+    Path(environment["AWS_CONFIG_FILE"]).write_text(endpoint.role_profiles())
 
 
 @pytest.fixture

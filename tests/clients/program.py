@@ -50,6 +50,8 @@ SDK_OPERATIONS = [
     *("list 1,500 keys", "delete many", "presigned get", "presigned put"),
 ]
 """What the program of every SDK does."""
+SESSION_OPERATIONS = ["session uploads", "session presigns URLs", "session is refused next to its folder"]
+"""What an SDK does with temporary credentials from its provider for AssumeRole."""
 
 
 @dataclass(frozen=True)

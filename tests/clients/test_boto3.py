@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 
+import pytest
 from operations import BUCKET, DOUBLE_SLASH, KEYS, OBJECTS, TREES, all_but
 
 
@@ -16,6 +17,15 @@ def test_boto3(run_script: Callable[..., None]) -> None:
         "remove a bucket",
     ]
     run_script("boto", "boto3_client", operations, "boto3")
+
+
+@pytest.mark.usefixtures("role_profile")
+def test_boto3_with_temporary_credentials(run_script: Callable[..., None]) -> None:
+    operations = [
+        *("assume role", "get session token", "get federation token"),
+        *("session presigns URLs and forms", "profile with a role refreshes"),
+    ]
+    run_script("boto", "boto3_sessions", operations, "boto3")
 
 
 def test_boto3_with_the_crt(run_script: Callable[..., None]) -> None:

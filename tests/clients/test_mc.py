@@ -1,12 +1,13 @@
 """mc, the command line that scripts for MinIO are written with."""
 
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 from endpoint import TOOLS, Endpoint
-from program import LARGE, Tool, make_tree, read_bucket, read_tree
+from program import LARGE, SMALL, Tool, make_tree, read_bucket, read_tree
 
 
 @pytest.fixture
@@ -87,3 +88,23 @@ def test_mc_locks_and_unlocks(
     mc(*everything)
     assert mc("ls", "--versions", target) == ""
     covered("mc", ["mb --with-lock", "retention", "legalhold", "rm --versions --bypass"])
+
+
+def test_mc_works_with_temporary_credentials(
+    mc: Tool,
+    endpoint: Endpoint,
+    session_keys: dict[str, str],
+    s3: Any,
+    bucket: str,
+    covered: Callable[[str, Iterable[str]], None],
+) -> None:
+    """Wire trap 198."""
+    s3.create_bucket(Bucket=bucket)
+    host = endpoint.url.replace("://", f"://{':'.join(session_keys.values())}@")
+    mc = replace(mc, environment={**mc.environment, "MC_HOST_s3": host})
+    (mc.folder / "file").write_bytes(SMALL)
+    mc("cp", "file", f"s3/{bucket}/session/key")
+    assert "key" in mc("ls", f"s3/{bucket}/session/")
+    assert mc.attempt("cp", "file", f"s3/{bucket}/outside").returncode == 1
+    assert read_bucket(s3, bucket) == {"session/key": SMALL}
+    covered("mc", ["temporary credentials"])

@@ -15,3 +15,12 @@ def test_minio_py(run_script: Callable[..., None]) -> None:
         "tags",
     ]
     run_script("arrow", "minio_client", operations, "minio-py")
+
+
+def test_minio_py_with_temporary_credentials(run_script: Callable[..., None]) -> None:
+    """Wire traps 194 and 199."""
+    operations = [
+        *("assume role without a role", "assume role for 7 days", "assume role with a policy"),
+        *("session presigns URLs", "session signs a form", "assume role with a wrong secret"),
+    ]
+    run_script("arrow", "minio_sessions", operations, "minio-py")

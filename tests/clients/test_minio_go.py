@@ -4,10 +4,11 @@ from pathlib import Path
 from typing import Any
 
 from endpoint import TOOLS
-from program import SDK_OPERATIONS, Tool, run_program
+from program import SDK_OPERATIONS, SESSION_OPERATIONS, Tool, run_program
 
 OPERATIONS = [
     *SDK_OPERATIONS,
+    *SESSION_OPERATIONS,
     *("put stream", "conditional put", "compose", "unfinished uploads", "public prefix"),
     *(f"checksum {name}" for name in ("CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256", "of a stream")),
 ]

@@ -8,6 +8,7 @@ from operations import CONDITIONS, DOUBLE_SLASH, METADATA, PRESIGNED, TREES, all
 def test_pyarrow(run_script: Callable[..., None]) -> None:
     operations = [
         *all_but(DOUBLE_SLASH, METADATA, CONDITIONS, PRESIGNED, TREES),
+        "assume role",
         "copy a tree",
         "create and delete folders",
         "delete folder contents",

@@ -49,10 +49,10 @@ def test_users_are_limited_to_a_bucket(
     ]
     assert f"PolicyName: {users[0]}\n" in s3_credentials("list-user-policies", users[0])
 
-    # Key pairs that expire need a role.
+    # For keys that expire, the program first creates a role.
     refused = s3_credentials.attempt("create", bucket, "--duration", "15m")
     assert refused.returncode == 1
-    assert b": This server has no roles and no temporary credentials (AssumeRole): " in refused.stderr
+    assert b": This server has no roles. AssumeRole accepts any RoleArn" in refused.stderr
 
     s3_credentials("delete-user", *users)
     assert not {*users} & {user["UserName"] for user in json.loads(s3_credentials("list-users"))}

@@ -4,10 +4,12 @@ from pathlib import Path
 from typing import Any
 
 from endpoint import TOOLS
-from program import SDK_OPERATIONS, Tool, run_program
+from program import SDK_OPERATIONS, SESSION_OPERATIONS, Tool, run_program
 
 OPERATIONS = [
     *SDK_OPERATIONS,
+    *SESSION_OPERATIONS,
+    "session is refreshed",
     *("put streams", "get large in parallel", "sync both ways", "the older transfer manager"),
     *("copy and move", "conditional put", "presigned put with metadata", "virtual host"),
     *(f"checksum {name}" for name in ("CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256", "SHA512", "MD5")),

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from endpoint import TOOLS, Endpoint
-from program import SDK_OPERATIONS, Tool, run_program
+from program import SDK_OPERATIONS, SESSION_OPERATIONS, Tool, run_program
 
 TRANSFERS = [
     "put large",
@@ -23,6 +23,7 @@ CHECKSUMS = ["CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256", "SHA512", "MD5"]
 OPERATIONS = [
     *(name for name in SDK_OPERATIONS if name != "put large"),
     *("put stream", "conditional put"),
+    *(*SESSION_OPERATIONS, "session uploads by CRT", "session is refreshed"),
     *(name + by for name in TRANSFERS for by in ("", " by CRT")),
     *(f"checksum {name}" for name in (*CHECKSUMS, "XXHASH64", "XXHASH3", "XXHASH128")),
 ]

@@ -3,6 +3,7 @@
 from pathlib import Path
 from typing import Any
 
+import pytest
 from endpoint import TOOLS
 from program import SDK_OPERATIONS, Tool, run_program
 
@@ -14,11 +15,13 @@ OPERATIONS = [
     *("put stream of known length", "put large stream", "put small by lib-storage", "abort an upload"),
     *("get a missing key", "copy and move", "presigned put with metadata", "virtual host"),
     *("conditional put", "conditional get"),
+    *("profile with a role uploads", "profile with a role presigns URLs"),
     *(f"checksum {name}" for name in (*CHECKSUMS, *OTHER_CHECKSUMS)),
     *(f"multipart checksum {name}" for name in CHECKSUMS),
 ]
 
 
+@pytest.mark.usefixtures("role_profile")
 def test_sdk_js(environment: dict[str, str], s3: Any, bucket: str, covered: Any) -> None:
     run_program(
         Tool(["/usr/bin/env", "node", str(SCRIPT)], environment, TOOLS / "js"), s3, bucket, OPERATIONS

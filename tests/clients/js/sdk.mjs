@@ -244,3 +244,20 @@ await doing("virtual host", async () => {
   assertBytes(await found.Body.transformToByteArray(), SMALL);
   byName.destroy();
 });
+
+// The test has written this profile. The SDK calls AssumeRole with the keys of its source profile.
+const session = new S3Client({ profile: "job" });
+
+await doing("profile with a role uploads", async () => {
+  assert.match((await session.config.credentials()).accessKeyId, /^ASIA/);
+  // A stream is sent as aws-chunked.
+  const stream = { Body: Readable.from([SMALL]), ContentLength: SMALL.length };
+  await session.send(new PutObjectCommand({ Bucket, Key: "session/a+b c", ...stream }));
+  stored("session/a+b c", SMALL);
+});
+
+await doing("profile with a role presigns URLs", async () => {
+  const url = await getSignedUrl(session, new GetObjectCommand({ Bucket, Key: "session/a+b c" }));
+  assert.ok(new URL(url).searchParams.has("X-Amz-Security-Token"));
+  assertBytes(Buffer.from(await (await fetch(url)).arrayBuffer()), SMALL);
+});

@@ -1,10 +1,11 @@
 """DuckDB with its httpfs extension: Parquet written and read, with globs and what it reads in ranges."""
 
+import json
 from pathlib import Path
 
 import duckdb
 import duckdb_extension_httpfs
-from exercise import ACCESS_KEY, BUCKET, CA, HOST, REGION, SECRET_KEY, SECURE, doing, finish, same
+from exercise import ACCESS_KEY, BUCKET, CA, HOST, REGION, SECRET_KEY, SECURE, doing, finish, refused, same
 
 database = duckdb.connect()
 (extension,) = Path(duckdb_extension_httpfs.__path__[0]).rglob("httpfs.duckdb_extension")
@@ -12,10 +13,8 @@ database.execute(f"LOAD '{extension}'")
 if CA:
     database.execute(f"SET ca_cert_file = '{CA}'")
 # DuckDB puts buckets into host names unless it is told that the endpoint is an address.
-database.execute(
-    f"CREATE SECRET (TYPE s3, KEY_ID '{ACCESS_KEY}', SECRET '{SECRET_KEY}', REGION '{REGION}', "
-    f"ENDPOINT '{HOST}', URL_STYLE 'path', USE_SSL {str(SECURE).lower()})"
-)
+SERVER = f"TYPE s3, REGION '{REGION}', ENDPOINT '{HOST}', URL_STYLE 'path', USE_SSL {str(SECURE).lower()}"
+database.execute(f"CREATE SECRET ({SERVER}, KEY_ID '{ACCESS_KEY}', SECRET '{SECRET_KEY}')")
 ROWS = "SELECT i AS n, i % 4 AS part, repeat('x', 40) AS text FROM range(100000) t(i)"
 
 
@@ -74,4 +73,21 @@ with doing("read what is missing"):
         same("404" in str(error) or "No files found" in str(error), True)
     else:
         raise AssertionError("a missing file was read")
+
+keys = json.loads((Path.home() / "session.json").read_text())
+database.execute(
+    f"CREATE OR REPLACE SECRET ({SERVER}, KEY_ID '{keys['AccessKeyId']}', "
+    f"SECRET '{keys['SecretAccessKey']}', SESSION_TOKEN '{keys['SessionToken']}')"
+)
+with doing("session writes and reads a table"):
+    database.execute(f"COPY ({ROWS}) TO '{at('session/')}' (FORMAT parquet, PARTITION_BY (part))")
+    same(one(f"SELECT count(*) FROM read_parquet('{at('session/**/*.parquet')}')"), 100_000)
+with doing("session is refused next to its folder"):
+    for query in (
+        f"SELECT * FROM '{at('p/1.parquet')}'",
+        f"SELECT * FROM glob('{at('p/*')}')",
+        f"COPY (SELECT 1) TO '{at('session_new/1.parquet')}'",
+    ):
+        with refused("403"):
+            one(query)
 finish()

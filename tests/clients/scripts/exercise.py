@@ -27,6 +27,9 @@ CA = os.environ.get("BLEEPSTORE_TEST_CA")
 ACCESS_KEY = os.environ["AWS_ACCESS_KEY_ID"]
 SECRET_KEY = os.environ["AWS_SECRET_ACCESS_KEY"]
 REGION = os.environ["AWS_REGION"]
+ROLE = os.environ["BLEEPSTORE_TEST_ROLE"]
+POLICY = os.environ["BLEEPSTORE_TEST_POLICY"]
+"""A session policy that allows only the folder ``session/`` of the bucket."""
 
 MIB = 1024 * 1024
 SMALL = bytes(range(256)) * 4
@@ -77,6 +80,18 @@ def same(found: object, expected: object) -> None:
         raise AssertionError(f"found {found!r:.600}, expected {expected!r:.600}")
 
 
+@contextmanager
+def refused(cause: str) -> Iterator[None]:
+    """The block must raise an error with this text."""
+    try:
+        yield
+    except Exception as error:
+        if cause not in str(error):
+            raise
+    else:
+        raise AssertionError(f"not refused with {cause}")
+
+
 def in_parallel(call: Any, arguments: list[Any]) -> list[Any]:
     """Call it with each, eight at a time."""
     with ThreadPoolExecutor(8) as pool:
@@ -86,10 +101,23 @@ def in_parallel(call: Any, arguments: list[Any]) -> list[Any]:
 def fetch(url: str, body: bytes | None = None, **headers: str) -> bytes:
     """GET, or PUT a body, with the standard library: what a presigned URL is given to."""
     method = "GET" if body is None else "PUT"
-    request = urllib.request.Request(url, data=body, method=method, headers=headers)
+    return _send(urllib.request.Request(url, data=body, method=method, headers=headers), 200)
+
+
+def post_form(fields: dict[str, str], body: bytes) -> None:
+    """Upload a file to the bucket as a browser does."""
+    boundary = "boundary-of-the-form"
+    head = f"--{boundary}\r\nContent-Disposition: form-data; name="
+    form = "".join(f'{head}"{name}"\r\n\r\n{value}\r\n' for name, value in fields.items())
+    data = f'{form}{head}"file"; filename="file"\r\n\r\n'.encode() + body + f"\r\n--{boundary}--\r\n".encode()
+    headers = {"Content-Type": f"multipart/form-data; boundary={boundary}"}
+    _send(urllib.request.Request(f"{URL}/{BUCKET}", data=data, headers=headers), 204)
+
+
+def _send(request: urllib.request.Request, status: int) -> bytes:
     context = ssl.create_default_context(cafile=CA) if CA else None
     with urllib.request.urlopen(request, context=context) as reply:
-        assert reply.status == 200
+        assert reply.status == status
         return reply.read()
 
 

@@ -3,7 +3,7 @@
 import pyarrow as pa
 import pyarrow.dataset
 import pyarrow.parquet
-from exercise import BUCKET, CA, URL, doing, exercise, finish, same
+from exercise import BUCKET, CA, ROLE, SMALL, URL, doing, exercise, finish, same, stored
 from pyarrow import fs
 
 options = {"tls_ca_file_path": CA} if CA else {}
@@ -93,4 +93,10 @@ with doing("delete folder contents"):
 with doing("remove a bucket"):
     s3.create_dir(f"{BUCKET}-2")
     s3.delete_dir(f"{BUCKET}-2")
+with doing("assume role"):
+    # The client for STS reads AWS_ENDPOINT_URL, and not `endpoint_override`.
+    session = fs.S3FileSystem(endpoint_override=URL, role_arn=ROLE, session_name="job", **options)
+    with session.open_output_stream(at("by role")) as stream:
+        stream.write(SMALL)
+    stored("by role", SMALL)
 finish()

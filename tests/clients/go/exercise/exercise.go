@@ -18,6 +18,9 @@ const MiB = 1024 * 1024
 var (
 	URL    = os.Getenv("BLEEPSTORE_TEST_URL")
 	Bucket = os.Getenv("BLEEPSTORE_TEST_BUCKET")
+	Role   = os.Getenv("BLEEPSTORE_TEST_ROLE")
+	// Policy is a session policy that allows only the folder session/ of the bucket.
+	Policy = os.Getenv("BLEEPSTORE_TEST_POLICY")
 	Small  = small()
 	Large  = large()
 	// AwkwardKeys are what clients and servers are known to quote differently.

@@ -69,6 +69,7 @@ func main() {
 	}
 	many()
 	presigned()
+	sessions()
 	Doing("public prefix", func() {
 		// As `mc anonymous set download` writes it: every statement with an empty Sid.
 		statement := `{"Action":["%s"],"Effect":"Allow","Principal":{"AWS":["*"]},"Resource":["arn:aws:s3:::%s"],"Sid":""}`

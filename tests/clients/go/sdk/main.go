@@ -110,6 +110,7 @@ func main() {
 	presigned()
 	checksums()
 	virtualHost(settings)
+	sessions(settings)
 	Finish()
 }
 

@@ -11,6 +11,9 @@ import java.util.concurrent.Callable;
 final class Exercise {
     static final String URL = System.getenv("BLEEPSTORE_TEST_URL");
     static final String BUCKET = System.getenv("BLEEPSTORE_TEST_BUCKET");
+    static final String ROLE = System.getenv("BLEEPSTORE_TEST_ROLE");
+    /** A session policy that allows only the folder session/ of the bucket. */
+    static final String POLICY = System.getenv("BLEEPSTORE_TEST_POLICY");
     static final byte[] SMALL = small();
     static final byte[] LARGE = large();
     static final List<String> AWKWARD_KEYS = List.of(

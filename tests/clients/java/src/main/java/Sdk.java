@@ -67,6 +67,7 @@ final class Sdk {
         }
         many();
         presigned();
+        new Sessions().exercise();
         for (ChecksumAlgorithm algorithm : ChecksumAlgorithm.knownValues()) {
             if (algorithm == ChecksumAlgorithm.MD5) {
                 checksumGiven();
@@ -250,7 +251,7 @@ final class Sdk {
         });
     }
 
-    private static byte[] send(URL url, String method, Map<String, List<String>> headers, byte[] body) throws Exception {
+    static byte[] send(URL url, String method, Map<String, List<String>> headers, byte[] body) throws Exception {
         HttpURLConnection connection = (HttpURLConnection) url.openConnection();
         connection.setRequestMethod(method);
         headers.forEach((name, values) -> {
