@@ -171,6 +171,8 @@ def _is_iam_document(row: Row) -> bool:
     record = kind.load(row["body"])
     for text in [record.text] if isinstance(record, PolicyRecord) else record.policies.values():  # type: ignore[attr-defined]
         json.loads(text)
+    for key in record.keys if isinstance(record, UserRecord) else ():
+        json.loads(key.policy or "{}")
     return bool(kind.document(record.name) == row["name"])
 
 

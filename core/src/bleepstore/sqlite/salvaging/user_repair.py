@@ -44,6 +44,8 @@ def _turn_off_keys(rows: Import, name: str, user: UserRecord) -> None:
     active = [key for key in user.keys if key.active]
     for key in active:
         key.active = False
+        # Another seq ends the sessions of the key, as UpdateAccessKey does.
+        rows.database.execute("UPDATE iam SET seq = 1 WHERE name = ?", (key_document(key.id),))
         text = f"the access key {key.id} of the user {user.name} is inactive: check the user's policies first"
         rows.report(Finding(CHANGED, text))
     rows.database.execute("UPDATE iam SET body = ? WHERE name = ?", (user.dump(), name))
