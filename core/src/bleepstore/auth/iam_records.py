@@ -20,6 +20,7 @@ Authority: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_iam-quotas
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import AsyncIterator
 from dataclasses import asdict, field
 from typing import Any, ClassVar, Self, TypeVar
@@ -31,6 +32,8 @@ from bleepstore.values import dataclass
 BOUNDARY = "boundary:"
 _NEWER_KEY_FIELDS = ("sealed", "expires", "policy")
 """They are stored only if they are set, because older releases fail on unknown fields."""
+_OLDER_ACCESS_KEY = re.compile(r"[A-Za-z0-9_+=,.@-]+")
+"""Older releases cannot disable or delete other access keys."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -51,8 +54,9 @@ class KeyRecord:
 
     @property
     def needs_key_level(self) -> bool:
-        """Whether older releases cannot read this key."""
-        return any(getattr(self, name) for name in _NEWER_KEY_FIELDS)
+        """Whether older releases cannot read or manage this key."""
+        has_newer_field = any(getattr(self, name) for name in _NEWER_KEY_FIELDS)
+        return has_newer_field or not _OLDER_ACCESS_KEY.fullmatch(self.id)
 
 
 @dataclass(slots=True, kw_only=True)
