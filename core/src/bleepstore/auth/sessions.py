@@ -38,7 +38,7 @@ async def find_session(
         parent = await find_permanent_key(x, accounts, sealed.parent, scheme)
     except S3Error:
         error = S3Error("InvalidAccessKeyId", AWSAccessKeyId=access_key)
-        error.add_note("the access key that requested the session was disabled or deleted")
+        error.add_note("the parent of the session was disabled or deleted, or auth.key_file lacks its key")
         raise error from None
     opened = sealed.open(sealing_key(parent.secret, metadata.store_id, parent.seq))
     if opened is None:
