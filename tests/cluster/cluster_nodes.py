@@ -250,6 +250,7 @@ def running(
     network: Network | None,
     *,
     count: int = 3,
+    workers: int = 1,
     planted: str = "",
     own_disks: bool = False,
     environ: Mapping[str, str] | None = None,
@@ -260,8 +261,8 @@ def running(
     """Started nodes of one new store, which end with the block.
 
     ``planted``: a name of ``planted_faults.FAULTS``. ``own_disks``: each node has a disk that can be full.
-    ``environ``, ``prelude`` and ``settings`` are of all nodes. ``codes``: the first nodes run these earlier
-    releases (``release_code.environment_of``).
+    ``workers``, ``environ``, ``prelude`` and ``settings`` are of all nodes. ``codes``: the first nodes run
+    these earlier releases (``release_code.environment_of``).
     """
     if network is None:
         loopback = f"127.{random.randint(1, 250)}.{random.randint(0, 250)}"
@@ -281,6 +282,7 @@ def running(
     try:
         for node in nodes:
             node.prelude += prelude
+            node.workers = workers
             node.launch()
         for node in nodes:
             node.wait_until_ready()

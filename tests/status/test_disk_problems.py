@@ -9,6 +9,16 @@ from bleepstore.sqlite.disk_problems import disk_problems
 from bleepstore.sqlite.disk_reserve import nearly_full_below
 from botocore.exceptions import ClientError
 from encrypting_server import MIB, EncryptingServer, content
+from kinds_of_keys import (
+    NARROWED,
+    READ_OPEN,
+    UNKNOWN_KEY,
+    create_keys,
+    create_objects,
+    reads,
+    set_status,
+)
+from query_calls import outcome, request_session
 from status_client import problems, wait_until_mended
 
 GIB, TIB = 1024**3, 1024**4
@@ -68,6 +78,22 @@ def test_disks_of_metadata_and_objects_are_checked_separately(tmp_path):
         assert listed("data/objects", MIB) == ["disk-full:objects"]
         assert listed("data/objects", 20 * GIB) == []
         assert listed("data", 4 * GIB) == ["disk-nearly-full:metadata"]
+    finally:
+        server.kill()
+
+
+def test_sessions_are_issued_and_keys_are_disabled_on_a_full_disk(tmp_path):
+    server = EncryptingServer(tmp_path)
+    server.prelude = REPORTED_SPACE
+    try:
+        create_objects(server.start().url)
+        chosen = create_keys(server.url)["chosen"]
+        (tmp_path / "data" / "free").write_text("0")
+        assert outcome(server.restart().s3.put_object, Bucket="lake", Key="new") == "507 InsufficientStorage"
+        session = request_session(server.url, chosen, READ_OPEN)
+        assert reads(server.url, session) == NARROWED
+        set_status(server.url, chosen, "Inactive")
+        assert reads(server.url, chosen) == reads(server.url, session) == UNKNOWN_KEY
     finally:
         server.kill()
 

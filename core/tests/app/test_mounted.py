@@ -121,6 +121,20 @@ def test_services_beside_s3(endpoint, s3):
     assert httpx.get(endpoint.removesuffix("s3")).text == "page"
 
 
+@pytest.mark.parametrize("signature", VERSIONS)
+def test_session_signs_requests_urls_and_forms(endpoint, s3, signature):
+    keys = client(endpoint, "sts").get_session_token()["Credentials"]
+    session = boto3.session.Session(
+        keys["AccessKeyId"], keys["SecretAccessKey"], keys["SessionToken"], region_name="us-east-1"
+    )
+    signing = session.client("s3", endpoint_url=endpoint, config=Config(signature_version=signature))
+    target = {"Bucket": "photos", "Key": f"by-session-{signature}"}
+    form = signing.generate_presigned_post(**target)
+    assert httpx.post(form["url"], data=form["fields"], files={"file": b"4"}).status_code == 204
+    assert httpx.get(signing.generate_presigned_url("get_object", target)).content == b"4"
+    assert session.client("s3", endpoint_url=endpoint).get_object(**target)["Body"].read() == b"4"
+
+
 def test_store_without_lifespan_starts_at_its_first_request_and_stops_with_the_server(tmp_path, caplog):
     for expected in ([], ["photos"]):  # the second server finds no lock of the first
         with served(below_s3(store_in(tmp_path))) as address:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bleepstore.metadata import Reason
 from bleepstore.metadata import commands as c
+from bleepstore.metadata.commands.store_commands import KEY_LEVEL_DOCUMENT
 from bleepstore.testing.metadata.kit_store import KitBase, Store, refused
 
 
@@ -47,6 +48,23 @@ class IamTests(KitBase):
         assert ([found[0] for found in page.entries], page.truncated) == (["user/a", "user/b"], True)
         page = await store.engine.iam_documents("user/", after="user/b", limit=2)
         assert ([found[0] for found in page.entries], page.truncated) == (["user/c"], False)
+
+    async def test_seq_of_iam_document_changes_only_when_it_is_written(self, store: Store) -> None:
+        """Also if the body stays the same. The sessions of an access key are valid for one seq."""
+        if store.engine.iam_seq is None:
+            return
+
+        async def seq_after(documents: dict[str, bytes | None]) -> int:
+            await store.apply(c.PutIamDocuments, documents=documents, unchanged={})
+            document = await store.engine.iam_document("key/a")
+            return 0 if document is None else document.seq
+
+        first = await seq_after({"key/a": b"anna"})
+        await store.reopen()
+        assert await seq_after({"user/anna": b"{}", KEY_LEVEL_DOCUMENT: b""}) == first
+        second = await seq_after({"key/a": b"anna"})
+        assert await seq_after({"key/a": None}) == 0
+        assert len({0, first, second, await seq_after({"key/a": b"anna"})}) == 4
 
     async def test_iam_seq_changes_with_each_change_of_a_document(self, store: Store) -> None:
         """It tells processes when to clear their caches of users."""

@@ -1,0 +1,39 @@
+"""Replication to another BleepStore, with the keys of a session."""
+
+import pytest
+from encrypting_server import wait_for
+from iam_policies import allow
+from kinds_of_keys import create_user, files_with, set_status
+from query_calls import request_session
+from replicating_server import exact_histories, put_rules, rule, status, target, versioned_bucket
+from status_client import call
+
+
+@pytest.mark.parametrize("statuses", [["Inactive"], ["Inactive", "Active"]], ids=" and ".join)
+def test_versions_fail_after_the_end_of_the_session_and_are_sent_with_a_new_one(server, start, statuses):
+    bucket, user = versioned_bucket(server.s3), create_user(server.url)
+
+    def new_target():
+        session = request_session(server.url, user, allow("s3:*", bucket, f"{bucket}/*"))
+        return target(server.url, bucket, session, session_token=session.token)
+
+    first = new_target()
+    source = start({"copy": first}, retry_interval="100ms")
+    put_rules(source.s3, versioned_bucket(source.s3, bucket), rule("copy"))
+    source.s3.put_object(Bucket=bucket, Key="a", Body=bytes(100_000), Tagging="team=data")
+    source.upload(bucket, "parts", [b"part"])
+    source.s3.delete_object(Bucket=bucket, Key="a")
+    source.wait_until_sent(bucket)
+    assert exact_histories(server.s3, bucket) == exact_histories(source.s3, bucket)
+
+    for key_status in statuses:
+        set_status(server.url, user, key_status)
+    source.s3.put_object(Bucket=bucket, Key="later", Body=b"1")
+    code = "InvalidToken" if "Active" in statuses else "InvalidAccessKeyId"
+    wait_for(lambda: status(source.s3, bucket, "later") == "FAILED")
+    wait_for(lambda: code in str(call(source, "GET", "buckets", bucket, "replication")))
+    assert [path.name for path in files_with(source.directory, first["session_token"])] == ["bleepstore.yaml"]
+
+    set_status(server.url, user, "Active")
+    source.set_targets(copy=new_target()).wait_until_sent(bucket)
+    assert exact_histories(server.s3, bucket) == exact_histories(source.s3, bucket)
