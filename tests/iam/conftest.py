@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import io
 import uuid
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import boto3
 import pytest
+from bleepstore.cli.main import main
 from botocore.config import Config
 from iam_policies import policy
 from query_calls import KeyPair
@@ -106,3 +108,25 @@ def new_session(connect: Connect) -> Callable[..., KeyPair]:
         return KeyPair(user, keys["AccessKeyId"], keys["SecretAccessKey"], keys["SessionToken"])
 
     return new_session
+
+
+@pytest.fixture
+def run(
+    server: ServerProcess, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> Callable[..., tuple[int, str, str]]:
+    """``run(*ARGUMENTS, stdin=b"")``: exit code, standard output, standard error of ``bleepstore user``."""
+    monkeypatch.setenv("BLEEPSTORE_CONFIG", str(server.directory / "bleepstore.yaml"))
+    monkeypatch.setenv("AWS_ENDPOINT_URL", server.url)
+    for variable in ("AWS_ACCESS_KEY_ID", "AWS_SESSION_TOKEN"):
+        monkeypatch.delenv(variable, raising=False)
+
+    def run(*arguments: str, stdin: bytes = b"", command: str = "user") -> tuple[int, str, str]:
+        monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(stdin)))
+        try:
+            code = main((command, *arguments))
+        except SystemExit as error:
+            code = int(error.code or 0)
+        captured = capsys.readouterr()
+        return code, captured.out, captured.err
+
+    return run

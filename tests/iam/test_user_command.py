@@ -3,30 +3,10 @@
 import json
 
 import pytest
-from bleepstore.cli.main import main
 from expectations import refused
 from faulty_http import closed_port
 from iam_policies import allow, policy
-from server_process import Account
-
-
-@pytest.fixture
-def run(server, capsys, monkeypatch):
-    """``run(*ARGUMENTS)``: exit code, standard output, standard error of ``bleepstore user``."""
-    monkeypatch.setenv("BLEEPSTORE_CONFIG", str(server.directory / "bleepstore.yaml"))
-    monkeypatch.setenv("AWS_ENDPOINT_URL", server.url)
-
-    def run(*arguments: str) -> tuple[int, str, str]:
-        code = main(("user", *arguments))
-        captured = capsys.readouterr()
-        return code, captured.out, captured.err
-
-    return run
-
-
-def pair_in(output: str) -> Account:
-    values = dict(line.removeprefix("export ").split("=", 1) for line in output.splitlines())
-    return Account(values["AWS_ACCESS_KEY_ID"], values["AWS_SECRET_ACCESS_KEY"])
+from printed_keys import pair_in
 
 
 def test_added_user_has_rights_only_in_the_named_buckets(run, s3, connect, bucket, name):

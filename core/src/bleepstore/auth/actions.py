@@ -16,6 +16,9 @@ POLICY_ACTIONS = frozenset({"s3:GetBucketPolicy", "s3:PutBucketPolicy", "s3:Dele
 could otherwise not repair a wrong policy."""
 ARN = "arn:aws:s3:::"
 """Prefix of a bucket's name in the ARN of a resource."""
+NO_LISTING = "none"
+"""``s3:max-keys`` when a client only asks whether a bucket or a key exists. No listing can have this value,
+so a policy can allow ``s3:ListBucket`` for it without showing keys. An extension of BleepStore."""
 _NAMES = """
 AbortMultipartUpload BypassGovernanceRetention CreateBucketMetadataTableConfiguration CreateSession
 DeleteBucket DeleteBucketMetadataTableConfiguration DeleteBucketPolicy DeleteBucketWebsite DeleteObject

@@ -17,7 +17,7 @@ from hashlib import sha256
 from typing import Any
 from urllib.parse import quote, unquote
 
-from bleepstore.auth.actions import ARN
+from bleepstore.auth.actions import ARN, NO_LISTING
 
 MANAGED_ARN = "arn:aws:iam::aws:policy/"
 _READ = ("s3:Get*", "s3:List*")
@@ -67,7 +67,8 @@ def statements(rights: str, place: str = "") -> list[dict[str, Any]]:
     bucket, folder = bucket_and_folder(place)
     if not folder:
         return [statement(rights, [bucket])]
-    keys = re.sub(r"[*?$]", r"${\g<0>}", folder) + "*"
+    name = re.sub(r"[*?$]", r"${\g<0>}", folder.removesuffix("/"))
+    keys = f"{name}/*"
     on_bucket = {"Effect": "Allow", "Resource": ARN + bucket}
     allowed: list[dict[str, Any]] = [
         # Actions on the bucket do not match this resource, even if the rights include them.
@@ -75,9 +76,12 @@ def statements(rights: str, place: str = "") -> list[dict[str, Any]]:
         {**on_bucket, "Action": "s3:GetBucketLocation"},
     ]
     if rights != "write-only":
-        allowed.append(
-            {**on_bucket, "Action": list(_LISTINGS), "Condition": {"StringLike": {"s3:prefix": keys}}}
-        )
+        # PyArrow first sends HeadBucket, and HeadObject for the name of the folder without its slash.
+        exists = {"StringEquals": {"s3:max-keys": NO_LISTING}, "StringLikeIfExists": {"s3:prefix": name}}
+        allowed += [
+            {**on_bucket, "Action": list(_LISTINGS), "Condition": {"StringLike": {"s3:prefix": keys}}},
+            {**on_bucket, "Action": "s3:ListBucket", "Condition": exists},
+        ]
     return allowed
 
 

@@ -16,6 +16,7 @@ from bleepstore.auth.regions import default_region
 from bleepstore.config.console_address import console_address
 from bleepstore.config.data_directory import in_directory, locate
 from bleepstore.config.loader import Choices, Configuration, disabled_plugins, find_file, load
+from bleepstore.secret import Secret
 from bleepstore.settings import DEFAULT_ACCESS_KEY, DEFAULT_SECRET_KEY, ConfigError, ServerSettings, Settings
 from bleepstore.terminal import CommandFailed, print_error
 
@@ -24,7 +25,6 @@ if TYPE_CHECKING:
 
     from bleepstore.client.blocking import BlockingClient
     from bleepstore.client.signed_client import Client
-    from bleepstore.secret import Secret
 
 
 def add_config_option(parser: ArgumentParser) -> None:
@@ -70,8 +70,18 @@ def signing_settings(options: Namespace) -> Settings:
     return settings
 
 
-def _server(options: Namespace) -> tuple[str, str, Secret, str, SSLContext | None]:
-    """Address, keys of the first account, region and TLS context for a running server."""
+def session_token(settings: Settings) -> Secret | None:
+    """The token of the shell, if the command signs with the temporary keys to which it belongs."""
+    token, access_key = os.environ.get("AWS_SESSION_TOKEN", "").strip(), settings.auth.access_key
+    if not token or os.environ.get("AWS_ACCESS_KEY_ID", access_key) != access_key:
+        return None
+    from bleepstore.auth.session_tokens import PREFIX
+
+    return Secret(token) if access_key.startswith(PREFIX) else None
+
+
+def _server(options: Namespace) -> tuple[str, str, Secret, str, SSLContext | None, Secret | None]:
+    """Address, keys, region, TLS context and session token for a running server."""
     from bleepstore.http.outgoing_tls import tls_context
 
     settings = signing_settings(options)
@@ -79,16 +89,17 @@ def _server(options: Namespace) -> tuple[str, str, Secret, str, SSLContext | Non
     # The configured certificate is for the public name of the server. A local address does not match it.
     own = settings.server.tls.certificate if address == local_endpoint(settings.server) else None
     tls = tls_context(own) if address.startswith("https:") else None
-    return address, auth.access_key, auth.secret_key, default_region(settings), tls
+    return address, auth.access_key, auth.secret_key, default_region(settings), tls, session_token(settings)
 
 
 def s3_client(options: Namespace, *, max_idle: int = 16) -> Client:
     """An asynchronous client of a running server. Raises CommandFailed."""
     from bleepstore.client import Client, ClientError, HttpTransport
 
-    address, access_key, secret_key, region, tls = _server(options)
+    address, access_key, secret_key, region, tls, token = _server(options)
     try:
-        return Client(HttpTransport(address, tls, max_idle=max_idle), access_key, secret_key, region)
+        transport = HttpTransport(address, tls, max_idle=max_idle)
+        return Client(transport, access_key, secret_key, region, session_token=token)
     except ClientError as error:
         raise CommandFailed(error.message) from error
 

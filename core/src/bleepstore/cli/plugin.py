@@ -14,7 +14,7 @@ COMMANDS = (
         "bleepstore.cli.admin.status_command",
     ),
     ("health", "check whether a server is ready (exit code 0) or not (1)", "bleepstore.cli.health"),
-    ("user", "create, list and delete users of a running server and their keys", "bleepstore.cli.user"),
+    ("user", "manage users of a running server and their keys, or get temporary keys", "bleepstore.cli.user"),
     ("find", "find objects by a part of their keys, or the newest or biggest ones", "bleepstore.cli.find"),
     ("sql", "query a CSV, JSON or Parquet object with SQL", "bleepstore.cli.sql_command"),
     ("mv", "rename an object, or all objects with a prefix", "bleepstore.cli.mv"),

@@ -6,7 +6,7 @@ from argparse import ArgumentParser, Namespace
 
 from bleepstore.auth.presign import presign
 from bleepstore.auth.regions import default_region
-from bleepstore.cli.options import add_server_options, server_address, signing_settings
+from bleepstore.cli.options import add_server_options, server_address, session_token, signing_settings
 from bleepstore.terminal import DONE, CommandFailed, print_result
 
 
@@ -29,6 +29,7 @@ def run(options: Namespace) -> int:
     bucket, _, key = name.removeprefix("s3://").partition("/")
     if not name.startswith("s3://") or not bucket or not key:
         raise CommandFailed(f"{name}: expected s3://BUCKET/KEY")
+    token = session_token(settings)
     try:
         url = presign(
             options.method.upper(),
@@ -39,6 +40,7 @@ def run(options: Namespace) -> int:
             endpoint=server_address(options, settings),
             region=default_region(settings),
             expires=options.expires,
+            query=None if token is None else {"X-Amz-Security-Token": token.reveal()},
         )
     except ValueError as error:
         raise CommandFailed(str(error)) from error

@@ -37,14 +37,20 @@ class BlockingClient:
     """
 
     def __init__(
-        self, endpoint: str, access_key: str, secret_key: Secret, region: str, tls: SSLContext | None = None
+        self,
+        endpoint: str,
+        access_key: str,
+        secret_key: Secret,
+        region: str,
+        tls: SSLContext | None = None,
+        session_token: Secret | None = None,
     ) -> None:
         self.endpoint = endpoint
         try:
             self._transport = HttpTransport(endpoint, tls, repeats_writes=False, timeout=TIMEOUT)
         except ClientError as error:
             raise CommandFailed(f"{endpoint!r} is not an http:// or https:// address") from error
-        self.client = Client(self._transport, access_key, secret_key, region)
+        self.client = Client(self._transport, access_key, secret_key, region, session_token=session_token)
         self._loop = asyncio.new_event_loop()
         self._thread = Thread(target=self._run_loop, name="bleepstore-client", daemon=True)
         self._thread.start()
@@ -103,6 +109,10 @@ class BlockingClient:
     def iam(self, action: str, **parameters: str) -> Element:
         """See :meth:`Client.iam`."""
         return self._result(self.client.iam(action, **parameters), "XML")
+
+    def sts(self, action: str, **parameters: str) -> Element:
+        """See :meth:`Client.sts`."""
+        return self._result(self.client.sts(action, **parameters), "XML")
 
     def iam_members(self, action: str, element: str, **parameters: str) -> list[Element]:
         """See :meth:`Client.iam_members`."""

@@ -46,8 +46,13 @@ class Client(S3Calls):
         region: str = "us-east-1",
         *,
         user_agent: str = "",
+        session_token: Secret | None = None,
     ) -> None:
-        """``user_agent``: the header User-Agent of all requests, for logs of the server."""
+        """``user_agent``: the header User-Agent of all requests, for logs of the server.
+
+        ``session_token``: the token of temporary keys. Since API 2.5.
+        """
+        self._session_token = session_token
         self.transport = transport
         self.access_key = access_key
         self._secret_key = secret_key
@@ -193,6 +198,8 @@ class Client(S3Calls):
         """
         from bleepstore.auth.presign import presign
 
+        if self._session_token is not None:
+            query = {**(query or {}), "X-Amz-Security-Token": self._session_token.reveal()}
         try:
             return presign(
                 method,
@@ -242,6 +249,8 @@ class Client(S3Calls):
             raise ClientError(411, "MissingContentLength", "A body that is a stream needs a length.")
         else:
             body, payload = _exactly(body, length), UNSIGNED
+        if self._session_token is not None:
+            headers = {**(headers or {}), "x-amz-security-token": self._session_token.reveal()}
         signed = signed_headers(
             method,
             target,

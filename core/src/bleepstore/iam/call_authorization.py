@@ -23,13 +23,10 @@ from bleepstore.iam import (
     unsupported_actions,
 )
 from bleepstore.iam.call import Call
+from bleepstore.iam.fixed_rules import ALSO_NEEDS, READS
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.iam.iam_tags import requested_tags
 
-READS = ("Get", "List", "Simulate", "GenerateCredentialReport")
-"""The beginnings of the names of all actions of IAM that change nothing."""
-ALSO_NEEDS = {"AddAccessKey": "iam:CreateAccessKey"}
-"""A second permission for actions that AWS does not have, so that a deny of AWS's action applies."""
 ON_CALLER = frozenset(
     {"GetUser", "GetLoginProfile", "DeleteLoginProfile", *unsupported_actions.USER_LISTS}
     | {"CreateAccessKey", "AddAccessKey", "ListAccessKeys", "UpdateAccessKey", "DeleteAccessKey"}

@@ -11,7 +11,6 @@ from dataclasses import replace
 from typing import Any
 
 from bleepstore.access import (
-    ANONYMOUS,
     AclRight,
     Authentication,
     Decision,
@@ -29,7 +28,9 @@ from bleepstore.byte_order_marks import without_mark
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange, Load, Operation
 from bleepstore.iam.call import Action, Call, Result
+from bleepstore.iam.fixed_rules import ALSO_NEEDS, fixed_refusal
 from bleepstore.iam.iam_errors import IamError
+from bleepstore.iam.simulated_callers import SimulatedCaller, simulated_caller
 from bleepstore.metadata.version_ids import NULL_VERSION
 from bleepstore.turns import next_turn
 
@@ -39,25 +40,26 @@ MAX_VALUE = 2048
 """Maximum length of a parameter that is not a policy. AWS has this limit for ARNs."""
 MAX_POLICIES = 64 * 1024
 """Maximum length of the given policies together. They are read and compared without a pause."""
-ANONYMOUS_SOURCE = "anonymous"
-"""``PolicySourceArn`` for anonymous requests."""
 _DECISIONS = {
     Decision.ALLOW: "allowed",
     Decision.DENY: "explicitDeny",
     Decision.ABSTAIN: "implicitDeny",
 }
 _BYPASS = "s3:BypassGovernanceRetention"
+_NEW_SESSIONS = ("assumerole", "getsessiontoken", "getfederationtoken")
+_ALSO_NEEDS = {name.lower(): action for name, action in ALSO_NEEDS.items()}
 _WITHOUT_VERSION = {of_version: action for action, of_version in OF_VERSIONS.items()}
 
 
 async def simulate_principal_policy(call: Call) -> Result:
     """SimulatePrincipalPolicy. The call may add policies, and replace the permissions boundary."""
-    identity = await _identity(call, call.parameters.get("PolicySourceArn", ""))
+    caller = await simulated_caller(call)
+    identity = caller.identity
     if identity.user is not None:
         policies, boundary = _given(call)
         user = replace(identity.user, policies=(*identity.user.policies, *policies))
         identity = replace(identity, user=user if boundary is None else replace(user, boundary=boundary))
-    return await _results(call, identity, whole=True)
+    return await _results(call, caller._replace(identity=identity), whole=True)
 
 
 async def simulate_custom_policy(call: Call) -> Result:
@@ -68,7 +70,7 @@ async def simulate_custom_policy(call: Call) -> Result:
     arn = call.parameters.get("CallerArn", f"arn:aws:iam::{call.account.number}:user/simulated")
     name = arn.rpartition("/")[2]
     user = User(name=name, id=name, arn=arn, policies=policies, boundary=boundary)
-    return await _results(call, Identity(account=call.account, user=user), whole=False)
+    return await _results(call, SimulatedCaller(Identity(account=call.account, user=user)), whole=False)
 
 
 def _given(call: Call) -> tuple[tuple[PolicyText, ...], PolicyText | None]:
@@ -95,7 +97,7 @@ def _given(call: Call) -> tuple[tuple[PolicyText, ...], PolicyText | None]:
     return tuple(policies), boundaries[0] if boundaries else None
 
 
-async def _results(call: Call, identity: Identity, *, whole: bool) -> Result:
+async def _results(call: Call, caller: SimulatedCaller, *, whole: bool) -> Result:
     """The reply for all actions and resources. ``whole``: decide about S3 in the same way as for requests."""
     for name, value in call.parameters.items():
         if len(value) > MAX_VALUE and name.startswith(("ActionNames", "ResourceArns", "ContextEntries")):
@@ -108,8 +110,10 @@ async def _results(call: Call, identity: Identity, *, whole: bool) -> Result:
     for action in actions:
         for resource in resources:
             await next_turn()  # long policies take milliseconds: let other requests run
-            evaluate = _request if whole and resource.startswith(ARN) else _policies_alone
-            decision, rule = await evaluate(call, identity, action, resource, facts)
+            if whole:
+                decision, rule = await _as_request(call, caller, action, resource, facts)
+            else:
+                decision, rule = await _policies_alone(call, caller.identity, action, resource, facts)
             results.append(
                 {
                     "EvalActionName": action,
@@ -119,7 +123,7 @@ async def _results(call: Call, identity: Identity, *, whole: bool) -> Result:
                     "MissingContextValues": [],
                 }
             )
-    return {"EvaluationResults": results, "IsTruncated": False}
+    return {"EvaluationResults": results, "IsTruncated": False, "Caller": caller.description}
 
 
 def _facts(call: Call) -> dict[str, Any]:
@@ -132,19 +136,29 @@ def _facts(call: Call) -> dict[str, Any]:
     return facts
 
 
-async def _identity(call: Call, arn: str) -> Identity:
-    """The user or account with an ARN. Raises IamError NoSuchEntity."""
-    if arn == ANONYMOUS_SOURCE:
-        return ANONYMOUS
-    accounts, users = call.x.services.accounts, call.x.services.users
-    number, _, name = arn.removeprefix("arn:aws:iam::").partition(":")
-    if name == "root" and (account := accounts.by_number(number)) is not None:
-        return Identity(account=account)
-    assert users is not None
-    user = await users.user(name.rpartition("/")[2]) if name.startswith("user/") else None
-    if user is None or user.arn != arn:
-        raise IamError("NoSuchEntity", f"{arn[:256]} is not a user or an account.")
-    return Identity(account=accounts.first, user=user)
+async def _as_request(
+    call: Call, caller: SimulatedCaller, action: str, resource: str, facts: dict[str, str | None]
+) -> tuple[str, str]:
+    """The decision about a real request of any service, and the rule that decided."""
+    identity = caller.identity
+    service, _, name = action.lower().partition(":")
+    if caller.refusal is not None:
+        return "explicitDeny", caller.refusal
+    evaluate = _request if resource.startswith(ARN) else _policies_alone
+    decision, rule = await evaluate(call, identity, action, resource, facts)
+    if service == "sts" and not identity.anonymous:
+        if name == "getcalleridentity":
+            return "allowed", "all keys may ask for their identity"
+        if decision == "implicitDeny" and name in _NEW_SESSIONS:
+            decision, rule = "allowed", "a session needs no permission, and no policy denies it"
+    elif service == "iam" and decision == "allowed" and name in _ALSO_NEEDS:
+        second = await _policies_alone(call, identity, _ALSO_NEEDS[name], resource, facts)
+        decision, rule = (decision, rule) if second[0] == "allowed" else second
+    if (reason := fixed_refusal(identity, action)) is not None and (decision == "allowed" or service != "s3"):
+        return "explicitDeny", reason
+    if decision == "allowed" and identity.session is not None and action.lower() == "s3:updatejobstatus":
+        rule += ", but temporary credentials can only cancel a job"
+    return decision, rule
 
 
 async def _policies_alone(
@@ -176,6 +190,11 @@ async def _request(
         raise IamError("InvalidInput", f"{action[:128]} is not an action on buckets or objects.")
     access = await _access(call, identity, operation, resource)
     access.facts = facts
+    if operation.scope is Scope.BUCKET and access.key is not None:
+        # A request for the bucket has no key. For a listing, the rest of the resource is the prefix.
+        if action.startswith("s3:ListBucket"):
+            access.facts = {"s3:prefix": access.key, **facts}
+        access.key = access.exchange.key = access.object = None
     if action == _BYPASS:
         access.permission = replace(access.permission, action=action)
     elif needed != action:

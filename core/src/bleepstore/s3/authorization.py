@@ -16,7 +16,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, TypeVar
 
 from bleepstore.access import AclRight, Decision, Permission, Scope, account_number
-from bleepstore.auth.actions import POLICY_ACTIONS
+from bleepstore.auth.actions import NO_LISTING, POLICY_ACTIONS
 from bleepstore.auth.decision import decide, refusal
 from bleepstore.auth.object_permissions import READ_TAGS
 from bleepstore.auth.refusal_reasons import access_denied, refusal_message
@@ -111,6 +111,8 @@ async def authorize(x: Exchange) -> None:
         # As on S3, everybody can find out the region of a bucket: SDKs send a HeadBucket without a signature.
         region = None
         if operation.name == "HeadBucket" and bucket is not None:
+            if await _may_probe(x, bucket, None):
+                return
             region = {"x-amz-bucket-region": region_of(x.services.settings, bucket)}
         raise denied(x, region)
     if permission.action in POLICY_ACTIONS and bucket is not None and not is_owner(x, bucket):
@@ -188,7 +190,7 @@ def _check_payer(x: Exchange, bucket: BucketRecord) -> None:
 
 async def _missing(x: Exchange, bucket: BucketRecord, key: str, version: str | None) -> S3Error:
     """The error for a missing key: NoSuchKey if the client may list the key, otherwise AccessDenied."""
-    if not await may_list(x, bucket, key):
+    if not (await may_list(x, bucket, key) or await _may_probe(x, bucket, key)):
         return denied(x, hidden="the object does not exist, and ")
     headers = None
     if VERSIONING in bucket.documents:
@@ -282,6 +284,16 @@ async def authorize_bucket(
 async def may_list(x: Exchange, bucket: BucketRecord, key: str) -> bool:
     """Whether the client may find out that a key does not exist."""
     return await _allowed(x, MAY_LIST, bucket, facts={"s3:prefix": key})
+
+
+async def _may_probe(x: Exchange, bucket: BucketRecord, key: str | None) -> bool:
+    """Whether a user or a session that may not list may still find out if the bucket or this key exists."""
+    if x.identity.user is None and not x.identity.limits:
+        return False
+    first_refusal = x.refusal
+    allowed = await _allowed(x, MAY_LIST, bucket, facts={"s3:prefix": key, "s3:max-keys": NO_LISTING})
+    x.refusal = "" if allowed else first_refusal
+    return allowed
 
 
 async def may_read_tags(

@@ -2,46 +2,81 @@
 
 from __future__ import annotations
 
+import os
 from argparse import ArgumentParser, Namespace
 
 from bleepstore.auth.actions import ARN
+from bleepstore.auth.session_tokens import PREFIX
 from bleepstore.cli.options import add_server_options, admin_client
-from bleepstore.client.blocking import text
-from bleepstore.terminal import DONE, FOUND, print_result
+from bleepstore.cli.text_files import read_text
+from bleepstore.client.blocking import BlockingClient, Refusal, text
+from bleepstore.terminal import DONE, FOUND, CommandFailed, print_result
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("who", metavar="WHO", help="a user, an access key from auth.users, or anonymous")
+    help_ = "a user, an access key, a temporary access key with its token in $AWS_SESSION_TOKEN, or anonymous"
+    parser.add_argument("who", metavar="WHO", help=help_)
     parser.add_argument("action", metavar="ACTION", help="action as in policies: s3:GetObject, or GetObject")
     help_ = "or an ARN or '*' for actions such as iam:CreateUser, which only the user's policies allow"
     parser.add_argument("resource", metavar="s3://BUCKET[/KEY]", help=help_)
     parser.add_argument("--source-ip", metavar="ADDRESS", help="assume that the client has this address")
+    help_ = "WHO is an access key, even if a user has the same name"
+    parser.add_argument("--as-key", action="store_true", help=help_)
+    help_ = "read the session token from this file, or with - from standard input"
+    parser.add_argument("--token-file", metavar="FILE", help=help_)
     add_server_options(parser)
 
 
 def run(options: Namespace) -> int:
-    """Print the decision and the rule. Exit code 0: allowed, 1: denied."""
+    """Print the decision and the rule, and the owner of an access key. Exit code 0: allowed, 1: denied."""
     action: str = options.action if ":" in options.action else f"s3:{options.action}"
     resource: str = options.resource
     if resource != "*" and not resource.startswith("arn:"):
         resource = ARN + resource.removeprefix("s3://")
-    context = {}
+    question = {"ActionNames.member.1": action, "ResourceArns.member.1": resource}
     if options.source_ip:
         entry = "ContextEntries.member.1.ContextKey"
-        context = {f"{entry}Name": "aws:SourceIp", f"{entry}Values.member.1": options.source_ip}
+        question |= {f"{entry}Name": "aws:SourceIp", f"{entry}Values.member.1": options.source_ip}
     with admin_client(options) as server:
-        arn = options.who
-        if arn != "anonymous":
-            arn = text(server.iam("GetUser", UserName=options.who), ".//{*}Arn")
-        result = server.iam(
-            "SimulatePrincipalPolicy",
-            **{
-                "PolicySourceArn": arn,
-                "ActionNames.member.1": action,
-                "ResourceArns.member.1": resource,
-                **context,
-            },
-        )
+        caller = _user(server, options) or _key(options)
+        try:
+            result = server.iam("SimulatePrincipalPolicy", **caller, **question)
+        except Refusal as refusal:
+            if refusal.code == "NoSuchEntity" and "AccessKeyId" in caller and "no bucket" not in str(refusal):
+                raise _unknown(options.who) from refusal
+            raise
     allowed = text(result, ".//{*}EvalDecision") == "allowed"
     print_result(f"{'allowed' if allowed else 'denied'}: {text(result, './/{*}SourcePolicyId')}")
+    if description := text(result, "{*}Caller"):
+        print_result(f"caller: {description}")
     return DONE if allowed else FOUND
+
+
+def _user(server: BlockingClient, options: Namespace) -> dict[str, str] | None:
+    """The parameters for WHO, unless it is an access key."""
+    if options.as_key or options.token_file is not None:
+        return None
+    if options.who == "anonymous":
+        return {"PolicySourceArn": options.who}
+    try:
+        return {"PolicySourceArn": text(server.iam("GetUser", UserName=options.who), ".//{*}Arn")}
+    except Refusal as refusal:
+        if refusal.code in ("NoSuchEntity", "ValidationError"):
+            return None
+        raise
+
+
+def _key(options: Namespace) -> dict[str, str]:
+    token = os.environ.get("AWS_SESSION_TOKEN", "") if options.who.startswith(PREFIX) else ""
+    if options.token_file is not None:
+        token = read_text(options.token_file)
+    if not token.isascii():
+        raise CommandFailed("the session token has characters that no token has")
+    return {"AccessKeyId": options.who, "SessionToken": token.strip()}
+
+
+def _unknown(who: str) -> CommandFailed:
+    hint = ": a temporary key needs its token in AWS_SESSION_TOKEN or --token-file"
+    return CommandFailed(
+        f"NoSuchEntity: {who} is neither a user nor an access key{hint if who.startswith(PREFIX) else ''}"
+    )

@@ -50,8 +50,8 @@ function _shtab_bleepstore_using
   test "$_shtab_bleepstore_cmdpath" = "$argv"
 end
 
-set -g _shtab_bleepstore_commands serve status health user 'user add' 'user list' 'user remove' 'user key' find sql mv presign plugins config 'config check' 'config show' 'config schema' 'config init' completion conformance plugin 'plugin new' 'plugin new backend' admin 'admin server' 'admin usage' 'admin quota' 'admin uploads' 'admin tasks' 'admin requests' 'admin log-level' 'admin configuration' 'admin explain' 'admin analytics' 'admin analytics run' 'admin inventory' 'admin inventory list' 'admin inventory run' 'admin keep-deleted' batch 'batch tag' 'batch untag' 'batch copy' 'batch acl' 'batch retention' 'batch legal-hold' 'batch encrypt' 'batch delete' 'batch list' 'batch show' 'batch wait' 'batch confirm' 'batch cancel' lifecycle events 'events status' 'events test' replication 'replication status' 'replication check' 'replication add' undo cluster 'cluster dev' 'cluster status' 'cluster join' 'cluster drain' 'cluster remove' 'cluster restart-log' 'cluster export' 'cluster leave' backup restore salvage console scrub import export rescan compact key 'key create' 'key add' 'key rotate' rekey
-set -g _shtab_bleepstore_opts_with_value --abort --access-key --account --acknowledge --alt-access-key --alt-secret-key --backup --bucket --ca-bundle --compression --config --console-address --days --delimiter --disable --enable --encoding --endpoint --expires --format --host --into --json --key --keys --larger-than --last --limit --manifest --mode --new-storage-class --newer-than --node --nodes --objects --older-than --port --prefix --priority --profile --region --remove --replace --report --rights --secret-key --set --size --skip-lines --smaller-than --source-ip --storage-class --suffix --tag --target --timeout --to --until --user --workers -k -n
+set -g _shtab_bleepstore_commands serve status health user 'user add' 'user list' 'user remove' 'user key' 'user session' find sql mv presign plugins config 'config check' 'config show' 'config schema' 'config init' completion conformance plugin 'plugin new' 'plugin new backend' admin 'admin server' 'admin usage' 'admin quota' 'admin uploads' 'admin tasks' 'admin requests' 'admin log-level' 'admin configuration' 'admin explain' 'admin analytics' 'admin analytics run' 'admin inventory' 'admin inventory list' 'admin inventory run' 'admin keep-deleted' batch 'batch tag' 'batch untag' 'batch copy' 'batch acl' 'batch retention' 'batch legal-hold' 'batch encrypt' 'batch delete' 'batch list' 'batch show' 'batch wait' 'batch confirm' 'batch cancel' lifecycle events 'events status' 'events test' replication 'replication status' 'replication check' 'replication add' undo cluster 'cluster dev' 'cluster status' 'cluster join' 'cluster drain' 'cluster remove' 'cluster restart-log' 'cluster export' 'cluster leave' backup restore salvage console scrub import export rescan compact key 'key create' 'key add' 'key rotate' rekey
+set -g _shtab_bleepstore_opts_with_value --abort --access-key --account --acknowledge --alt-access-key --alt-secret-key --backup --bucket --ca-bundle --compression --config --console-address --days --delimiter --disable --enable --encoding --endpoint --expires --for --format --host --into --json --key --keys --larger-than --last --limit --manifest --mode --name --new-storage-class --newer-than --node --nodes --objects --older-than --policy --port --prefix --priority --profile --region --remove --replace --report --rights --secret-env --secret-file --secret-key --set --size --skip-lines --smaller-than --source-ip --storage-class --suffix --tag --target --timeout --to --token-file --until --user --workers -k -n
 
 complete -c bleepstore -e
 complete -c bleepstore -f
@@ -80,11 +80,17 @@ complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_
 complete -c bleepstore -n '_shtab_bleepstore_using health' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using health' -l endpoint -x -d 'URL of the server (default: from the configuration)'
 complete -c bleepstore -n '_shtab_bleepstore_using health' -l config -xka "(__fish_complete_path (commandline -ct))" -d 'configuration file (default: $BLEEPSTORE_CONFIG, else ./bleepstore.yaml or ./bleepstore.toml)'
-complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a user -d 'Create, list and delete users of a running server and their keys.'
+complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a user -d 'Manage users of a running server and their keys, or get temporary keys.'
 complete -c bleepstore -n '_shtab_bleepstore_using user' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using user; and test $_shtab_bleepstore_npos -eq 0' -a add -d 'create a user and print its keys'
 complete -c bleepstore -n '_shtab_bleepstore_using user add' -s h -l help -d 'show this help message and exit'
-complete -c bleepstore -n '_shtab_bleepstore_using user add' -l rights -x -d 'comma-separated: read-only, read-write, write-only, admin for all buckets, or for one bucket (read-write:lake); or the name or ARN of a managed policy'
+complete -c bleepstore -n '_shtab_bleepstore_using user add' -l rights -x -d 'comma-separated: read-only, read-write, write-only, admin for all buckets, or for one bucket (read-write:lake) or a folder (read-write:lake/raw/); or the name or ARN of a managed policy'
+complete -c bleepstore -n '_shtab_bleepstore_using user add' -l access-key -x -d 'use this access key; its secret key is read from standard input, unless an option below is given'
+complete -c bleepstore -n '_shtab_bleepstore_using user add' -l secret-file -xka "(__fish_complete_path (commandline -ct))" -d 'read the secret key from this file'
+complete -c bleepstore -n '_shtab_bleepstore_using user add' -l secret-env -x -d 'read the secret key from this variable'
+complete -c bleepstore -n '_shtab_bleepstore_using user add' -l generate-secret -d 'generate the secret key'
+complete -c bleepstore -n '_shtab_bleepstore_using user add' -l expires -x -d 'end the key after a duration (90d), or at a time (2030-01-31T12:00, local unless it has a zone)'
+complete -c bleepstore -n '_shtab_bleepstore_using user add' -l json -d 'print JSON'
 complete -c bleepstore -n '_shtab_bleepstore_using user add' -l endpoint -x -d 'URL of the server, as its clients use it (default: $AWS_ENDPOINT_URL, else from the configuration)'
 complete -c bleepstore -n '_shtab_bleepstore_using user add' -l config -xka "(__fish_complete_path (commandline -ct))" -d 'configuration file (default: $BLEEPSTORE_CONFIG, else ./bleepstore.yaml or ./bleepstore.toml)'
 complete -c bleepstore -n '_shtab_bleepstore_using user; and test $_shtab_bleepstore_npos -eq 0' -a list -d 'show users with their rights and keys'
@@ -101,8 +107,25 @@ complete -c bleepstore -n '_shtab_bleepstore_using user key' -s h -l help -d 'sh
 complete -c bleepstore -n '_shtab_bleepstore_using user key' -l disable -x -d 'disable this key instead of creating one'
 complete -c bleepstore -n '_shtab_bleepstore_using user key' -l enable -x -d 'enable this key instead of creating one'
 complete -c bleepstore -n '_shtab_bleepstore_using user key' -l remove -x -d 'remove this key instead of creating one'
+complete -c bleepstore -n '_shtab_bleepstore_using user key' -l rights -x -d 'limit the key to these rights, comma-separated: read-only, read-write, write-only, admin for all buckets, or for one bucket (read-write:lake) or a folder (read-write:lake/raw/)'
+complete -c bleepstore -n '_shtab_bleepstore_using user key' -l policy -xka "(__fish_complete_path (commandline -ct))" -d 'limit the key to the policy in this JSON file'
+complete -c bleepstore -n '_shtab_bleepstore_using user key' -l access-key -x -d 'use this access key; its secret key is read from standard input, unless an option below is given'
+complete -c bleepstore -n '_shtab_bleepstore_using user key' -l secret-file -xka "(__fish_complete_path (commandline -ct))" -d 'read the secret key from this file'
+complete -c bleepstore -n '_shtab_bleepstore_using user key' -l secret-env -x -d 'read the secret key from this variable'
+complete -c bleepstore -n '_shtab_bleepstore_using user key' -l generate-secret -d 'generate the secret key'
+complete -c bleepstore -n '_shtab_bleepstore_using user key' -l expires -x -d 'end the key after a duration (90d), or at a time (2030-01-31T12:00, local unless it has a zone)'
+complete -c bleepstore -n '_shtab_bleepstore_using user key' -l json -d 'print JSON'
 complete -c bleepstore -n '_shtab_bleepstore_using user key' -l endpoint -x -d 'URL of the server, as its clients use it (default: $AWS_ENDPOINT_URL, else from the configuration)'
 complete -c bleepstore -n '_shtab_bleepstore_using user key' -l config -xka "(__fish_complete_path (commandline -ct))" -d 'configuration file (default: $BLEEPSTORE_CONFIG, else ./bleepstore.yaml or ./bleepstore.toml)'
+complete -c bleepstore -n '_shtab_bleepstore_using user; and test $_shtab_bleepstore_npos -eq 0' -a session -d 'Print temporary keys for a shell. The session belongs to the key that signs the command, by default that of the first account. For a session of a user, set BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY to the keys of that user.'
+complete -c bleepstore -n '_shtab_bleepstore_using user session' -s h -l help -d 'show this help message and exit'
+complete -c bleepstore -n '_shtab_bleepstore_using user session' -l rights -x -d 'limit the session to these rights, comma-separated: read-only, read-write, write-only, admin for all buckets, or for one bucket (read-write:lake) or a folder (read-write:lake/raw/); or the name or ARN of a managed policy'
+complete -c bleepstore -n '_shtab_bleepstore_using user session' -l policy -xka "(__fish_complete_path (commandline -ct))" -d 'limit the session to the policy in this JSON file'
+complete -c bleepstore -n '_shtab_bleepstore_using user session' -l for -x -d 'how long the keys are valid, 15m to 7d (default: 1h)'
+complete -c bleepstore -n '_shtab_bleepstore_using user session' -l name -x -d 'name of the session in logs (default: shell)'
+complete -c bleepstore -n '_shtab_bleepstore_using user session' -l json -d 'print JSON'
+complete -c bleepstore -n '_shtab_bleepstore_using user session' -l endpoint -x -d 'URL of the server, as its clients use it (default: $AWS_ENDPOINT_URL, else from the configuration)'
+complete -c bleepstore -n '_shtab_bleepstore_using user session' -l config -xka "(__fish_complete_path (commandline -ct))" -d 'configuration file (default: $BLEEPSTORE_CONFIG, else ./bleepstore.yaml or ./bleepstore.toml)'
 complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a find -d 'Find objects by a part of their keys, or the newest or biggest ones.'
 complete -c bleepstore -n '_shtab_bleepstore_using find' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using find' -l prefix -x -d 'only objects whose keys start with PREFIX'
@@ -234,6 +257,8 @@ complete -c bleepstore -n '_shtab_bleepstore_using admin configuration' -l confi
 complete -c bleepstore -n '_shtab_bleepstore_using admin; and test $_shtab_bleepstore_npos -eq 0' -a explain -d 'Show which rule allows or denies a request.'
 complete -c bleepstore -n '_shtab_bleepstore_using admin explain' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using admin explain' -l source-ip -x -d 'assume that the client has this address'
+complete -c bleepstore -n '_shtab_bleepstore_using admin explain' -l as-key -d 'WHO is an access key, even if a user has the same name'
+complete -c bleepstore -n '_shtab_bleepstore_using admin explain' -l token-file -xka "(__fish_complete_path (commandline -ct))" -d 'read the session token from this file, or with - from standard input'
 complete -c bleepstore -n '_shtab_bleepstore_using admin explain' -l endpoint -x -d 'URL of the server, as its clients use it (default: $AWS_ENDPOINT_URL, else from the configuration)'
 complete -c bleepstore -n '_shtab_bleepstore_using admin explain' -l config -xka "(__fish_complete_path (commandline -ct))" -d 'configuration file (default: $BLEEPSTORE_CONFIG, else ./bleepstore.yaml or ./bleepstore.toml)'
 complete -c bleepstore -n '_shtab_bleepstore_using admin; and test $_shtab_bleepstore_npos -eq 0' -a analytics -d 'Write the storage class analyses of a bucket now.'

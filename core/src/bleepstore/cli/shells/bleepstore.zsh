@@ -40,7 +40,7 @@ _shtab_bleepstore_commands() {
     sql:'Query a CSV, JSON or Parquet object with SQL.'
     status:'Show whether the store of a running server is safe, on all its nodes, and how to mend each problem. Exit code 1: there is a problem, or the server does not answer.'
     undo:'Make the objects of a bucket what they were at an earlier time.'
-    user:'Create, list and delete users of a running server and their keys.'
+    user:'Manage users of a running server and their keys, or get temporary keys.'
   )
   _describe 'bleepstore commands' _commands
 }
@@ -170,6 +170,7 @@ _shtab_bleepstore_user_commands() {
     key:'create and print new keys for a user'
     list:'show users with their rights and keys'
     remove:'delete a user and its keys'
+    session:'Print temporary keys for a shell. The session belongs to the key that signs the command, by default that of the first account. For a session of a user, set BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY to the keys of that user.'
   )
   _describe 'bleepstore user commands' _commands
 }
@@ -221,9 +222,11 @@ _shtab_bleepstore_admin_configuration_defaults_added=0
 _shtab_bleepstore_admin_explain_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--source-ip[assume that the client has this address]:ADDRESS:"
+  "--as-key[WHO is an access key, even if a user has the same name]"
+  "--token-file[read the session token from this file, or with - from standard input]:FILE:_files"
   "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":a user, an access key from auth.users, or anonymous:"
+  ":a user, an access key, a temporary access key with its token in \$AWS_SESSION_TOKEN, or anonymous:"
   ":action as in policies\: s3\:GetObject, or GetObject:"
   ":or an ARN or \'\*\' for actions such as iam\:CreateUser, which only the user\'s policies allow:"
 )
@@ -1194,7 +1197,13 @@ _shtab_bleepstore_user_defaults_added=0
 
 _shtab_bleepstore_user_add_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
-  "--rights[comma-separated\: read-only, read-write, write-only, admin for all buckets, or for one bucket (read-write\:lake)\; or the name or ARN of a managed policy]:rights:"
+  "--rights[comma-separated\: read-only, read-write, write-only, admin for all buckets, or for one bucket (read-write\:lake) or a folder (read-write\:lake\/raw\/)\; or the name or ARN of a managed policy]:rights:"
+  "--access-key[use this access key\; its secret key is read from standard input, unless an option below is given]:KEY:"
+  "--secret-file[read the secret key from this file]:FILE:_files"
+  "--secret-env[read the secret key from this variable]:VARIABLE:"
+  "--generate-secret[generate the secret key]"
+  "--expires[end the key after a duration (90d), or at a time (2030-01-31T12\:00, local unless it has a zone)]:WHEN:"
+  "--json[print JSON]"
   "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":NAME:"
@@ -1208,6 +1217,14 @@ _shtab_bleepstore_user_key_options=(
   "--disable[disable this key instead of creating one]:ACCESS_KEY:"
   "--enable[enable this key instead of creating one]:ACCESS_KEY:"
   "--remove[remove this key instead of creating one]:ACCESS_KEY:"
+  "--rights[limit the key to these rights, comma-separated\: read-only, read-write, write-only, admin for all buckets, or for one bucket (read-write\:lake) or a folder (read-write\:lake\/raw\/)]:rights:"
+  "--policy[limit the key to the policy in this JSON file]:FILE:_files"
+  "--access-key[use this access key\; its secret key is read from standard input, unless an option below is given]:KEY:"
+  "--secret-file[read the secret key from this file]:FILE:_files"
+  "--secret-env[read the secret key from this variable]:VARIABLE:"
+  "--generate-secret[generate the secret key]"
+  "--expires[end the key after a duration (90d), or at a time (2030-01-31T12\:00, local unless it has a zone)]:WHEN:"
+  "--json[print JSON]"
   "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":NAME:"
@@ -1235,6 +1252,21 @@ _shtab_bleepstore_user_remove_options=(
 
 # guard to ensure default positional specs are added only once per session
 _shtab_bleepstore_user_remove_defaults_added=0
+
+_shtab_bleepstore_user_session_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--rights[limit the session to these rights, comma-separated\: read-only, read-write, write-only, admin for all buckets, or for one bucket (read-write\:lake) or a folder (read-write\:lake\/raw\/)\; or the name or ARN of a managed policy]:rights:"
+  "--policy[limit the session to the policy in this JSON file]:FILE:_files"
+  "--for[how long the keys are valid, 15m to 7d (default\: 1h)]:DURATION:"
+  "--name[name of the session in logs (default\: shell)]:name:"
+  "--json[print JSON]"
+  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  ": :"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_user_session_defaults_added=0
 
 
 _shtab_bleepstore() {
@@ -1607,6 +1639,7 @@ _shtab_bleepstore_user() {
         key) _arguments -C -s $_shtab_bleepstore_user_key_options ;;
         list) _arguments -C -s $_shtab_bleepstore_user_list_options ;;
         remove) _arguments -C -s $_shtab_bleepstore_user_remove_options ;;
+        session) _arguments -C -s $_shtab_bleepstore_user_session_options ;;
       esac
   esac
 }

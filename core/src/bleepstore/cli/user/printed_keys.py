@@ -1,0 +1,56 @@
+"""Prints new keys as lines for a shell, or as JSON."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from typing import NamedTuple
+
+from bleepstore.secret import Secret
+from bleepstore.terminal import print_error, print_json, print_result
+
+
+class Keys(NamedTuple):
+    name: str
+    """Of the user or the session."""
+    access_key: str
+    secret_key: Secret | None
+    """``None`` if the caller chose it."""
+    expires: str = ""
+    token: Secret | None = None
+
+
+def whole_seconds(time: str) -> str:
+    """A time of IAM without its milliseconds."""
+    return time.replace(".000Z", "Z")
+
+
+def print_keys(keys: Keys, endpoint: str, *, as_json: bool) -> None:
+    secret_key, token = keys.secret_key and keys.secret_key.reveal(), keys.token and keys.token.reveal()
+    expires = whole_seconds(keys.expires)
+    if as_json:
+        document = {
+            "name": keys.name,
+            "endpoint": endpoint,
+            "access_key": keys.access_key,
+            "secret_key": secret_key,
+            "session_token": token,
+            "expires": expires or None,
+        }
+        print_json(document, indent=2)
+        return
+    variables = {
+        "AWS_ENDPOINT_URL": endpoint,
+        "AWS_ACCESS_KEY_ID": keys.access_key,
+        "AWS_SECRET_ACCESS_KEY": secret_key,
+        "AWS_SESSION_TOKEN": token,
+    }
+    print_result(*(f"export {name}={shlex.quote(value)}" for name, value in variables.items() if value))
+    if token is None and os.environ.get("AWS_SESSION_TOKEN"):
+        print_result("unset AWS_SESSION_TOKEN")  # a permanent key is refused together with a token
+    if secret_key is None:
+        print_error("set AWS_SECRET_ACCESS_KEY to the secret key that you chose")
+    elif token is None:
+        print_error("save the secret key now: the server cannot show it again")
+    if expires and token is None:
+        print_error(f"the key expires at {expires}")

@@ -1,0 +1,112 @@
+"""``--rights`` and ``--policy``: the policies of a user, a key or a session."""
+
+from __future__ import annotations
+
+import json
+import re
+from argparse import ArgumentParser
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from typing import Any
+
+from bleepstore.auth.built_in_policies import (
+    MANAGED,
+    MANAGED_ARN,
+    RIGHTS,
+    bucket_and_folder,
+    call_to_grant,
+    document,
+    statements,
+)
+from bleepstore.cli.text_files import STANDARD_INPUT, read_text
+from bleepstore.client.blocking import BlockingClient, Refusal, text
+from bleepstore.terminal import CommandFailed, print_error
+
+RIGHTS_HELP = (
+    f"comma-separated: {', '.join(RIGHTS)} for all buckets, or for one bucket (read-write:lake) or a folder "
+    "(read-write:lake/raw/)"
+)
+
+
+def add_rights_option(parser: Any, help_: str) -> None:
+    """``parser``: a parser or a group of its options."""
+    parser.add_argument("--rights", type=split_rights, default=[], help=help_)
+
+
+def add_limit_options(parser: ArgumentParser, subject: str, more: str = "") -> None:
+    limits = parser.add_mutually_exclusive_group()
+    add_rights_option(limits, f"limit the {subject} to these rights, {RIGHTS_HELP}{more}")
+    limits.add_argument(
+        "--policy", metavar="FILE", help=f"limit the {subject} to the policy in this JSON file"
+    )
+
+
+def split_rights(value: str) -> list[str]:
+    """Split at commas. A comma in the name of a folder follows a backslash."""
+    return [item.replace("\\,", ",") for item in re.split(r"(?<!\\),", value)]
+
+
+def _parsed(rights: str) -> tuple[str, str]:
+    """The name and the place in ``read-only:lake/raw/``. Raises CommandFailed."""
+    name, colon, place = rights.partition(":")
+    try:
+        if colon:
+            bucket_and_folder(place)
+        statements(name, place)
+    except ValueError as error:
+        raise _unknown(rights, f" ({error})" if name in RIGHTS else "") from None
+    return name, place
+
+
+def _unknown(rights: str, cause: str = "") -> CommandFailed:
+    return CommandFailed(
+        f"--rights {rights}: expected one of {', '.join(RIGHTS)}, one with :BUCKET or :BUCKET/FOLDER/, or a "
+        f"managed policy{cause}"
+    )
+
+
+def grant_call(server: BlockingClient, rights: str) -> tuple[str, dict[str, str]]:
+    """The IAM action and parameters that give a user these rights. Raises CommandFailed."""
+    if (arn := managed_arn(server, rights)) is not None:
+        return "AttachUserPolicy", {"PolicyArn": arn}
+    return call_to_grant(*_parsed(rights))
+
+
+def managed_arn(server: BlockingClient, rights: str) -> str | None:
+    """The ARN of a managed policy; ``None`` for rights in a place. Policies of every server come first."""
+    if ":" in rights:
+        return rights if rights.startswith("arn:") else None
+    if MANAGED_ARN + rights in MANAGED:
+        return MANAGED_ARN + rights
+    for policy in server.iam_members("ListPolicies", "Policies", Scope="Local"):
+        if text(policy, "{*}PolicyName") == rights:
+            return text(policy, "{*}Arn")
+    raise _unknown(rights, " (write \\, for a comma in a folder)" if "/" in rights else "")
+
+
+def limiting_policy(rights: Sequence[str], file: str | None) -> str | None:
+    """The policy of a key or a session, if it has one. Raises CommandFailed, OSError."""
+    if file is None:
+        return document(*(item for one in rights for item in statements(*_parsed(one)))) if rights else None
+    # Standard input is for the secret key.
+    policy = read_text(f"./{file}" if file == STANDARD_INPUT else file).strip()
+    try:
+        json.loads(policy)
+    except (ValueError, RecursionError) as error:
+        raise CommandFailed(f"{file} is not a policy in JSON: {error}") from None
+    return policy
+
+
+def note_places(server: BlockingClient, rights: Iterable[str]) -> None:
+    """Note the places that are probably mistakes. Rights may be given before their bucket is created."""
+    places = [place for name, _, place in (one.partition(":") for one in rights) if name in RIGHTS and place]
+    for bucket in dict.fromkeys(place.partition("/")[0] for place in places):
+        with suppress(CommandFailed):
+            try:
+                server.request("GET", f"/{bucket}", {"location": ""})
+            except Refusal as refusal:
+                if refusal.code == "NoSuchBucket":
+                    print_error(f"the bucket {bucket} does not exist: the rights apply when it is created")
+    for place in places:
+        if "*" in place:
+            print_error(f"{place}: * is part of the folder's name; a folder always includes all keys in it")

@@ -1,0 +1,53 @@
+"""``bleepstore user key``: gives a user a further key, or changes one."""
+
+from __future__ import annotations
+
+from argparse import ArgumentParser, Namespace
+
+from bleepstore.auth.built_in_policies import RIGHTS
+from bleepstore.cli.user.new_keys import KEY_OPTIONS, add_key_options, create_key, requested_key
+from bleepstore.cli.user.printed_keys import print_keys
+from bleepstore.cli.user.rights_option import add_limit_options, limiting_policy, note_places
+from bleepstore.client.blocking import BlockingClient
+from bleepstore.terminal import CommandFailed
+
+_CHANGES = ("disable", "enable", "remove")
+
+
+def configure(parser: ArgumentParser) -> None:
+    parser.add_argument("name", metavar="NAME")
+    changes = parser.add_mutually_exclusive_group()
+    for change in _CHANGES:
+        changes.add_argument(
+            f"--{change}", metavar="ACCESS_KEY", help=f"{change} this key instead of creating one"
+        )
+    add_limit_options(parser, "key")
+    add_key_options(parser)
+
+
+def run(server: BlockingClient, options: Namespace) -> None:
+    change = next((change for change in _CHANGES if getattr(options, change) is not None), None)
+    if change is None:
+        _create(server, options)
+        return
+    for option in (*KEY_OPTIONS, "rights", "policy"):
+        if getattr(options, option):
+            raise CommandFailed(f"--{option.replace('_', '-')} is for a new key, and not for --{change}")
+    key = {"UserName": options.name, "AccessKeyId": getattr(options, change)}
+    if change == "remove":
+        server.iam("DeleteAccessKey", **key)
+    else:
+        server.iam("UpdateAccessKey", **key, Status="Inactive" if change == "disable" else "Active")
+
+
+def _create(server: BlockingClient, options: Namespace) -> None:
+    for rights in options.rights:
+        if rights.partition(":")[0] not in RIGHTS:
+            raise CommandFailed(
+                f"--rights {rights}: expected one of {', '.join(RIGHTS)}, or one with :BUCKET or "
+                ":BUCKET/FOLDER/; for other rights of a key, use --policy FILE"
+            )
+    policy = limiting_policy(options.rights, options.policy)
+    requested = requested_key(options) | ({} if policy is None else {"PolicyDocument": policy})
+    print_keys(create_key(server, options.name, requested), server.endpoint, as_json=options.json)
+    note_places(server, options.rights)
