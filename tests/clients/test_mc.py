@@ -1,5 +1,6 @@
 """mc, the command line that scripts for MinIO are written with."""
 
+import sys
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from pathlib import Path
@@ -88,6 +89,30 @@ def test_mc_locks_and_unlocks(
     mc(*everything)
     assert mc("ls", "--versions", target) == ""
     covered("mc", ["mb --with-lock", "retention", "legalhold", "rm --versions --bypass"])
+
+
+def test_mc_works_with_a_chosen_key(
+    mc: Tool,
+    endpoint: Endpoint,
+    s3: Any,
+    bucket: str,
+    covered: Callable[[str, Iterable[str]], None],
+) -> None:
+    """In MinIO, the access key is the name of the user, and the secret key is a password."""
+    s3.create_bucket(Bucket=bucket)
+    user, secret = f"app.{bucket}", "p@ss word+/=$1"
+    add = [sys.executable, "-m", "bleepstore", "user", "add", user, "--access-key", user]
+    keys = {
+        "BLEEPSTORE_AUTH_ACCESS_KEY": endpoint.access_key,
+        "BLEEPSTORE_AUTH_SECRET_KEY": endpoint.secret_key,
+    }
+    variables = {name: value for name, value in mc.environment.items() if not name.startswith("BLEEPSTORE_")}
+    Tool(add, variables | keys, mc.folder)("--rights", f"read-write:{bucket}", stdin=secret.encode())
+    mc("alias", "set", "app", endpoint.url, user, secret)
+    mc("pipe", f"app/{bucket}/key", stdin=SMALL)
+    assert read_bucket(s3, bucket) == {"key": SMALL}
+    assert b"is not authorized" in mc.attempt("mb", f"app/{bucket}-other").stderr
+    covered("mc", ["alias set with a chosen key"])
 
 
 def test_mc_works_with_temporary_credentials(
