@@ -56,7 +56,7 @@ def _table(path: str, section: Json) -> Iterator[str]:
 def _entries(path: str, setting: Json) -> Iterator[str]:
     """The settings of the entries of a list."""
     item = setting.get("items", {})
-    for kind in (item, *item.get("anyOf", ())):
+    for kind in (item, *item.get("anyOf", ()), *([setting] if path == "groups[]" else ())):
         entry = kind if _is_section(kind) else kind.get("additionalProperties")
         if isinstance(entry, dict):
             yield from (f"Each entry of `{path.removesuffix('[]')}` has these settings:", "")

@@ -50,7 +50,7 @@ def probe(backend: Backend, monkeypatch: pytest.MonkeyPatch) -> Readiness:
     async def check() -> None:
         return
 
-    services: Any = SimpleNamespace(metadata=SimpleNamespace(check=check), storage=backend)
+    services: Any = SimpleNamespace(metadata=SimpleNamespace(check=check), storage=backend, users=None)
     return Readiness(services)
 
 

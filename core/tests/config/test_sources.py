@@ -9,7 +9,7 @@ import pytest
 from bleepstore.config.loader import disabled_plugins, find_file
 from bleepstore.config.tree import SettingsTree
 from bleepstore.secret import Secret
-from bleepstore.settings import ConfigError, EventSettings
+from bleepstore.settings import ConfigError, EventSettings, GroupSettings, IamUserSettings
 
 
 def test_command_line_wins_over_environment_over_file_over_default(load_text):
@@ -69,11 +69,18 @@ def test_half_a_key_pair_is_refused(load_text, environ, message):
 
 def samples() -> dict[str, tuple[str, object]]:
     """For every setting: the text in a variable, and the expected value."""
+    policy = '{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"*","Resource":"*"}]}'
     special: dict[str, tuple[str, object]] = {
         "metadata.engine": ("sqlite", "sqlite"),
         "storage.backend": ("local", "local"),
         "server.trusted_proxies": ("10.0.0.0/8, ::1", ("10.0.0.0/8", "::1")),
         "buckets": ("one-bucket,two-bucket", ("one-bucket", "two-bucket")),
+        "users": (
+            "app:app-secret:admin",
+            (IamUserSettings(access_key="app", secret_key=Secret("app-secret"), rights=("admin",)),),
+        ),
+        "groups": ('{"team": {"rights": ["admin"]}}', {"team": GroupSettings(rights=("admin",))}),
+        "policies": (f'{{"all": {policy}}}', {"all": policy}),
         "plugins.disabled": ("admin", ("admin",)),
         "auth.key_file": ("/keys/users", Path("/keys/users")),
         "encryption.kms": ("local", "local"),

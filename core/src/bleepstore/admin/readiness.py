@@ -13,6 +13,7 @@ import logging
 from collections.abc import Sequence
 from time import monotonic
 
+from bleepstore.auth.stored_users import StoredUsers
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataUnavailable
 from bleepstore.monitoring.problem_monitor import ProblemMonitor
@@ -33,6 +34,9 @@ SILENCE_TIMEOUT = 3.0
 """Seconds without an answer after which the storage counts as unavailable."""
 OLD_SECONDS = 20.0
 """Seconds after which an answer is too old to describe the present state."""
+USERS_TIMEOUT = 15.0
+"""Seconds for which a process is not ready because users of the configuration are missing. It has a limit,
+because a cluster with an older node cannot create them."""
 SILENT = "the storage does not answer"
 REASONS: Sequence[tuple[type[StorageFault], str]] = (
     (AccessRefused, "the storage refuses this server's access"),
@@ -53,6 +57,8 @@ class Readiness:
         self._metadata = services.metadata
         self._monitor = monitor
         self._storage = StorageProbe(services.storage)
+        self._awaited_users = services.users if isinstance(services.users, StoredUsers) else None
+        self._users_deadline: float | None = None
 
     async def fault(self) -> str | None:
         """The reason why requests would fail now, or ``None``."""
@@ -60,6 +66,8 @@ class Readiness:
             await self._metadata.check()
         except MetadataUnavailable as error:
             return str(error)
+        if await self._waits_for_users():
+            return "the users of the configuration are not created yet"
         fault, monitor = await self._storage.fault(), self._monitor
         if monitor is None:
             return fault
@@ -68,6 +76,15 @@ class Readiness:
         elif self._metadata.replicated and (kinds := monitor.worse_than_others()):
             return f"this node fails requests that other nodes serve: {', '.join(kinds)}"
         return fault
+
+    async def _waits_for_users(self) -> bool:
+        if (users := self._awaited_users) is None:
+            return False
+        self._users_deadline = self._users_deadline or monotonic() + USERS_TIMEOUT
+        if monotonic() < self._users_deadline and await users.lacks_configured_keys():
+            return True
+        self._awaited_users = None
+        return False
 
 
 class StorageProbe:

@@ -19,7 +19,7 @@ from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
 from socket import socket
-from typing import Any, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from bleepstore.app.background import BackgroundRunner
 from bleepstore.app.discovery import Plugins, discover
@@ -30,7 +30,7 @@ from bleepstore.app.hooks import StartFailed as StartFailed
 from bleepstore.app.lifespan import Lifespan, answer_without_slash
 from bleepstore.app.new_store import NewStore
 from bleepstore.app.plugin_manager import Manager, Replacement
-from bleepstore.app.provisioning import check_buckets, provision
+from bleepstore.app.provisioning import check_buckets, provision, warn_of_hidden_keys
 from bleepstore.app.quota_report import report_full_quotas
 from bleepstore.app.request_handling import request_handling
 from bleepstore.auth.account_ids import fill_account_ids, unowned_buckets
@@ -38,7 +38,7 @@ from bleepstore.auth.accounts import ConfiguredAccounts
 from bleepstore.auth.default_keys import DefaultKeyGuard
 from bleepstore.auth.key_file import KeyFile
 from bleepstore.auth.regions import default_region
-from bleepstore.auth.stored_users import StoredUsers
+from bleepstore.auth.stored_users import APPLIED, StoredUsers
 from bleepstore.config.data_directory import placed
 from bleepstore.events import EventSink
 from bleepstore.exchange import (
@@ -84,6 +84,9 @@ from bleepstore.shared_memory import SharedMemory
 from bleepstore.storage import StorageBackend, StorageFault
 from bleepstore.terminal import CommandFailed
 from bleepstore.upkeep.event_delivery import NewSinks, delivery
+
+if TYPE_CHECKING:
+    from bleepstore.app.user_provisioning import UserProvisioning
 
 START_FAULTS = (
     ConfigError,
@@ -132,12 +135,15 @@ class App:
             table = OperationTable(rows)
             self.services = services = await self._open_engines()
             settings, context = self._settings, self._context()
+            users = await _user_provisioning(services)
             if services.metadata.is_writer:
                 await self._check_replacements([*self._manager.replacements, *replacements])
                 assert services.users is not None
                 buckets = await unowned_buckets(settings.auth, services.metadata)
-                for line in filter(None, (buckets, await services.users.unable_to_sign())):
+                unable = None if users else await services.users.unable_to_sign()  # else after the changes
+                for line in filter(None, (buckets, unable)):
                     log.warning("%s", line)
+                await warn_of_hidden_keys(services)
             check_buckets(services)
             if services.metadata.is_writer and not services.metadata.replicated:
                 try:
@@ -147,6 +153,8 @@ class App:
                         "the disk is full: buckets and quotas of the configuration are not applied; free "
                         "space and restart"
                     )
+                if users is not None:
+                    await users.attempt()
             self._running.callback(self._hooks.stop, services)
             self._hooks.start(services)
             if self._hooks.has_third_party("admin_calls", "metrics"):  # so that mistakes stop the start
@@ -157,7 +165,8 @@ class App:
             if not services.metadata.replicated:
                 with contextlib.suppress(MetadataFull, MetadataBusy):  # the background task tries again
                     await self._shared[NewSinks].add(services)
-            problems = self._problems_task(context)
+            checks = [ProblemCheck(name="users of the configuration", run=users.problems)] if users else []
+            problems = self._problems_task(context, checks)
             resolvers = self._hooks.all("address_resolvers", AddressResolver, context=context)
             wrappers = self._hooks.all("exchange_wrappers", callable, context=context)
             addressing, answer = request_handling(services, table, resolvers, wrappers)
@@ -175,15 +184,18 @@ class App:
                 tasks = (*tasks, *self._console_tasks())
             if services.metadata.replicated:  # a node must start even if the others do not answer
                 tasks = (BackgroundTask(name="provisioning", run=provision), *tasks)
+            if users is not None:  # on each node: only the node itself knows its configuration
+                tasks = (BackgroundTask(name="users", run=users.run, per="node"), *tasks)
             tasks = (*tasks, delivery(sinks), problems)
             background = BackgroundRunner(tasks, services)
             background.start()
             self._running.push_async_callback(background.stop)
 
-    def _problems_task(self, context: Context) -> BackgroundTask:
-        """The task that runs the checks of all plugins."""
+    def _problems_task(self, context: Context, checks: Sequence[ProblemCheck]) -> BackgroundTask:
+        """The task that runs these checks, and those of all plugins."""
         services = self.services
-        monitor = ProblemMonitor(services, self._hooks.all("problems", ProblemCheck, context=context))
+        checks = [*self._hooks.all("problems", ProblemCheck, context=context), *checks]
+        monitor = ProblemMonitor(services, checks)
         self._running.push_async_callback(monitor.close)
         services.shared[ProblemMonitor], services.problems.own_status = monitor, monitor.own_status
         return BackgroundTask(name="problems", run=monitor.run, per="node")
@@ -275,7 +287,12 @@ class App:
             settings=settings,
             accounts=accounts,
             users=StoredUsers(
-                metadata, accounts.first, key_file, region=default_region(settings), new_id=new_id
+                metadata,
+                accounts.first,
+                key_file,
+                region=default_region(settings),
+                new_id=new_id,
+                configured=settings.users,
             ),
             metadata=metadata,
             storage=storage,
@@ -413,6 +430,17 @@ class App:
         for wrapper in reversed(self._hooks.all("asgi_wrappers", callable, context=context)):
             application = cast(Callable[[Any], Any], wrapper)(application)
         return cast(AsgiApplication, application)
+
+
+async def _user_provisioning(services: Services) -> UserProvisioning | None:
+    """``None`` if the configuration has no users, groups or policies, and had none. Raises ConfigError."""
+    settings = services.settings
+    applied = await services.metadata.iam_documents(APPLIED, limit=1)
+    if not (settings.users or settings.groups or settings.policies or applied.entries):
+        return None
+    from bleepstore.app.user_provisioning import UserProvisioning
+
+    return UserProvisioning(services)
 
 
 def create_app(settings: Settings, plugins: Plugins | None = None, *, data: Path | str | None = None) -> App:

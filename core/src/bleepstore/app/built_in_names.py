@@ -54,6 +54,7 @@ ADDED: dict[Version, dict[str, str]] = {
     (2, 5): {
         "plugin": "access_log analytics inventory lifecycle notifications undo websites",
         "command": "salvage status",
+        "configuration section": "groups policies users",
     },
 }
 """By version and kind, the names that came with it. The version of a name is that of its first release.

@@ -17,6 +17,7 @@ from bleepstore import xml
 from bleepstore.app.stored_policies import bind_stored_policies
 from bleepstore.auth.actions import ARN, POLICY
 from bleepstore.auth.named_buckets import NamedBucket, is_named
+from bleepstore.auth.stored_users import StoredUsers
 from bleepstore.config import bucket_references
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
@@ -72,6 +73,20 @@ async def provision(services: Services) -> None:
         if bucket is not None and is_named(services, "buckets", (configured.name,), bucket):
             await _apply(services, bucket, replace(configured, name=bucket.name))
     await _apply_quotas(services)
+
+
+async def warn_of_hidden_keys(services: Services) -> None:
+    """Log the access keys of users that an account also has. Requests with them are those of the account."""
+    auth, users = services.settings.auth, services.users
+    assert isinstance(users, StoredUsers)
+    owners = await users.owners([auth.access_key, *(account.access_key for account in auth.users)])
+    for access_key, name in owners.items():
+        log.warning(
+            "user %s cannot sign with the access key %s, because an account in `auth` has the same one; "
+            "change one of them",
+            name,
+            access_key,
+        )
 
 
 async def _warn_of_owners(services: Services) -> None:

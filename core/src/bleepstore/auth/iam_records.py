@@ -7,6 +7,7 @@
     used/AKIA...     the day on which it was used last
     group/writers    a group with its inline policies
     policy/lake      a managed policy with its versions
+    configured/...   what the configuration has applied (:mod:`bleepstore.app.user_changes`)
 
 IAM ignores the case of names, so the names of documents are in lower case. Times are milliseconds since 1970.
 
@@ -30,7 +31,7 @@ from bleepstore.turns import in_turns
 from bleepstore.values import dataclass
 
 BOUNDARY = "boundary:"
-_NEWER_KEY_FIELDS = ("sealed", "expires", "policy")
+_NEWER_KEY_FIELDS = ("sealed", "expires", "policy", "configured")
 """They are stored only if they are set, because older releases fail on unknown fields."""
 _OLDER_ACCESS_KEY = re.compile(r"[A-Za-z0-9_+=,.@-]+")
 """Older releases cannot disable or delete other access keys."""
@@ -51,6 +52,8 @@ class KeyRecord:
     expires: int | None = None
     policy: str = ""
     """A document that narrows the rights of the user."""
+    configured: bool = False
+    """It is from the setting ``users``. If it is not sealed, only the configuration has its secret key."""
 
     @property
     def needs_key_level(self) -> bool:

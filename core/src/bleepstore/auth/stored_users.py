@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterable, Sequence
+from typing import TYPE_CHECKING, NamedTuple
 
 from bleepstore.access import Account, PolicyText, User, UserKey
 from bleepstore.auth.key_file import KeyFile
@@ -14,6 +14,7 @@ from bleepstore.metadata.commands import PutIamDocuments
 from bleepstore.metadata.iam_cache import IamCache
 from bleepstore.problems import Problem
 from bleepstore.secret import Secret
+from bleepstore.settings import IamUserSettings
 
 if TYPE_CHECKING:
     from bleepstore.auth.iam_records import Entity, GroupRecord, KeyRecord, UserRecord
@@ -22,6 +23,15 @@ DAY = 86_400_000
 """Milliseconds."""
 MAX_NAMES = 10
 """Maximum number of users in a log line."""
+APPLIED = "configured/"
+"""Prefix of the documents with the applied entries of the settings ``users``, ``groups`` and ``policies``."""
+
+
+class _WithoutSecret(NamedTuple):
+    """The names of users who cannot sign, by the place that lacks their secret key."""
+
+    key_file: list[str]
+    configuration: list[str]
 
 
 class StoredUsers:
@@ -33,8 +43,10 @@ class StoredUsers:
         *,
         region: str,
         new_id: Callable[[], str],
+        configured: Sequence[IamUserSettings] = (),
     ) -> None:
-        """``region``: shown as the region in which a key was last used."""
+        """``region``: shown as the region in which a key was last used. ``configured``: setting ``users``."""
+        self._configured = {key.access_key: key.secret_key for user in configured for key in user.key_pairs}
         self._metadata = metadata
         self._region = region
         self._new_id = new_id
@@ -43,7 +55,7 @@ class StoredUsers:
         self._used: dict[str, int] = {}
         """Day of the last use of each access key, as far as this process knows."""
         self._writes: set[asyncio.Task[None]] = set()
-        self._without_key = IamCache[frozenset[str], Sequence[str]]()
+        self._without_key = IamCache[frozenset[str], _WithoutSecret]()
         """The users who cannot sign, by the names of the keys in the file."""
         self._group_documents: dict[str, str] = {}
         """The name of each group's document by the id of the group, when all groups were last read."""
@@ -69,7 +81,11 @@ class StoredUsers:
         return UserKey(await self._user(record), secret, owner.seq, key.expires, policy)
 
     def secret_of(self, key: KeyRecord) -> Secret | None:
-        """``None`` if the key file lacks the key for it."""
+        """``None`` if the key file lacks the key for it, and the configuration does not have it."""
+        return self.stored_secret(key) or (self._configured.get(key.id) if key.configured else None)
+
+    def stored_secret(self, key: KeyRecord) -> Secret | None:
+        """The secret key from the record and the key file alone."""
         if key.sealed:
             return self._key_file.unseal(key.id, key.sealed, key.made_from)
         return self._key_file.secret(key.id, key.salt, key.made_from)
@@ -131,49 +147,81 @@ class StoredUsers:
         return groups
 
     async def unable_to_sign(self) -> str | None:
-        """A log line with the users who cannot sign, because the key file lacks their key."""
-        fault = await self._key_file_fault()
-        return fault and f"{fault}. Restore the file, or create new access keys for them"
+        """A log line with the users who cannot sign, because their secret key is not available."""
+        names, lines = await self._without_secret(), []
+        if names.key_file:
+            fault = self._key_file_fault(names.key_file)
+            lines.append(f"{fault}. Restore the file, or create new access keys for them")
+        if names.configuration:
+            fault = _configuration_fault(names.configuration)
+            lines.append(f"{fault}. Add them to `users` again, or remove them")
+        return ". ".join(lines) or None
 
     async def problems(self) -> Sequence[Problem]:
         """The same for ``bleepstore status``."""
-        fault = await self._key_file_fault()
-        if fault is None:
-            return ()
-        source = "from another node or " if self._metadata.replicated else ""
-        remedy = (
-            f"Restore the file {source}from your copy; the server needs no restart. If it is lost, remove "
-            "the access keys of these users with `bleepstore user key NAME --remove ACCESS_KEY`, and create "
-            "new ones with `bleepstore user key NAME`."
-        )
-        text = f"{fault}."
+        names, problems = await self._without_secret(), []
+        if names.key_file:
+            source = "from another node or " if self._metadata.replicated else ""
+            remedy = (
+                f"Restore the file {source}from your copy; the server needs no restart. If it is lost, "
+                "remove the access keys of these users with `bleepstore user key NAME --remove ACCESS_KEY`, "
+                "and create new ones with `bleepstore user key NAME`."
+            )
+            text = f"{self._key_file_fault(names.key_file)}."
+            problems.append(
+                Problem(
+                    kind="user-key-file", severity="critical", text=text, remedy=remedy, fails_requests=True
+                )
+            )
+        if names.configuration:
+            # The node stays ready. Otherwise a rolling restart with a new user would leave one ready node.
+            text = f"{_configuration_fault(names.configuration)}."
+            remedy = "Add them to `users` and restart, or delete them with `bleepstore user remove NAME`."
+            problems.append(Problem(kind="user-not-configured", severity="warning", text=text, remedy=remedy))
+        return problems
+
+    def _key_file_fault(self, names: Sequence[str]) -> str:
         return (
-            Problem(kind="user-key-file", severity="critical", text=text, remedy=remedy, fails_requests=True),
+            f"auth.key_file: {self._key_file.path} does not have the key of these users, who cannot sign: "
+            f"{_listed(names)}"
         )
 
-    async def _key_file_fault(self) -> str | None:
+    async def _without_secret(self) -> _WithoutSecret:
         """Reads all users only if they or the file have changed."""
         cached, known = self._without_key.entries(self._metadata), self._key_file.names()
         if (names := cached.get(known)) is None:
-            names = cached[known] = await self._names_without_key(known)
-        if not names:
-            return None
-        more = f" and {len(names) - MAX_NAMES} more" if len(names) > MAX_NAMES else ""
-        return (
-            f"auth.key_file: {self._key_file.path} does not have the key of these users, who cannot sign: "
-            f"{', '.join(names[:MAX_NAMES])}{more}"
-        )
+            names = cached[known] = await self._read_without_secret(known)
+        return names
 
-    async def _names_without_key(self, known: frozenset[str]) -> Sequence[str]:
-        if not (await self._metadata.iam_documents("user/", limit=1)).entries:
-            return ()
+    async def _read_without_secret(self, known: frozenset[str]) -> _WithoutSecret:
+        names = _WithoutSecret([], [])
+        if not await self._has_users():
+            return names
         from bleepstore.auth.iam_records import UserRecord, all_of
 
-        return [
-            user.name
-            async for user in all_of(UserRecord, self._metadata)
-            if any(key.active and key.made_from not in known for key in user.keys)
-        ]
+        async for user in all_of(UserRecord, self._metadata):
+            keys = [key for key in user.keys if key.active and key.made_from not in known]
+            if any(not key.configured or (key.sealed and key.id not in self._configured) for key in keys):
+                names.key_file.append(user.name)
+            if any(key.configured and not key.sealed and key.id not in self._configured for key in keys):
+                names.configuration.append(user.name)
+        return names
+
+    async def _has_users(self) -> bool:
+        return bool((await self._metadata.iam_documents("user/", limit=1)).entries)
+
+    async def owners(self, access_keys: Iterable[str]) -> dict[str, str]:
+        """The names of the users who have some of these access keys, by access key."""
+        if not await self._has_users():
+            return {}
+        from bleepstore.auth.iam_records import key_document
+
+        documents = {key: await self._metadata.iam_document(key_document(key)) for key in access_keys}
+        return {key: document.body.decode() for key, document in documents.items() if document is not None}
+
+    async def lacks_configured_keys(self) -> bool:
+        """Whether an access key of the setting ``users`` is not in the store."""
+        return bool(self._configured) and len(await self.owners(self._configured)) < len(self._configured)
 
     def note_use(self, access_key: str, service: str, now: int) -> None:
         """Record the day of the last use of a key, with one write for each key and day."""
@@ -207,3 +255,21 @@ class StoredUsers:
     def seal(self, access_key: str, secret: Secret) -> tuple[str, str]:
         """As :meth:`bleepstore.auth.key_file.KeyFile.seal`. Raises KeyFileUnusable."""
         return self._key_file.seal(access_key, secret, make=not self._metadata.replicated)
+
+    async def seal_configured(self, access_key: str, secret: Secret) -> tuple[str, str]:
+        """As :meth:`seal`, but it creates no key file in the place of a lost one that other users need."""
+        if not self._key_file.names() and (await self._without_secret()).key_file:
+            return self._key_file.seal(access_key, secret, make=False)
+        return self.seal(access_key, secret)
+
+
+def _configuration_fault(names: Sequence[str]) -> str:
+    return (
+        "users: these users can no longer sign, because only the configuration had their secret key: "
+        f"{_listed(names)}"
+    )
+
+
+def _listed(names: Sequence[str]) -> str:
+    more = f" and {len(names) - MAX_NAMES} more" if len(names) > MAX_NAMES else ""
+    return ", ".join(names[:MAX_NAMES]) + more

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from pathlib import Path
 from typing import Any
@@ -50,6 +51,23 @@ def read_file(path: Path) -> ConfigFile:
         raise ConfigError(f"{path}: is nested too deeply") from None
 
 
+def read_value(text: str, name: str) -> Any:
+    """A text in JSON or YAML. Raises ConfigError, beginning with ``name``."""
+
+    def without_duplicates(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+        if len(section := dict(pairs)) < len(pairs):
+            raise ValueError("a duplicate key")  # the parser of YAML reports its line
+        return section
+
+    try:
+        try:
+            return json.loads(text, object_pairs_hook=without_duplicates)
+        except ValueError:
+            return _yaml(Path(name), text, is_value=True).tree.get("")
+    except RecursionError:
+        raise ConfigError(f"{name}: is nested too deeply") from None
+
+
 def _toml(path: Path, text: str) -> ConfigFile:
     import tomllib  # imported here, as is YAML, because most servers start without a file
 
@@ -94,7 +112,8 @@ def _toml_key(text: str) -> KeyPath:
     return tuple(part.strip().strip("\"'") for part in text.split("."))
 
 
-def _yaml(path: Path, text: str) -> ConfigFile:
+def _yaml(path: Path, text: str, *, is_value: bool = False) -> ConfigFile:
+    """``is_value``: the text may be any value. The tree has it under the key ``""``."""
     import yaml
 
     reading = None
@@ -103,14 +122,16 @@ def _yaml(path: Path, text: str) -> ConfigFile:
         node = loader.get_single_node()
         if node is None:
             return ConfigFile(path, {}, {})
-        if not isinstance(node, yaml.MappingNode):
+        if not is_value and not isinstance(node, yaml.MappingNode):
             raise ConfigError(f"{path}:{node.start_mark.line + 1}: expected sections with keys")
         reading = _YamlTree(path, loader)
-        return ConfigFile(path, reading.value(node, ()), reading.lines)
+        tree = reading.value(node, ())
+        return ConfigFile(path, {"": tree} if is_value else tree, reading.lines)
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
         line = f":{mark.line + 1}" if mark is not None else ""
-        reason = error.problem or error.context
+        # YAML reads a secret that begins with * or ! as an alias or a tag, and the parser quotes it.
+        reason = re.sub(r"(alias|tag|tag handle) ['\"].*", r"\1", str(error.problem or error.context))
         hint = _quoting_hint(text, mark.line + 1) if mark is not None else ""
         raise ConfigError(
             f"{path}{line}: invalid YAML ({reason}): check indentation, colons, quotes and brackets{hint}"

@@ -22,6 +22,8 @@ from bleepstore.settings import (
     BucketSettings,
     ByteSize,
     Duration,
+    IamUserSettings,
+    PolicyDocument,
     Settings,
     TargetSettings,
     default_of,
@@ -139,6 +141,8 @@ def _types(schema: dict[str, Any]) -> list[str]:
 def _written_value(kind: Any) -> dict[str, Any]:
     if kind is BucketSettings:  # {NAME: SETTINGS}
         return {"type": "object", "maxProperties": 1, "additionalProperties": _object(kind, "-", {})}
+    if kind is PolicyDocument:
+        return {"type": ["object", "string"]}
     if kind is ByteSize:
         return {"type": ["integer", "string"]}
     if kind is Duration:
@@ -147,8 +151,8 @@ def _written_value(kind: Any) -> dict[str, Any]:
     if origin is Mapping:
         if arguments[1] is TargetSettings:  # its settings depend on its type
             return {"type": SECTION}
-        if arguments[1] is str:
-            return {"type": SECTION, "additionalProperties": _value(str)}
+        if arguments[1] in (str, PolicyDocument):
+            return {"type": SECTION, "additionalProperties": _value(arguments[1])}
         return {"type": SECTION, "additionalProperties": _object(arguments[1], "-", {})}
     if origin in (typing.Union, types.UnionType):
         kinds = [a for a in arguments if a is not type(None)]
@@ -161,6 +165,9 @@ def _written_value(kind: Any) -> dict[str, Any]:
         return schema | {"type": [*_types(schema), "null"]}
     if origin is tuple:
         item = arguments[0]
+        if item is IamUserSettings:  # a string is the short form
+            entry = {**_object(item, "-", {}), "type": ["object", "string"]}
+            return {"type": ["array", "string"], "items": entry}
         items = {**_object(item, "-", {}), "type": "object"} if is_dataclass(item) else _value(item)
         # A string is a list separated by commas.
         return {"type": "array" if is_dataclass(item) else ["array", "string"], "items": items}

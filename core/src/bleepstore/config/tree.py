@@ -17,6 +17,7 @@ EXTENSIBLE: Collection[KeyPath] = ((), ("storage",), ("metadata",), ("encryption
 """Sections to which plugins add sections."""
 OLD_NAMES: Mapping[KeyPath, KeyPath] = {("events", "most"): ("events", "backlog")}
 """Settings that were renamed. Files and variables can have either name."""
+USER_SETTINGS: Collection[KeyPath] = (("users",), ("groups",), ("policies",))
 
 
 class SettingsTree:
@@ -135,6 +136,10 @@ class SettingsTree:
             elif path == TARGETS and path in raw:
                 targets, place = raw[path].value, raw[path].place
                 values[item.name] = read_targets(targets, place, self._targets, complete=self._complete)
+            elif path in USER_SETTINGS and path in raw:
+                from bleepstore.config.user_entries import read_setting  # most servers have none
+
+                values[item.name] = read_setting(raw[path].value, raw[path].place)
             elif path in raw:
                 values[item.name] = convert(raw[path].value, self.leaves[path], raw[path].place)
         return values

@@ -28,6 +28,10 @@ def check_settings(settings: Settings, where: Where) -> None:
     _check_console(settings, where)
     _check_accounts(settings, where)
     _check_encryption(settings, where)
+    if settings.users or settings.groups or settings.policies:
+        from bleepstore.config.user_checks import check_users  # it imports most of IAM
+
+        check_users(settings, where)
 
 
 def _numbers(settings: Settings) -> Iterable[tuple[str, int, int, int]]:

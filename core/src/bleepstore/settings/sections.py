@@ -334,6 +334,68 @@ class BucketSettings:
         _check_quota(self)
 
 
+class PolicyDocument(str):
+    """A policy as JSON. A configuration has it as a section, as a text, or in a file."""
+
+    __slots__ = ()
+
+
+_RIGHTS = (
+    "read-only, read-write, write-only or admin: for all buckets, for one (read-write:lake) or for a folder "
+    "(read-write:lake/raw/). Or the name of a policy in `policies`, or of a built-in one."
+)
+_POLICY = "A policy document, or the name of its file."
+_KEY_FILE = "File with the secret access key, instead of secret_key."
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AccessKeySettings:
+    """An entry of ``keys`` of a user."""
+
+    access_key: str = setting(REQUIRED, "Access key id.")
+    secret_key: Secret = setting(lambda: Secret(""), "Secret access key: 8 to 256 characters.")
+    secret_key_file: Path | None = setting(None, _KEY_FILE)
+    expires: str = setting("", "Time from which the key is refused, such as 2030-01-31T12:00:00Z.")
+    policy: PolicyDocument | None = setting(None, f"{_POLICY} It narrows the rights of the user.")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class IamUserSettings:
+    """An entry of ``users``: a user of the first account. The loader reads ``secret_key_file``."""
+
+    name: str = setting("", "Name of the user. By default the access key.")
+    access_key: str = setting(REQUIRED, "Access key id.")
+    secret_key: Secret = setting(lambda: Secret(""), "Secret access key: 8 to 256 characters.")
+    secret_key_file: Path | None = setting(None, _KEY_FILE)
+    rights: tuple[str, ...] = setting((), _RIGHTS)
+    policy: PolicyDocument | None = setting(None, _POLICY)
+    groups: tuple[str, ...] = setting((), "Names of groups in `groups`.")
+    keys: tuple[AccessKeySettings, ...] = setting(
+        (), "Further keys: a list of {access_key, secret_key or secret_key_file, expires, policy}."
+    )
+
+    @property
+    def user_name(self) -> str:
+        """``name``, or else the access key."""
+        return self.name or self.access_key
+
+    @property
+    def key_pairs(self) -> tuple[AccessKeySettings, ...]:
+        """The key of the entry itself, then ``keys``."""
+        first = AccessKeySettings(
+            access_key=self.access_key, secret_key=self.secret_key, secret_key_file=self.secret_key_file
+        )
+        return (first, *self.keys)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class GroupSettings:
+    """An entry of ``groups``."""
+
+    rights: tuple[str, ...] = setting((), _RIGHTS)
+    policy: PolicyDocument | None = setting(None, _POLICY)
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterSettings:
     """Section ``cluster`` of version 1 of the contracts. Today a plugin adds the section."""
@@ -368,6 +430,17 @@ class Settings:
         (),
         "Buckets that are created at start: NAME, NAME:public-read, or {NAME: {public: read, cors: [ORIGIN], "
         "quota: 50GiB, keep_deleted: 30d}}. They belong to the first account, unless NAME is OWNER/BUCKET.",
+    )
+    users: tuple[IamUserSettings, ...] = setting(
+        (),
+        "Users of the first account that are created at start: ACCESS_KEY:SECRET_KEY:RIGHTS, or {access_key: "
+        "KEY, secret_key: SECRET, rights: [read-write:lake]}.",
+    )
+    groups: Mapping[str, GroupSettings] = setting(
+        dict, "Groups of users that are created at start: {NAME: {rights: [read-only:lake]}}."
+    )
+    policies: Mapping[str, PolicyDocument] = setting(
+        dict, "Managed policies that are created at start: {NAME: DOCUMENT} or {NAME: FILE}."
     )
     sections: dict[str, Any] = field(default_factory=dict, metadata={"internal": True})
     sources: Mapping[str, str] = field(default_factory=dict, compare=False, metadata={"internal": True})

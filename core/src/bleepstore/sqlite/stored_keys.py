@@ -17,7 +17,8 @@ def active_keys(database: Path) -> dict[str, list[str]]:
 
 def source_keys(database: Path) -> set[str]:
     """The names of the keys in ``auth.key_file`` that users need. Raises sqlite3.Error."""
-    return {key.made_from for user in _users(database) for key in user.keys if key.active}
+    keys = (key for user in _users(database) for key in user.keys if key.active)
+    return {key.made_from for key in keys if key.sealed or not key.configured}
 
 
 def _users(database: Path) -> list[UserRecord]:

@@ -1,0 +1,231 @@
+"""Applies one entry of the settings ``users``, ``groups`` or ``policies`` (``docs/configured-users.md``).
+
+The store remembers what was applied, in a document next to each record::
+
+    configured/user/app        {"id": ..., "inline": {...}, "attached": [...], "groups": [...], "keys": [...]}
+    configured/group/writers   the same without "groups" and "keys"
+    configured/policy/lake     {"id": ..., "document": ...}
+
+Only the differences to it are applied, so changes that were made with IAM stay. ``keys`` has only access
+keys. The record of a key has the mark ``configured``, and is compared with the configuration itself.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any, TypeVar
+
+from bleepstore.auth.built_in_policies import MANAGED
+from bleepstore.auth.iam_records import (
+    Entity,
+    GroupRecord,
+    KeyRecord,
+    Named,
+    PolicyRecord,
+    UserRecord,
+    VersionRecord,
+    key_document,
+    use_document,
+)
+from bleepstore.auth.key_file import KeyFileUnusable
+from bleepstore.auth.stored_users import APPLIED, StoredUsers
+from bleepstore.config.user_checks import expiry_of, grants_of
+from bleepstore.exchange import Services
+from bleepstore.iam.call import new_id
+from bleepstore.iam.policy_versions import MAX_VERSIONS
+from bleepstore.metadata import Reason, Refused
+from bleepstore.metadata.commands import PutIamDocuments
+from bleepstore.metadata.commands.store_commands import KEY_LEVEL_DOCUMENT
+from bleepstore.settings import AccessKeySettings, GroupSettings, IamUserSettings
+
+N = TypeVar("N", bound=Named)
+
+log = logging.getLogger("bleepstore")
+
+
+class EntryChange:
+    """The changes for one entry. :meth:`commit` writes all or none of them."""
+
+    def __init__(self, services: Services) -> None:
+        self._services = services
+        self._now = services.clock()
+        self._read_bodies: dict[str, bytes | None] = {}
+        self._unchanged: dict[str, int] = {}
+        self._documents: dict[str, bytes | None] = {}
+        self._lines: list[tuple[int, str]] = []
+        """Level and text of the lines that are logged after the commit."""
+        self.taken_keys: dict[str, str] = {}
+        """The access keys that were left out, and the users who have them."""
+
+    async def policy(self, name: str) -> None:
+        document = self._services.settings.policies[name]
+        version = VersionRecord(id="v1", created=self._now, document=document)
+        new = PolicyRecord(name=name, id=new_id("ANPA"), created=self._now, versions=[version])
+        policy, applied = await self._open(new)
+        if document not in (applied.get("document"), policy.text):
+            policy.last += 1
+            policy.default = f"v{policy.last}"
+            policy.versions = [*policy.versions, replace(version, id=policy.default)][-MAX_VERSIONS:]
+        self._close(policy, {"document": document})
+
+    async def group(self, name: str) -> None:
+        group, applied = await self._open(GroupRecord(name=name, id=new_id("AGPA"), created=self._now))
+        self._close(group, await self._grant(group, self._services.settings.groups[name], applied))
+
+    async def user(self, entry: IamUserSettings) -> None:
+        new = UserRecord(name=entry.user_name, id=new_id("AIDA"), created=self._now)
+        user, applied = await self._open(new)
+        wanted = await self._grant(user, entry, applied)
+        wanted["groups"] = sorted({(await self._existing(GroupRecord, name)).id for name in entry.groups})
+        user.groups = _merged(user.groups, applied.get("groups", ()), wanted["groups"])
+        listed = {key.access_key for key in entry.key_pairs}
+        for key in [key for key in user.keys if key.configured and key.id not in listed]:
+            user.keys.remove(key)
+            self._documents |= {key_document(key.id): None, use_document(key.id): None}
+            self._log(logging.INFO, user, f"removed the access key {key.id}, which its entry no longer has")
+        for pair in entry.key_pairs:
+            is_missing = all(key.id != pair.access_key for key in user.keys)
+            if is_missing and pair.access_key in applied.get("keys", ()):
+                text = f"the access key {pair.access_key} was deleted, but is still in the configuration"
+                self._log(logging.WARNING, user, text)
+            await self._put_key(user, pair)
+        wanted["keys"] = sorted(listed - self.taken_keys.keys())
+        self._close(user, wanted)
+
+    async def forget(self, name: str) -> Named | None:
+        """The record that a document with applied values is about. If it was deleted, so is the document."""
+        record_name = name.removeprefix(APPLIED)
+        kinds: tuple[type[Named], ...] = (UserRecord, GroupRecord, PolicyRecord)
+        kind = next((kind for kind in kinds if record_name.startswith(kind.document(""))), None)
+        if kind is None or (applied := await self._read(name)) is None:
+            return None
+        body = await self._read(record_name)
+        if body is not None and (record := kind.load(body)).id == json.loads(applied)["id"]:
+            return record
+        self._documents[name] = None
+        return None
+
+    async def commit(self) -> None:
+        """Raises Refused IAM_CHANGED if another process was faster, and the errors of the engine."""
+        if self._documents:
+            command = PutIamDocuments(
+                **self._services.stamp(), documents=self._documents, unchanged=self._unchanged
+            )
+            await self._services.metadata.apply(command)
+        for level, line in self._lines:
+            log.log(level, "%s", line)
+
+    # --- documents --------------------------------------------------------------------------------------
+
+    async def _read(self, name: str) -> bytes | None:
+        if name not in self._read_bodies:
+            document = await self._services.metadata.iam_document(name)
+            self._unchanged[name] = 0 if document is None else document.seq
+            self._read_bodies[name] = None if document is None else document.body
+        return self._documents.get(name, self._read_bodies[name])
+
+    async def _existing(self, kind: type[N], name: str) -> N:
+        """A group or a policy whose entry was applied before. Raises Refused if it was deleted since."""
+        body = await self._read(kind.document(name))
+        if body is None:
+            raise Refused(Reason.IAM_CHANGED, kind.document(name))
+        return kind.load(body)
+
+    async def _open(self, new: N) -> tuple[N, dict[str, Any]]:
+        """The stored record with the name of ``new``, or else ``new``; and the values applied to it last."""
+        name = new.document(new.name)
+        body, applied = await self._read(name), json.loads(await self._read(APPLIED + name) or b"{}")
+        if body is None:
+            if applied:
+                self._log(logging.WARNING, new, "was deleted or renamed, but is still in the configuration")
+            return new, {}
+        record = type(new).load(body)
+        if applied.get("id") == record.id:
+            return record, applied
+        self._log(logging.WARNING, record, "already exists; the configuration is added to it")
+        return record, {}
+
+    def _close(self, record: Named, wanted: dict[str, Any]) -> None:
+        name = record.document(record.name)
+        applied = json.dumps({"id": record.id, **wanted}, sort_keys=True).encode()
+        if applied != self._read_bodies[APPLIED + name]:
+            self._documents[APPLIED + name] = applied
+        before = self._read_bodies[name]
+        if before is None or type(record).load(before) != record:
+            self._write(record)
+            done = "created from the configuration" if before is None else "updated from the configuration"
+            self._log(logging.INFO, record, done)
+
+    def _write(self, record: Named) -> None:
+        self._documents[record.document(record.name)] = record.dump()
+        if isinstance(record, UserRecord) and any(key.needs_key_level for key in record.keys):
+            self._documents[KEY_LEVEL_DOCUMENT] = b""
+
+    def _log(self, level: int, record: Named, text: str) -> None:
+        self._lines.append((level, f"{record.kind} {record.name}: {text}"))
+
+    # --- rights -----------------------------------------------------------------------------------------
+
+    async def _grant(
+        self, entity: Entity, entry: IamUserSettings | GroupSettings, applied: dict[str, Any]
+    ) -> dict[str, Any]:
+        """Apply the policies that differ from ``applied``. Returns the values to remember."""
+        grants, before = grants_of(entry, self._services.settings.policies), applied.get("inline", {})
+        for name in before.keys() - grants.inline.keys():
+            entity.policies.pop(name, None)
+        entity.policies |= {name: text for name, text in grants.inline.items() if text != before.get(name)}
+        account = self._services.accounts.first.number
+        attached = {
+            name if name in MANAGED else (await self._existing(PolicyRecord, name)).attachment(account)
+            for name in grants.managed
+        }
+        entity.attached = _merged(entity.attached, applied.get("attached", ()), sorted(attached))
+        return {"inline": grants.inline, "attached": sorted(attached)}
+
+    # --- keys -------------------------------------------------------------------------------------------
+
+    async def _put_key(self, user: UserRecord, pair: AccessKeySettings) -> None:
+        users, document = self._services.users, key_document(pair.access_key)
+        assert isinstance(users, StoredUsers)
+        owner = await self._read(document)
+        key = next((key for key in user.keys if key.id == pair.access_key), None)
+        ends_sessions = key is None
+        if key is None:
+            key = KeyRecord(id=pair.access_key, created=self._now, salt="", made_from="")
+            if owner is not None and (key := await self._take_key(owner.decode(), user, key.id)) is None:
+                self.taken_keys[pair.access_key] = owner.decode()
+                return
+            user.keys.append(key)
+        stored, limits = users.stored_secret(key), (expiry_of(pair), pair.policy or "")
+        # If the old secret is unknown, a new one still ends the sessions: they are sealed with it.
+        if ends_sessions or stored not in (None, pair.secret_key) or limits != (key.expires, key.policy):
+            self._documents[document] = user.name.encode()
+        key.configured, (key.expires, key.policy) = True, limits
+        if stored != pair.secret_key or not key.sealed:
+            key.salt = key.sealed = key.made_from = ""
+            with suppress(KeyFileUnusable):  # then each process has the secret from its settings
+                key.sealed, key.made_from = await users.seal_configured(key.id, pair.secret_key)
+        if not key.active:
+            self._log(logging.WARNING, user, f"the access key {key.id} was disabled, and stays disabled")
+        elif key.expires is not None and key.expires <= self._now:
+            self._log(logging.WARNING, user, f"the access key {key.id} has expired")
+
+    async def _take_key(self, owner: str, user: UserRecord, access_key: str) -> KeyRecord | None:
+        """Remove a key from another user, if that user has it from the configuration."""
+        other = await self._existing(UserRecord, owner)
+        key = next((key for key in other.keys if key.id == access_key and key.configured), None)
+        if key is not None:
+            other.keys.remove(key)
+            self._write(other)
+            self._log(logging.WARNING, user, f"has the access key {access_key} of user {other.name} now")
+        return key
+
+
+def _merged(stored: Sequence[str], applied: Sequence[str], wanted: Sequence[str]) -> list[str]:
+    """``stored`` with the items that were added to the configuration, and without the removed ones."""
+    kept = [item for item in stored if item in wanted or item not in applied]
+    return kept + [item for item in wanted if item not in applied and item not in kept]

@@ -1,0 +1,194 @@
+"""Applies the users, groups and policies of the configuration once after each start, on each node.
+
+If the store cannot take them, the server runs, reports a problem and tries again. :mod:`.user_changes` has
+the rules for a single entry.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable, Iterator
+from functools import partial
+from typing import TypeVar
+
+from bleepstore.app.provisioning import configured_buckets
+from bleepstore.app.user_changes import EntryChange
+from bleepstore.auth.iam_records import GroupRecord, PolicyRecord, UserRecord
+from bleepstore.auth.named_buckets import NamedBucket
+from bleepstore.auth.stored_users import APPLIED
+from bleepstore.config.file import dotted
+from bleepstore.config.user_checks import check_users
+from bleepstore.exchange import Services
+from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable, Reason, Refused
+from bleepstore.problems import Problem
+from bleepstore.settings import ConfigError, GroupSettings, IamUserSettings
+
+T = TypeVar("T")
+
+RETRY_INTERVAL = 1.0
+"""Seconds between two attempts."""
+RACE_ATTEMPTS, RACE_DELAY = 10, 0.05
+"""Attempts for an entry that other nodes change at the same time, and the seconds between them."""
+REMOVED = {
+    "user": "keeps its rights and keys; to delete it, run `bleepstore user remove {}`",
+    "group": "keeps its rights and other members; delete it with IAM if you do not need it",
+    "policy": "is kept; delete it with IAM if you do not need it",
+}
+
+log = logging.getLogger("bleepstore")
+
+
+class UserProvisioning:
+    """The state of one process."""
+
+    def __init__(self, services: Services) -> None:
+        """Raises ConfigError. Programs that embed the server pass settings that no loader has checked."""
+        settings = services.settings
+        check_users(settings, lambda *at: dotted(at))
+        if services.metadata.iam_seq is None:
+            raise ConfigError(f"users: the metadata engine {settings.metadata.engine} cannot store users")
+        self._services = services
+        self._entries: dict[str, Callable[[EntryChange], Awaitable[None]]] = {
+            **{PolicyRecord.document(n): partial(EntryChange.policy, name=n) for n in settings.policies},
+            **{GroupRecord.document(n): partial(EntryChange.group, name=n) for n in settings.groups},
+            **{UserRecord.document(u.user_name): partial(EntryChange.user, entry=u) for u in settings.users},
+        }
+        """By the names of their documents. An entry refers only to earlier ones."""
+        self._pending = list(self._entries)
+        self._taken_keys: dict[str, dict[str, str]] = {}
+        """For each entry, the access keys that other users have, and the names of these users."""
+        self._fault = ""
+        """Why the last attempt failed."""
+        self._has_reported = False
+
+    async def run(self, services: Services) -> None:
+        """The background task. It ends when all entries are applied."""
+        while not await self.attempt():  # noqa: ASYNC110 - nothing announces free space or a newer node
+            await asyncio.sleep(RETRY_INTERVAL)
+
+    async def attempt(self) -> bool:
+        """Apply the entries that are not applied yet. Returns whether none is left."""
+        metadata = self._services.metadata
+        try:
+            if metadata.replicated:
+                await metadata.check()
+        except MetadataUnavailable:
+            return False  # the engine reports that the node has no contact
+        try:
+            while self._pending:
+                await self._apply(self._pending[0])
+                del self._pending[0]
+            if not self._has_reported:
+                await self._report()
+                self._has_reported = True
+            for name, keys in list(self._taken_keys.items()):
+                if not all([await metadata.iam_document(f"key/{key}") for key in keys]):
+                    await self._apply(name)
+        except MetadataFull:
+            self._fail("the disk is full")
+        except (MetadataBusy, MetadataUnavailable) as error:
+            self._fail(str(error) or "the metadata takes no changes")
+        except Refused as refused:
+            if refused.reason is not Reason.IAM_CHANGED:
+                raise
+            self._pending = list(self._entries)  # a group or a policy may have been deleted
+            self._fail("other changes of users came first")
+        else:
+            self._fault = ""
+        return not (self._fault or self._taken_keys)
+
+    async def problems(self, services: Services) -> list[Problem]:
+        """For ``bleepstore status``."""
+        remedy = (
+            "Change the access key in `users`, or remove it with `bleepstore user key NAME --remove "
+            "ACCESS_KEY`; then the server applies it."
+        )
+        problems = [
+            Problem(kind="user-key-taken", subject=key, severity="warning", text=f"{text}.", remedy=remedy)
+            for key, text in self._conflicts()
+        ]
+        if self._fault:
+            text = f"The users, groups and policies of the configuration are not all applied: {self._fault}."
+            remedy = "Remove this cause. The server tries again each second, and needs no restart."
+            problems.append(Problem(kind="users-not-applied", severity="critical", text=text, remedy=remedy))
+        return problems
+
+    def _conflicts(self) -> Iterator[tuple[str, str]]:
+        for name, keys in self._taken_keys.items():
+            for key, owner in keys.items():
+                user = name.partition("/")[2]
+                yield key, f"users: {user} does not get the access key {key}, because user {owner} has it"
+
+    def _fail(self, fault: str) -> None:
+        if fault != self._fault:
+            log.warning(
+                "the users of the configuration are not applied yet; the server tries again: %s", fault
+            )
+        self._fault = fault
+
+    async def _apply(self, name: str) -> None:
+        change, _ = await self._commit(self._entries[name])
+        self._taken_keys.pop(name, None)
+        if change.taken_keys:
+            self._taken_keys[name] = change.taken_keys
+
+    async def _commit(self, prepare: Callable[[EntryChange], Awaitable[T]]) -> tuple[EntryChange, T]:
+        attempts = 0
+        while True:
+            change, attempts = EntryChange(self._services), attempts + 1
+            try:
+                result = await prepare(change)
+                await change.commit()
+            except Refused:
+                if attempts == RACE_ATTEMPTS:
+                    raise
+                await asyncio.sleep(RACE_DELAY)
+            else:
+                return change, result
+
+    async def _report(self) -> None:
+        """Log what the operator may not expect."""
+        settings, users = self._services.settings, self._services.users
+        await self._report_removed()
+        for _, text in self._conflicts():
+            log.warning("%s", text)
+        for name, group in settings.groups.items():
+            await self._report_buckets(f"group {name}", group)
+        for user in settings.users:
+            await self._report_buckets(f"user {user.user_name}", user)
+            holders: list[IamUserSettings | GroupSettings] = [
+                user,
+                *(settings.groups[n] for n in user.groups),
+            ]
+            if not any(holder.rights or holder.policy for holder in holders):
+                log.warning("user %s: the configuration gives it no rights; set `rights`", user.user_name)
+        if users is not None and (line := await users.unable_to_sign()):
+            log.warning("%s", line)
+
+    async def _report_removed(self) -> None:
+        after, truncated = "", True
+        while truncated:
+            page = await self._services.metadata.iam_documents(APPLIED, after=after)
+            truncated = page.truncated
+            for document in page.entries:
+                assert not isinstance(document, str)
+                after = document.name
+                if after.removeprefix(APPLIED) in self._entries:
+                    continue
+                _, record = await self._commit(partial(EntryChange.forget, name=after))
+                if record is not None:
+                    text = REMOVED[record.kind].format(record.name)
+                    log.warning(
+                        "%s %s: is no longer in the configuration, and %s", record.kind, record.name, text
+                    )
+
+    async def _report_buckets(self, holder: str, entry: IamUserSettings | GroupSettings) -> None:
+        services = self._services
+        configured = {NamedBucket.parse(bucket.name).name for bucket in configured_buckets(services.settings)}
+        targets = (rights.partition(":")[2] for rights in entry.rights if not rights.startswith("arn:"))
+        for bucket in sorted({target.partition("/")[0] for target in targets if target} - configured):
+            if await services.metadata.bucket(bucket) is None:
+                log.warning(
+                    "%s: has rights in the bucket %s, which does not exist; see `buckets`", holder, bucket
+                )

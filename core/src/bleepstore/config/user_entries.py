@@ -1,0 +1,186 @@
+"""Reads the settings ``users``, ``groups`` and ``policies``. :mod:`.user_checks` checks their values.
+
+A missing quote or a wrong indentation can move a secret key to any place of an entry. So the messages give
+the place of a value, and do not quote it.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Mapping
+from datetime import date
+from difflib import get_close_matches
+from pathlib import Path
+from typing import Any
+
+from bleepstore.auth.built_in_policies import RIGHTS
+from bleepstore.config.file import dotted, read_text, read_value
+from bleepstore.config.setting_values import Place, convert
+from bleepstore.config.user_checks import policy_fault
+from bleepstore.secret import Secret
+from bleepstore.settings import (
+    AccessKeySettings,
+    ConfigError,
+    GroupSettings,
+    IamUserSettings,
+    PolicyDocument,
+    settable,
+)
+
+SHORT_FORM = (
+    "expected ACCESS_KEY:SECRET_KEY:RIGHTS, such as app:SECRET:read-write:lake+read-only:logs; if the secret "
+    "key has a colon or a comma, write the user as {access_key: ..., secret_key: ..., rights: [...]}"
+)
+_STRUCTURED = re.compile(r"\s*(\[|\{|-\s|#)")
+"""The beginning of a text in JSON or YAML."""
+
+
+def read_setting(value: Any, place: Place) -> Any:
+    """The value of the setting at ``place``. Raises ConfigError."""
+    (name,) = place.at
+    if name == "users":
+        return _users(value, place)
+    if isinstance(value, str):
+        value = _parsed(value, place)
+    if not isinstance(value, dict | None):
+        raise place.error("expected a section with a name for each entry")
+    read = _group if name == "groups" else _policy
+    return {key: read(entry, place.inside(key)) for key, entry in (value or {}).items()}
+
+
+def _parsed(text: str, place: Place) -> Any:
+    try:
+        return read_value(text, "the text")
+    except ConfigError as error:
+        raise place.error(str(error)) from None
+
+
+def _users(value: Any, place: Place) -> tuple[IamUserSettings, ...]:
+    if isinstance(value, str):
+        value = _parsed(value, place) if _STRUCTURED.match(value) else _split(value, r"[,\n]")
+    return _list(value, place, _user)
+
+
+def _split(text: str, separator: str) -> list[str]:
+    return [part.strip() for part in re.split(separator, text) if part.strip()]
+
+
+def _list(value: Any, place: Place, read: Callable[[Any, Place], Any]) -> tuple[Any, ...]:
+    if not isinstance(value, list | None):
+        raise place.error("expected a list")
+    return tuple(read(item, place.inside(f"[{n}]")) for n, item in enumerate(value or ()))
+
+
+def _user(value: Any, place: Place) -> IamUserSettings:
+    if isinstance(value, str):
+        return _short_user(value, place)
+    return IamUserSettings(**_with_key_pair(_fields(value, IamUserSettings, place), place))
+
+
+def _short_user(text: str, place: Place) -> IamUserSettings:
+    """The rights are required, so that a secret key with a separator is an error and not another user."""
+    access_key, _, rest = text.strip().partition(":")
+    secret_key, _, rest = rest.partition(":")
+    rights = tuple(part.strip() for part in rest.split("+"))
+    if not all(rights) or any(":" in one and one.partition(":")[0] not in RIGHTS for one in rights):
+        raise place.error(SHORT_FORM)
+    secret = _secret(secret_key, place.inside("secret_key"))
+    return IamUserSettings(access_key=access_key, secret_key=secret, rights=rights)
+
+
+def _key(value: Any, place: Place) -> AccessKeySettings:
+    return AccessKeySettings(**_with_key_pair(_fields(value, AccessKeySettings, place), place))
+
+
+def _group(value: Any, place: Place) -> GroupSettings:
+    return GroupSettings(**_fields({} if value is None else value, GroupSettings, place))
+
+
+def _fields(value: Any, kind: type, place: Place) -> dict[str, Any]:
+    names = [item.name for item in settable(kind)]
+    if not isinstance(value, dict):
+        raise place.error(f"expected a section with the keys {', '.join(names)}")
+    for key in value:
+        if key not in names:
+            similar = get_close_matches(key, names, n=1)
+            hint = f", did you mean {similar[0]}?" if similar else f"; valid keys are {', '.join(names)}"
+            source = place.source((*place.at, key))
+            raise ConfigError(f"{source}: {dotted(place.at)}: has an unknown key{hint}")
+    # `config show` writes null for a setting without a value.
+    return {key: _READERS[key](item, place.inside(key)) for key, item in value.items() if item is not None}
+
+
+def _with_key_pair(fields: dict[str, Any], place: Place) -> dict[str, Any]:
+    """The fields of an entry, with the secret key from its file."""
+    if "access_key" not in fields:
+        raise place.inside("access_key").error("must be set")
+    if ("secret_key" in fields) == ("secret_key_file" in fields):
+        raise place.error("set either secret_key or secret_key_file")
+    if "secret_key" in fields:
+        return fields
+    place = place.inside("secret_key_file")
+    text = read_text(fields["secret_key_file"], f"{place}: ").removesuffix("\n")
+    return {**fields, "secret_key": _secret(text, place)}
+
+
+def _text(value: Any, place: Place) -> str:
+    if not isinstance(value, str):
+        raise place.error("expected a text (put numbers in quotes)")
+    text: str = convert(value, str, place)
+    return text
+
+
+def _secret(value: Any, place: Place) -> Secret:
+    secret: Secret = convert(value, Secret, place)
+    return secret
+
+
+def _path(value: Any, place: Place) -> Path:
+    path: Path = convert(_text(value, place), Path, place)
+    return path
+
+
+def _names(value: Any, place: Place) -> tuple[str, ...]:
+    return _list(_split(value, ",") if isinstance(value, str) else value, place, _text)
+
+
+def _time(value: Any, place: Place) -> str:
+    return value.isoformat() if isinstance(value, date) else _text(value, place)
+
+
+def _policy(value: Any, place: Place) -> PolicyDocument:
+    """A document as a section, as a text in JSON, or in a file. The result does not depend on its layout."""
+    origin = ""
+    if isinstance(value, str) and not value.lstrip().startswith("{"):
+        path = _path(value, place)
+        value, origin = read_text(path, f"{place}: "), f"{path}: "
+        if path.suffix.lower() in (".yaml", ".yml"):
+            try:
+                value = read_value(value, str(path))
+            except ConfigError as error:
+                raise place.error(str(error)) from None
+    elif not isinstance(value, str | dict):
+        raise place.error("expected a policy document, or the name of its file")
+    # YAML reads the version of a policy as a date.
+    text = value if isinstance(value, str) else json.dumps(value, default=_date_text)
+    if fault := policy_fault(text):
+        raise place.error(origin + fault)
+    return PolicyDocument(json.dumps(json.loads(text), ensure_ascii=False, separators=(",", ":")))
+
+
+def _date_text(value: Any) -> str:
+    return value.isoformat() if isinstance(value, date) else str(value)
+
+
+_READERS: Mapping[str, Callable[[Any, Place], Any]] = {
+    "name": _text,
+    "access_key": _text,
+    "secret_key": _secret,
+    "secret_key_file": _path,
+    "rights": _names,
+    "groups": _names,
+    "policy": _policy,
+    "expires": _time,
+    "keys": lambda value, place: _list(value, place, _key),
+}
