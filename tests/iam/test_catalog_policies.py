@@ -146,6 +146,18 @@ def test_only_a_stored_special_character_raises_the_feature_level(tmp_path, conn
         server.kill()
 
 
+@pytest.mark.parametrize("section", ["groups", "policies"])
+def test_configured_special_character_raises_the_feature_level(tmp_path, section):
+    document = json.loads(policy(*table("lake", ESCAPED)))
+    entry = document if section == "policies" else {"policy": document}
+    server = WarmServer(tmp_path, settings={section: {"table": entry}})
+    try:
+        assert server.start().stop() == 0
+    finally:
+        server.kill()
+    assert feature_level_of(tmp_path / "data" / "metadata.db") == KEY_LEVEL
+
+
 # --- shapes -------------------------------------------------------------------------------------------------
 
 

@@ -35,7 +35,7 @@ from bleepstore.auth.key_file import KeyFileUnusable
 from bleepstore.auth.stored_users import APPLIED, StoredUsers
 from bleepstore.config.user_checks import expiry_of, grants_of
 from bleepstore.exchange import Services
-from bleepstore.iam.call import new_id
+from bleepstore.iam.call import new_id, record_needs_key_level
 from bleepstore.iam.policy_versions import MAX_VERSIONS
 from bleepstore.metadata import Reason, Refused
 from bleepstore.metadata.commands import PutIamDocuments
@@ -162,7 +162,7 @@ class EntryChange:
 
     def _write(self, record: Named) -> None:
         self._documents[record.document(record.name)] = record.dump()
-        if isinstance(record, UserRecord) and any(key.needs_key_level for key in record.keys):
+        if record_needs_key_level(record):
             self._documents[KEY_LEVEL_DOCUMENT] = b""
 
     def _log(self, level: int, record: Named, text: str) -> None:

@@ -191,7 +191,7 @@ class Call:
     async def commit(self) -> None:
         """Write the changes. Raises Refused IAM_CHANGED if another call was faster, and engine errors."""
         changed = {entity.document(entity.name): entity.dump() for entity in self._changed}
-        if any(map(_needs_key_level, self._changed)):
+        if any(map(record_needs_key_level, self._changed)):
             changed[KEY_LEVEL_DOCUMENT] = b""
         if documents := {**self._documents, **changed}:
             services = self.x.services
@@ -205,7 +205,7 @@ class Call:
             )
 
 
-def _needs_key_level(entity: Named) -> bool:
+def record_needs_key_level(entity: Named) -> bool:
     """Whether it has a key or a policy that releases before feature level 12 cannot read."""
     if isinstance(entity, PolicyRecord):
         return any(needs_key_level(version.document) for version in entity.versions)
