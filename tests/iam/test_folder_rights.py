@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from iam_policies import allow, deny
 from printed_keys import exported, pair_in
 from query_calls import outcome
 from warm_program import warm_program
@@ -53,6 +54,13 @@ def test_permission_for_head_bucket_lists_nothing(run, connect, name, lake):
     for listing in (user.list_objects, user.list_objects_v2):
         assert outcome(listing, Bucket=lake, MaxKeys="none") == "400 InvalidArgument"
         assert outcome(listing, Bucket=lake, MaxKeys=0) == DENIED
+
+
+def test_deny_of_listings_without_max_keys_also_refuses_head_bucket(connect, new_user, lake):
+    condition = {"Condition": {"Null": {"s3:max-keys": "true"}}}
+    user = connect("s3", new_user(allow("s3:*"), deny("s3:ListBucket") | condition))
+    assert outcome(user.head_bucket, Bucket=lake) == "403 403"
+    assert outcome(user.get_object, Bucket=lake, Key="missing") == DENIED
 
 
 def test_writer_cannot_list_its_folder(run, connect, name, lake):

@@ -290,10 +290,15 @@ async def _may_probe(x: Exchange, bucket: BucketRecord, key: str | None) -> bool
     """Whether a user or a session that may not list may still find out if the bucket or this key exists."""
     if x.identity.user is None and not x.identity.limits:
         return False
-    first_refusal = x.refusal
-    allowed = await _allowed(x, MAY_LIST, bucket, facts={"s3:prefix": key, "s3:max-keys": NO_LISTING})
-    x.refusal = "" if allowed else first_refusal
-    return allowed
+    access = Access(identity=x.identity, permission=MAY_LIST, bucket=bucket, exchange=x)
+    access.facts = {"s3:prefix": key}
+    if await decide(access) is Decision.DENY:
+        return False
+    access.facts = {"s3:prefix": key, "s3:max-keys": NO_LISTING}
+    if await decide(access) is not _ALLOW:
+        return False
+    x.refusal = ""
+    return True
 
 
 async def may_read_tags(
