@@ -2,8 +2,10 @@
 
 import json
 import re
+import string
 from dataclasses import replace
 from datetime import UTC, datetime
+from random import Random
 from urllib.parse import urlencode
 
 import httpx
@@ -17,6 +19,7 @@ from query_calls import KeyPair, outcome
 from server_process import FIRST, SECOND
 
 ROLE = {"RoleArn": "arn:aws:iam::123456789012:role/team/loader", "RoleSessionName": "job-1"}
+CHINESE = [chr(code) for code in range(0x4E00, 0x9FA5)]
 CALLS = {
     "assume_role": ROLE,
     "get_session_token": {},
@@ -29,12 +32,14 @@ def pair_of(reply):
     return KeyPair("", keys["AccessKeyId"], keys["SecretAccessKey"], keys["SessionToken"])
 
 
-def policy_of_length(length, character="a"):
+def policy_of_length(length, alphabet=string.ascii_letters + string.digits):
+    """It has a random key, which cannot be compressed."""
+
     def text(padding):
         document = json.loads(policy(allow("s3:GetObject"), allow("s3:PutObject", f"b/{padding}")))
         return json.dumps(document, separators=(",", ":"), ensure_ascii=False)
 
-    return text(character * (length - len(text(""))))
+    return text("".join(Random(1).choices(alphabet, k=length - len(text("")))))
 
 
 @pytest.mark.parametrize("call", CALLS)
@@ -146,7 +151,10 @@ def test_white_space_of_a_policy_does_not_count(connect, bucket):
     [
         ({"Policy": policy_of_length(2049)}, "PackedPolicyTooLarge.*has 2049 characters.*at most 2048"),
         ({"Policy": policy_of_length(100_000)}, "PackedPolicyTooLarge.*has 100000 characters"),
-        ({"Policy": policy_of_length(2048, "語")}, r"PackedPolicyTooLarge.*consumes \d+% .*4096 characters"),
+        (
+            {"Policy": policy_of_length(2048, CHINESE)},
+            r"PackedPolicyTooLarge.*consumes \d+% .*4096 characters",
+        ),
         ({"Policy": '{\n"Statement": [],}'}, "MalformedPolicyDocument.*line 2, column 16"),
         ({"Policy": ""}, "MalformedPolicyDocument"),
         ({"Policy": policy()}, "MalformedPolicyDocument.*Statement"),

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """Compares the processor time of requests with and without a session token.
 
-    python tests/performance/session_cost.py [--rounds 15] [--requests 8000]
+    python tests/performance/session_cost.py [--rounds 31] [--requests 2000]
 
-Sixteen connections send requests for 1 KB, signed in headers by botocore. The first account and a user each
-sign with their permanent key, with a session without a policy, and with a session whose policy is that of a
-table catalog. All cases take turns in each round. It prints JSON for each request and signer:
+Sixteen connections send requests for 1 KB, signed by botocore in headers or in the URL. The first account and
+a user each sign with their permanent key, with a session without a policy, and with a session whose policy is
+that of a table catalog. All cases take turns in each round. It prints JSON for each request and signer:
 
 - ``cpu_us``: the processor time of the server for a request, as the median of the rounds,
 - ``more_percent``: how much a session adds to the permanent key, as the median of the rounds.
@@ -25,7 +25,7 @@ from statistics import median
 from typing import Any
 
 import boto3
-from botocore.auth import S3SigV4Auth
+from botocore.auth import S3SigV4Auth, S3SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
@@ -37,7 +37,7 @@ BUCKET, FOLDER = "lake", "warehouse/sales/orders"
 KEY = f"{FOLDER}/data/00000-0-part.parquet"
 BODY = b"x" * 997 + b"end"
 CONNECTIONS = 16
-PERMANENT = "permanent key"
+PERMANENT, PRESIGNED = "permanent key", "presigned GET"
 ARN = f"arn:aws:s3:::{BUCKET}"
 SESSION_POLICY = [
     {"Action": ["s3:PutObject", "s3:DeleteObject"], "Resource": [f"{ARN}/{FOLDER}/*"]},
@@ -78,13 +78,13 @@ def signers(server: ServerProcess) -> dict[tuple[str, str], Credentials]:
     return result
 
 
-def signed(server: ServerProcess, method: str, keys: Credentials) -> bytes:
-    body = BODY if method == "PUT" else b""
+def signed(server: ServerProcess, case: str, keys: Credentials) -> bytes:
+    method, body = ("PUT", BODY) if case == "PUT" else ("GET", b"")
     request = AWSRequest(method, f"{server.url}/{BUCKET}/{KEY}", data=body)
-    S3SigV4Auth(keys, "s3", server.region).add_auth(request)
+    (S3SigV4QueryAuth if case == PRESIGNED else S3SigV4Auth)(keys, "s3", server.region).add_auth(request)
     headers = {"Host": f"127.0.0.1:{server.port}", **request.prepare().headers}
     lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
-    return f"{method} /{BUCKET}/{KEY} HTTP/1.1\r\n{lines}\r\n".encode() + body
+    return f"{method} {request.url.removeprefix(server.url)} HTTP/1.1\r\n{lines}\r\n".encode() + body
 
 
 def cpu_ns(pid: int) -> int:
@@ -114,7 +114,8 @@ def measure(server: ServerProcess, options: argparse.Namespace) -> dict[str, Any
     with ExitStack() as stack:
         address = "127.0.0.1", server.port
         connections = [stack.enter_context(socket.create_connection(address)) for _ in range(CONNECTIONS)]
-        for method, count in ("GET", options.requests), ("PUT", options.requests // 4):
+        for method in ("GET", PRESIGNED, "PUT"):
+            count = options.requests // (4 if method == "PUT" else 1)
             for round_ in range(1 + options.rounds):
                 for signer in list(keys)[:: -1 if round_ % 2 else 1]:
                     time = cpu_us(
@@ -132,8 +133,8 @@ def measure(server: ServerProcess, options: argparse.Namespace) -> dict[str, Any
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("--requests", type=int, default=8000, help="GETs of each case in a round")
-    parser.add_argument("--rounds", type=int, default=15)
+    parser.add_argument("--requests", type=int, default=2000, help="GETs of each case in a round")
+    parser.add_argument("--rounds", type=int, default=31)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="bleepstore-sessions-") as name:
         server = ServerProcess(Path(name) / "server", settings={"metadata": {"durability": "relaxed"}})

@@ -152,7 +152,7 @@ def test_user_benchmark_reports_each_number_of_users() -> None:
 
 def test_session_benchmark_reports_each_request_and_signer() -> None:
     result = output_of("session_cost.py", "--requests", "64", "--rounds", "1")
-    assert len(result) == 12
+    assert len(result) == 18
     assert result["GET, user, session with a policy"]["cpu_us"] > 0
 
 

@@ -122,3 +122,16 @@ def test_sealed_secret_opens_only_for_its_access_key_and_key_file(tmp_path: Any)
     assert other.unseal("app", sealed, name) is None
     for damaged in ("", "!", sealed[4:], sealed[:-4]):
         assert file.unseal("app", damaged, name) is None
+
+
+async def test_url_of_botocore_with_a_token_is_verified_in_one_step(
+    authenticator: Any, ask: Any, presigned: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    keys = session()
+    token = f"X-Amz-Security-Token={keys.token.reveal()}"
+    target = presigned("GET", f"/b/k?{token}", key=(keys.access_key, keys.secret_key.reveal()))
+    target = target.replace(f"{token}&", "").replace("&X-Amz-Signature=", f"&{token}&X-Amz-Signature=")
+    x = ask("GET", target, {"host": "localhost"})
+    x.services.metadata.store_id = STORE
+    monkeypatch.delattr("bleepstore.auth.sigv4_verification._verify_all_forms")
+    assert (await authenticator.authenticate(x)).identity.session

@@ -3,7 +3,8 @@
 ::
 
     token        BODY.SEAL, both in URL-safe Base64
-    BODY         format (1 byte), expiry (8), random bytes (8), parent access key, line feed, claims as JSON
+    BODY         format (1 byte), expiry (8), random bytes (8), parent access key, line feed, claims
+    claims       JSON, compressed by DEFLATE, because each request sends and hashes the token
     access key   ASIA and 80 bits of HMAC(id of the store, BODY)
     SEAL         HMAC(K, "seal " BODY)
     secret key   160 bits of HMAC(K, "secret " BODY)
@@ -21,6 +22,7 @@ import hmac
 import json
 import secrets
 import struct
+import zlib
 from typing import NamedTuple
 
 from bleepstore.secret import Secret
@@ -30,6 +32,8 @@ PREFIX = "ASIA"
 MAX_TOKEN_LENGTH = 4096
 """In characters. Proxies such as nginx accept request lines and headers of 8 KB by default."""
 FORMAT = 1
+_RAW = -zlib.MAX_WBITS
+"""DEFLATE without header and checksum."""
 _HEAD = struct.Struct(">BQ8s")
 
 
@@ -66,9 +70,8 @@ class SealedToken(NamedTuple):
         """The claims and the secret key; ``None`` if the seal is wrong. ``key``: from :func:`sealing_key`."""
         if not hmac.compare_digest(_seal(key, self.body), self.seal):
             return None
-        issued, name, resource, policy, managed = json.loads(self.claims)
-        document = compact(policy) if policy else ""
-        return Claims(issued, name, resource, document, tuple(managed)), _secret_key(key, self.body)
+        issued, name, resource, policy, managed = json.loads(zlib.decompress(self.claims, wbits=_RAW))
+        return Claims(issued, name, resource, policy, tuple(managed)), _secret_key(key, self.body)
 
 
 def sealing_key(parent_secret: Secret, store_id: str, seq: int) -> bytes:
@@ -77,10 +80,8 @@ def sealing_key(parent_secret: Secret, store_id: str, seq: int) -> bytes:
 
 def issue(key: bytes, store_id: str, parent: str, expires: int, claims: Claims) -> Credentials:
     """New credentials. ``key``: from :func:`sealing_key`. ``parent``: an access key."""
-    # As an object the policy is shorter than as a string, in which each quote would be escaped.
-    policy = json.loads(claims.policy) if claims.policy else None
-    text = f"{parent}\n{compact([claims.issued, claims.name, claims.resource, policy, claims.managed])}"
-    body = _encoded(_HEAD.pack(FORMAT, expires, secrets.token_bytes(8)) + text.encode())
+    head = _HEAD.pack(FORMAT, expires, secrets.token_bytes(8)) + f"{parent}\n".encode()
+    body = _encoded(head + zlib.compress(compact(claims).encode(), wbits=_RAW))
     return Credentials(
         _access_key(store_id, body), _secret_key(key, body), Secret(f"{body}.{_seal(key, body)}")
     )

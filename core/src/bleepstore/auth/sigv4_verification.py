@@ -84,6 +84,8 @@ def _is_signed_as_sent(x: Exchange, claim: Claim) -> bool:
         query, _, signature = query.rpartition("&X-Amz-Signature=")
         if signature != claim.signature:
             return False
+        if signer.token:
+            query = _with_sorted_token(query)
     lines = ""
     for name in signer.names:
         lines += f"{name}:{headers.get(name, '')}\n"
@@ -91,6 +93,13 @@ def _is_signed_as_sent(x: Exchange, claim: Claim) -> bool:
         x.method, x.root_path + x.raw_path, query, lines, signer.signed, claim.payload
     )
     return _matches(claim, string_to_sign(claim.date, signer.scope, request))
+
+
+def _with_sorted_token(query: str) -> str:
+    """The same parameters in another order: botocore sends the token last, but signs it in its place."""
+    rest, token_name, token = query.rpartition("&X-Amz-Security-Token=")
+    start, headers_name, headers = rest.rpartition("&X-Amz-SignedHeaders=")
+    return f"{start}{token_name}{token}{headers_name}{headers}" if headers_name else query
 
 
 def _matches(claim: Claim, text: str) -> bool:
