@@ -72,6 +72,8 @@ def test_explanation_names_user_and_session(run, explain, new_user, new_session,
     question = ("explain", session.access_key, "PutObject", f"s3://{bucket}/a", "--token-file", "-")
     token = f"{session.token}\r\n".encode("utf-16")
     assert run(*question, stdin=token, command="admin")[1].splitlines() == [rule, caller]
+    lines = f"export AWS_ACCESS_KEY_ID=any\nexport AWS_SESSION_TOKEN={session.token}\n".encode()
+    assert run(*question, stdin=lines, command="admin")[1].splitlines() == [rule, caller]
 
 
 def test_unusable_keys_are_explained(run, explain, iam, new_user, new_session, bucket):

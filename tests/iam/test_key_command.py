@@ -103,6 +103,11 @@ def test_refused_key_leaves_no_user(run, iam, name, options, stdin, cause):
     assert outcome(iam.get_user, UserName=name) == "404 NoSuchEntity"
 
 
+def test_secret_after_the_name_is_refused_and_not_shown(run, name):
+    code, _, error = run("add", name, "s3cr3t-one")
+    assert (code, "can see arguments" in error, "s3cr3t" in error) == (2, True, False)
+
+
 def test_refusal_leaves_existing_users_unchanged(run, connect, name):
     run("add", name, "--access-key", name, "--rights", "read-only", stdin=SECRET.encode())
     before = listed(run, name)

@@ -6,6 +6,7 @@ from contextlib import closing
 
 import pytest
 from bleepstore.sqlite.stored_keys import source_keys
+from printed_keys import pair_in, sign_as
 from query_calls import KeyPair, add_access_key, outcome
 from server_process import FIRST, Account
 from status_client import call, problems, wait_for_problem, wait_until_mended
@@ -244,3 +245,34 @@ def test_account_that_hides_the_key_of_a_user_is_logged(store):
     store.server.accounts = (FIRST, Account("tenant", "tenant-secret"))
     store.start()
     assert "user bob cannot sign with the access key tenant" in store.log
+
+
+def test_key_that_left_its_entry_is_removed_from_the_renamed_user(store):
+    store.start(entry(rights=["read-write"]))
+    store.client("iam").update_user(UserName="app", NewUserName="app-old")
+    new = KeyPair("app", "app-2", "second-secret")
+    store.start(entry(new, rights=["read-only"]))
+    assert (store.put(APP), store.list(new), store.put(new)) == (UNKNOWN, "", DENIED)
+
+
+def test_disabled_key_stays_disabled_in_a_later_entry(store):
+    first, last = KeyPair("app", "app-2", "second-secret"), entry(name="last", rights=["read-write"])
+    store.start(entry(rights=["read-write"]))
+    store.client("iam").update_access_key(UserName="app", AccessKeyId="app", Status="Inactive")
+    store.start(entry(first, rights=["read-write:lake/raw/*"]), last)
+    assert store.put(APP) == UNKNOWN
+    assert "user last: the access key app was disabled, and stays disabled" in store.log
+    assert "user app: the * in lake/raw/* is not a wildcard" in store.log
+
+
+def test_commands_sign_with_a_configured_key_and_say_that_it_returns(store, run, monkeypatch):
+    spare = {"access_key": "spare", "secret_key": "${SPARE_SECRET}"}
+    store.server.environ = {"SPARE_SECRET": "only-the-server-has-it"}
+    store.start(entry(rights=["admin"], keys=[spare]), entry(KeyPair("web", "web", "second-secret")))
+    monkeypatch.setenv("BLEEPSTORE_CONFIG", str(store.server.directory / "bleepstore.yaml"))
+    monkeypatch.setenv("AWS_ENDPOINT_URL", store.server.url)
+    sign_as(monkeypatch, APP)
+    assert store.put(pair_in(run("session")[1])) == ""
+    for arguments in (("key", "app", "--remove", "spare"), ("remove", "web")):
+        code, _, error = run(*arguments)
+        assert (code, "the next start creates it again" in error) == (0, True)

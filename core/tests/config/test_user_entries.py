@@ -169,3 +169,21 @@ def test_error_in_a_policy_file_names_the_file_and_its_line(load_text, tmp_path)
     (tmp_path / "p.json").write_text('{\n"Version": "2012-10-17"\n"Statement": []}')
     with pytest.raises(ConfigError, match=r"^c.yaml:2: policies.a: .*p.json: invalid policy: .*line 3"):
         load_text("policies:\n  a: p.json")
+
+
+def test_empty_limit_of_a_key_gets_a_warning(load_text):
+    key = f'    keys:\n      - {{access_key: b, secret_key: {SECRET}, expires: "${{END}}", policy: }}\n'
+    expires, policy = load_text(ENTRY + key, environ={"END": ""}).warnings
+    assert expires.endswith("users[0].keys[0].expires: is empty, so the key never expires")
+    assert policy.endswith("users[0].keys[0].policy: is empty, so the key has all rights of its user")
+
+
+def test_comments_and_blank_lines_are_ignored(load_text, tmp_path):
+    text = f"#old:{SECRET}:admin\n\nweb:{SECRET}:admin\n  # the end\n"
+    assert load_text(environ={"BLEEPSTORE_USERS": text}).settings.users == (WEB,)
+    (tmp_path / "secret").write_text(f"\n{SECRET}\n\n")
+    (tmp_path / "policy.json").write_text(f"\n {json.dumps(POLICY)}\n")
+    (user,) = load_text(
+        "users: [{access_key: a, secret_key_file: secret, policy: policy.json}]"
+    ).settings.users
+    assert (user.secret_key.reveal(), json.loads(user.policy)) == (SECRET, POLICY)

@@ -13,7 +13,7 @@ import httpx
 import pytest
 from bleepstore_console.connection_lines import connection_lines
 from botocore.exceptions import ClientError
-from server_process import FIRST, Account
+from server_process import FIRST, Account, ServerProcess
 
 SECRET = "chosen-secret-4711"
 LATER = "2099-01-31T12:00"
@@ -319,3 +319,12 @@ def test_temporary_key_at_the_sign_in_gets_the_reason(console, connect):
     fields = {"access_key": keys["AccessKeyId"], "secret_key": keys["SecretAccessKey"]}
     reply = console.post("/sign-in", data=fields)
     assert (reply.status_code, "needs a permanent access key" in alert(reply)) == (403, True)
+
+
+def test_key_from_the_configuration_is_marked(sign_in, tmp_path):
+    server = ServerProcess(tmp_path, settings={"users": [f"app:{SECRET}:read-only"]})
+    try:
+        console = sign_in(of=server.start())
+        assert "the next start creates it again" in console.get("/users?user=app").text
+    finally:
+        server.kill()

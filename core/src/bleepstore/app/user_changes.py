@@ -83,10 +83,7 @@ class EntryChange:
         wanted["groups"] = sorted({(await self._existing(GroupRecord, name)).id for name in entry.groups})
         user.groups = _merged(user.groups, applied.get("groups", ()), wanted["groups"])
         listed = {key.access_key for key in entry.key_pairs}
-        for key in [key for key in user.keys if key.configured and key.id not in listed]:
-            user.keys.remove(key)
-            self._documents |= {key_document(key.id): None, use_document(key.id): None}
-            self._log(logging.INFO, user, f"removed the access key {key.id}, which its entry no longer has")
+        await self._remove_unlisted_keys(user)
         for pair in entry.key_pairs:
             is_missing = all(key.id != pair.access_key for key in user.keys)
             if is_missing and pair.access_key in applied.get("keys", ()):
@@ -188,6 +185,25 @@ class EntryChange:
 
     # --- keys -------------------------------------------------------------------------------------------
 
+    async def _remove_unlisted_keys(self, user: UserRecord) -> None:
+        """Remove the keys that an entry had, also from its renamed user. Another entry takes its own."""
+        listed = {key.access_key for entry in self._services.settings.users for key in entry.key_pairs}
+        applied = json.loads(await self._read(APPLIED + user.document(user.name)) or b"{}")
+        own = {key.id for key in user.keys}
+        for access_key in sorted((own | set(applied.get("keys", ()))) - listed):
+            owner = await self._read(key_document(access_key))
+            if owner is None:
+                continue
+            holder = user if access_key in own else await self._existing(UserRecord, owner.decode())
+            if _pop_configured_key(holder, access_key) is None:
+                continue
+            if holder is not user:
+                self._write(holder)
+            self._documents |= {key_document(access_key): None, use_document(access_key): None}
+            self._log(
+                logging.INFO, holder, f"removed the access key {access_key}, which its entry no longer has"
+            )
+
     async def _put_key(self, user: UserRecord, pair: AccessKeySettings) -> None:
         users, document = self._services.users, key_document(pair.access_key)
         assert isinstance(users, StoredUsers)
@@ -217,12 +233,18 @@ class EntryChange:
     async def _take_key(self, owner: str, user: UserRecord, access_key: str) -> KeyRecord | None:
         """Remove a key from another user, if that user has it from the configuration."""
         other = await self._existing(UserRecord, owner)
-        key = next((key for key in other.keys if key.id == access_key and key.configured), None)
+        key = _pop_configured_key(other, access_key)
         if key is not None:
-            other.keys.remove(key)
             self._write(other)
             self._log(logging.WARNING, user, f"has the access key {access_key} of user {other.name} now")
         return key
+
+
+def _pop_configured_key(user: UserRecord, access_key: str) -> KeyRecord | None:
+    key = next((key for key in user.keys if key.id == access_key and key.configured), None)
+    if key is not None:
+        user.keys.remove(key)
+    return key
 
 
 def _merged(stored: Sequence[str], applied: Sequence[str], wanted: Sequence[str]) -> list[str]:

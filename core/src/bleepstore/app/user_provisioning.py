@@ -186,7 +186,12 @@ class UserProvisioning:
     async def _report_buckets(self, holder: str, entry: IamUserSettings | GroupSettings) -> None:
         services = self._services
         configured = {NamedBucket.parse(bucket.name).name for bucket in configured_buckets(services.settings)}
-        targets = (rights.partition(":")[2] for rights in entry.rights if not rights.startswith("arn:"))
+        targets = [rights.partition(":")[2] for rights in entry.rights if not rights.startswith("arn:")]
+        for target in targets:
+            if "*" in target:
+                log.warning(
+                    "%s: the * in %s is not a wildcard; a folder includes all its keys", holder, target
+                )
         for bucket in sorted({target.partition("/")[0] for target in targets if target} - configured):
             if await services.metadata.bucket(bucket) is None:
                 log.warning(

@@ -135,8 +135,8 @@ def configuration(
     """The plugins, and the configuration from file, environment and command line.
 
     ``directory``: the data directory. ``overrides``: values by dotted path, such as ``server.port``.
-    ``store``: whether the command needs the paths of the data. For the others see :func:`discover_plugins`.
-    Raises ConfigError, DiscoveryError.
+    ``store``: whether the command needs the paths of the data and the setting ``users``. For the others see
+    :func:`discover_plugins`. Raises ConfigError, DiscoveryError.
     """
     plugins = discover_plugins(config, lenient=lenient, warn=warn)
     loaded = load(
@@ -144,6 +144,7 @@ def configuration(
         environ=os.environ,
         overrides={**({} if directory is None else in_directory(directory)), **(overrides or {})},
         choices=Choices.of(plugins.manager.hook, complete=not plugins.problems),
+        users=store,
     )
     return replace(loaded, settings=locate(loaded.settings)) if store else loaded, plugins
 

@@ -19,7 +19,7 @@ from bleepstore.config.expansion import Expansion
 from bleepstore.config.file import KeyPath, dotted, read_file
 from bleepstore.config.notification_targets import TARGETS, minio_targets
 from bleepstore.config.setting_values import Place, RawValue, convert, nearest
-from bleepstore.config.tree import SettingsTree
+from bleepstore.config.tree import USER_SETTINGS, SettingsTree
 from bleepstore.config.validation import Where, check_settings
 from bleepstore.notifications import TargetSpec
 from bleepstore.settings import ConfigError, Settings
@@ -150,20 +150,23 @@ def load(
     environ: Mapping[str, str],
     overrides: Mapping[str, Any] | None = None,
     choices: Choices | None = None,
+    users: bool = True,
 ) -> Configuration:
     """Load the whole configuration. ``overrides``: values of the command line by dotted path.
 
+    ``users``: read ``users``, ``groups`` and ``policies``. A client may lack their variables and files.
     Raises :class:`ConfigError`.
     """
     choices = choices or Choices()
     tree = SettingsTree(choices.sections, absent=PACKAGES, targets=choices.targets, complete=choices.complete)
+    tree.unread = () if users else [at for at in USER_SETTINGS if at in tree.leaves]
     raw: dict[KeyPath, RawValue] = {}
     of_minio = {name: at for name, at in MINIO_VARIABLES.items() if at[:1] not in tree.plugin_sections}
     raw |= {value.place.at: value for value in variables(environ, of_minio, tree.leaves) if value.value}
     if path is None:
         return _configuration(tree, raw, environ, overrides or {}, choices)
     file = read_file(path)
-    expansion = Expansion(file, environ, tree.absent)
+    expansion = Expansion(file, environ, (*tree.absent, *tree.unread))
     try:
         tree.take(expansion.expand(file.tree, expansion.place), expansion.place, raw)
         loaded = _configuration(tree, raw, environ, overrides or {}, choices, used=expansion.values)
@@ -231,7 +234,8 @@ def _take_environment(
     names = {PREFIX + "_".join(name).upper(): at for name, at in paths.items()}
     absent = (at for at in PACKAGES if at not in tree.plugin_sections)
     others = (TEST_PREFIX, *("_".join((*at, "")).upper() for at in absent))
-    raw |= {value.place.at: value for value in variables(environ, names, tree.leaves)}
+    read = {name: at for name, at in names.items() if at not in tree.unread}
+    raw |= {value.place.at: value for value in variables(environ, read, tree.leaves)}
     warnings = []
     for name, value in environ.items():
         rest = name.removeprefix(PREFIX)

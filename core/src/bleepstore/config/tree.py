@@ -41,6 +41,8 @@ class SettingsTree:
         """Type by path."""
         self._shapes: dict[KeyPath, type] = {}
         self._plugins = {tuple(name.split(".")): shape for name, shape in sections.items()}
+        self.unread: Collection[KeyPath] = ()
+        """Settings that keep their defaults, whatever their sources have."""
         self.absent = frozenset(absent) - self._plugins.keys()
         """The sections that are ignored."""
         self._complete = complete
@@ -77,6 +79,8 @@ class SettingsTree:
             raise place.wrong("a section with keys", tree)
         for name, value in tree.items():
             inside = place.inside(str(name))
+            if inside.at in self.unread:
+                continue
             if inside.at in self.leaves:
                 raw[inside.at] = RawValue(value, inside)
             elif inside.at in self.old_names:

@@ -32,8 +32,9 @@ SHORT_FORM = (
     "expected ACCESS_KEY:SECRET_KEY:RIGHTS, such as app:SECRET:read-write:lake+read-only:logs; if the secret "
     "key has a colon or a comma, write the user as {access_key: ..., secret_key: ..., rights: [...]}"
 )
-_STRUCTURED = re.compile(r"\s*(\[|\{|-\s|#)")
+_STRUCTURED = re.compile(r"\s*(\[|\{|-\s|---)")
 """The beginning of a text in JSON or YAML."""
+_COMMENT = re.compile(r"^[ \t]*#.*", re.MULTILINE)
 
 
 def read_setting(value: Any, place: Place) -> Any:
@@ -58,7 +59,8 @@ def _parsed(text: str, place: Place) -> Any:
 
 def _users(value: Any, place: Place) -> tuple[IamUserSettings, ...]:
     if isinstance(value, str):
-        value = _parsed(value, place) if _STRUCTURED.match(value) else _split(value, r"[,\n]")
+        lines = _COMMENT.sub("", value)
+        value = _parsed(value, place) if _STRUCTURED.match(lines) else _split(lines, r"[,\n]")
     return _list(value, place, _user)
 
 
@@ -90,7 +92,11 @@ def _short_user(text: str, place: Place) -> IamUserSettings:
 
 
 def _key(value: Any, place: Place) -> AccessKeySettings:
-    return AccessKeySettings(**_with_key_pair(_fields(value, AccessKeySettings, place), place))
+    key = AccessKeySettings(**_with_key_pair(_fields(value, AccessKeySettings, place), place))
+    for name, result in ("expires", "never expires"), ("policy", "has all rights of its user"):
+        if name in value and not getattr(key, name):
+            place.warnings.append(f"{place.inside(name)}: is empty, so the key {result}")
+    return key
 
 
 def _group(value: Any, place: Place) -> GroupSettings:
@@ -120,7 +126,7 @@ def _with_key_pair(fields: dict[str, Any], place: Place) -> dict[str, Any]:
     if "secret_key" in fields:
         return fields
     place = place.inside("secret_key_file")
-    text = read_text(fields["secret_key_file"], f"{place}: ").removesuffix("\n")
+    text = read_text(fields["secret_key_file"], f"{place}: ").strip("\n")
     return {**fields, "secret_key": _secret(text, place)}
 
 
@@ -164,7 +170,7 @@ def _policy(value: Any, place: Place) -> PolicyDocument:
         raise place.error("expected a policy document, or the name of its file")
     # YAML reads the version of a policy as a date.
     text = value if isinstance(value, str) else json.dumps(value, default=_date_text)
-    if fault := policy_fault(text):
+    if fault := policy_fault(text.lstrip()):
         raise place.error(origin + fault)
     return PolicyDocument(json.dumps(json.loads(text), ensure_ascii=False, separators=(",", ":")))
 

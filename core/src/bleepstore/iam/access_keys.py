@@ -152,6 +152,7 @@ def to_reply(user: UserRecord, key: KeyRecord) -> dict[str, str | None]:
         "CreateDate": iso_time(key.created) if key.created else None,
         "Expiration": None if key.expires is None else iso_time(key.expires),
         "PolicyDocument": quote(key.policy, safe="") or None,
+        "Configured": "true" if key.configured else None,
     }
 
 

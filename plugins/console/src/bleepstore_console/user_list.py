@@ -47,6 +47,7 @@ class Key:
     """The document that narrows the rights of the user; empty if there is none."""
     used: datetime | None = None
     """The day of the last use; ``None``: never, or unknown."""
+    is_configured: bool = False
     is_use_known: bool = False
 
     @property
@@ -122,6 +123,7 @@ def read_key(element: Element) -> Key:
         created=_time(_text(element, "CreateDate")),
         expires=_time(_text(element, "Expiration")),
         policy=unquote(_text(element, "PolicyDocument")),
+        is_configured=_text(element, "Configured") == "true",
     )
 
 

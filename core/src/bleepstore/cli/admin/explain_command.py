@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from argparse import ArgumentParser, Namespace
 
 from bleepstore.auth.actions import ARN
@@ -70,6 +71,10 @@ def _key(options: Namespace) -> dict[str, str]:
     token = os.environ.get("AWS_SESSION_TOKEN", "") if options.who.startswith(PREFIX) else ""
     if options.token_file is not None:
         token = read_text(options.token_file)
+        if exported := re.search(
+            r"AWS_SESSION_TOKEN=(\S+)", token
+        ):  # the output of `bleepstore user session`
+            token = exported[1]
     if not token.isascii():
         raise CommandFailed("the session token has characters that no token has")
     return {"AccessKeyId": options.who, "SessionToken": token.strip()}

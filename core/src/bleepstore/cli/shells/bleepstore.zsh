@@ -1207,6 +1207,7 @@ _shtab_bleepstore_user_add_options=(
   "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":NAME:"
+  ": :"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1228,6 +1229,7 @@ _shtab_bleepstore_user_key_options=(
   "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":NAME:"
+  ": :"
 )
 
 # guard to ensure default positional specs are added only once per session

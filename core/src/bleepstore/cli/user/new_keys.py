@@ -28,6 +28,9 @@ def add_key_options(parser: ArgumentParser) -> None:
     sources.add_argument("--generate-secret", action="store_true", help="generate the secret key")
     # Without this option, the error about an unknown argument would repeat the secret.
     parser.add_argument("--secret-key", "--secret", type=Secret, help=SUPPRESS)
+    parser.add_argument(
+        "secret_argument", nargs="?", type=Secret, help=SUPPRESS
+    )  # as for `mc admin user add`
     help_ = "end the key after a duration (90d), or at a time (2030-01-31T12:00, local unless it has a zone)"
     parser.add_argument("--expires", type=_expiry, metavar="WHEN", help=help_)
     parser.add_argument("--json", action="store_true", help="print JSON")
@@ -62,10 +65,10 @@ def requested_key(options: Namespace) -> dict[str, str]:
 
 def _chosen_secret(options: Namespace) -> str | None:
     file = options.secret_file
-    if options.secret_key is not None:
+    if options.secret_key is not None or options.secret_argument is not None:
         raise CommandFailed(
-            "--secret-key: other users of this machine can see arguments; use standard input, --secret-file "
-            "or --secret-env"
+            "the secret key cannot be an argument, because other users of this machine can see arguments: "
+            "use --access-key with standard input, --secret-file or --secret-env"
         )
     if options.secret_env is not None:
         # Errors do not name the variable: with a `$` too many, the name is the secret.

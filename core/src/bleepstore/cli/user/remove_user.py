@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from argparse import ArgumentParser, Namespace
 
-from bleepstore.client.blocking import BlockingClient, text
+from bleepstore.client.blocking import BlockingClient, Refusal, text
+from bleepstore.terminal import print_error
 
+RETURNS = "came from the setting `users`: remove it there too, or the next start creates it again"
 _PARTS = (
     ("ListAccessKeys", "AccessKeyMetadata", "{*}AccessKeyId", "DeleteAccessKey", "AccessKeyId"),
     ("ListAttachedUserPolicies", "AttachedPolicies", "{*}PolicyArn", "DetachUserPolicy", "PolicyArn"),
@@ -20,7 +22,19 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(server: BlockingClient, options: Namespace) -> None:
+    configured = configured_keys(server, options.name)
     remove_user(server, options.name)
+    if configured:
+        print_error(f"{options.name} {RETURNS}")
+
+
+def configured_keys(server: BlockingClient, name: str) -> list[str]:
+    """The access keys that a user has from the setting ``users``; none if the caller may not list keys."""
+    try:
+        keys = server.iam_members("ListAccessKeys", "AccessKeyMetadata", UserName=name)
+    except Refusal:
+        return []
+    return [text(key, "{*}AccessKeyId") for key in keys if text(key, "{*}Configured")]
 
 
 def remove_user(server: BlockingClient, name: str) -> None:

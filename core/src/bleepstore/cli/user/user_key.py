@@ -7,9 +7,10 @@ from argparse import ArgumentParser, Namespace
 from bleepstore.auth.built_in_policies import RIGHTS
 from bleepstore.cli.user.new_keys import KEY_OPTIONS, add_key_options, create_key, requested_key
 from bleepstore.cli.user.printed_keys import print_keys
+from bleepstore.cli.user.remove_user import RETURNS, configured_keys
 from bleepstore.cli.user.rights_option import add_limit_options, limiting_policy, note_places
 from bleepstore.client.blocking import BlockingClient
-from bleepstore.terminal import CommandFailed
+from bleepstore.terminal import CommandFailed, print_error
 
 _CHANGES = ("disable", "enable", "remove")
 
@@ -30,12 +31,17 @@ def run(server: BlockingClient, options: Namespace) -> None:
     if change is None:
         _create(server, options)
         return
+    if options.secret_argument is not None:
+        raise CommandFailed(f"--{change} takes one access key, and the command one NAME")
     for option in (*KEY_OPTIONS, "rights", "policy"):
         if getattr(options, option):
             raise CommandFailed(f"--{option.replace('_', '-')} is for a new key, and not for --{change}")
     key = {"UserName": options.name, "AccessKeyId": getattr(options, change)}
     if change == "remove":
+        configured = configured_keys(server, options.name)
         server.iam("DeleteAccessKey", **key)
+        if options.remove in configured:
+            print_error(f"the access key {options.remove} {RETURNS}")
     else:
         server.iam("UpdateAccessKey", **key, Status="Inactive" if change == "disable" else "Active")
 
