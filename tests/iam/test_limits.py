@@ -198,3 +198,9 @@ def test_session_can_remove_but_not_put_rules_that_start_work(server, connect, s
     client.put_bucket_notification_configuration(**at, NotificationConfiguration={})
     client.put_bucket_logging(**at, BucketLoggingStatus={})
     client.put_bucket_versioning(**at, VersioningConfiguration={"Status": "Enabled"})
+
+
+def test_session_of_the_owner_cannot_remove_a_bucket_policy_that_denies_it(connect, s3, new_session, bucket):
+    bucket_policy(s3, bucket, deny("s3:*", bucket), "*")
+    assert outcome(connect("s3", new_session(FIRST)).delete_bucket_policy, Bucket=bucket) == DENIED
+    s3.delete_bucket_policy(Bucket=bucket)

@@ -93,17 +93,28 @@ def test_duration_has_a_default_and_a_range(connect, call, default, maximum):
             request(**CALLS[call], DurationSeconds=seconds)
 
 
-@pytest.mark.parametrize("place", ["body", "query"])
-def test_assume_role_needs_no_parameters(server, place):
-    form = urlencode({"Action": "AssumeRole", "Version": "2011-06-15"})
+def assume_role(server, place="body", **parameters):
+    form = urlencode({"Action": "AssumeRole", "Version": "2011-06-15", **parameters})
     url, body = (f"{server.url}/?{form}", "") if place == "query" else (server.url, form)
     request = AWSRequest(
         "POST", url, data=body, headers={"content-type": "application/x-www-form-urlencoded"}
     )
     SigV4Auth(Credentials(FIRST.access_key, FIRST.secret_key), "sts", "us-east-1").add_auth(request)
-    reply = httpx.post(url, content=body, headers=dict(request.headers), trust_env=False)
-    assert reply.status_code == 200
-    assert ":assumed-role/role/session</Arn>" in reply.text
+    return httpx.post(url, content=body, headers=dict(request.headers), trust_env=False)
+
+
+@pytest.mark.parametrize("place", ["body", "query"])
+def test_assume_role_needs_no_parameters(server, place):
+    assert ":assumed-role/role/session</Arn>" in assume_role(server, place).text
+
+
+@pytest.mark.parametrize(
+    "name", ["PolicyArns", "PolicyArns.member.1", "PolicyArns.member.0.arn", "PolicyArn"]
+)
+def test_managed_policy_in_another_form_is_refused_and_not_ignored(server, name):
+    reply = assume_role(server, **{name: "arn:aws:iam::aws:policy/read-only"})
+    assert (reply.status_code, "must be PolicyArns.member.1.arn" in reply.text) == (400, True)
+    assert assume_role(server, **{name: ""}).status_code == 200  # SDKs send this for an empty list
 
 
 def test_session_tags_do_not_meet_conditions(connect, new_user, new_session, bucket):

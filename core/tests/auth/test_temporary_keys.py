@@ -135,3 +135,22 @@ async def test_url_of_botocore_with_a_token_is_verified_in_one_step(
     x.services.metadata.store_id = STORE
     monkeypatch.delattr("bleepstore.auth.sigv4_verification._verify_all_forms")
     assert (await authenticator.authenticate(x)).identity.session
+
+
+def self_made(claims: Claims) -> Credentials:
+    """A token from a user who knows the id of the store."""
+    return issue(sealing_key(ALICE.secret, STORE, ALICE.seq), STORE, "alice", END + 10**9, claims)
+
+
+async def test_token_with_a_later_expiry_ends_with_its_parent(verdict: Any) -> None:
+    keys = self_made(Claims(NOW))
+    assert (await verdict(keys)).expires == END
+    assert await verdict(keys, END) == "InvalidAccessKeyId"
+
+
+@pytest.mark.parametrize(
+    "change",
+    [{"issued": "now"}, {"name": "a\nb"}, {"resource": 1}, {"managed": [1]}, {"policy": " " * 10**6}],
+)
+async def test_sealed_token_with_invalid_claims_is_refused(verdict: Any, change: dict[str, Any]) -> None:
+    assert await verdict(self_made(Claims(NOW)._replace(**change))) == "InvalidToken"

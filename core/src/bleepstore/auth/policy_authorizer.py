@@ -41,6 +41,7 @@ class PolicyAuthorizer(Authorizer):
             and account is not None
             and account.acts_as(bucket.owner)
             and access.identity.user is None
+            and access.identity.session is None
         ):
             return Decision.ABSTAIN
         policy = await self._policy(access, bucket)

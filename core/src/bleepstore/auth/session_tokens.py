@@ -20,6 +20,7 @@ from __future__ import annotations
 import base64
 import hmac
 import json
+import re
 import secrets
 import struct
 import zlib
@@ -31,6 +32,10 @@ PREFIX = "ASIA"
 """Of temporary access keys, as on AWS."""
 MAX_TOKEN_LENGTH = 4096
 """In characters. Proxies such as nginx accept request lines and headers of 8 KB by default."""
+MAX_CLAIMS_BYTES = 16 * 1024
+"""Without compression. The longest claims from STS are shorter."""
+NAME = re.compile(r"[A-Za-z0-9_+=,.@-]{1,64}")
+"""Of a session."""
 FORMAT = 1
 _RAW = -zlib.MAX_WBITS
 """DEFLATE without header and checksum."""
@@ -70,8 +75,20 @@ class SealedToken(NamedTuple):
         """The claims and the secret key; ``None`` if the seal is wrong. ``key``: from :func:`sealing_key`."""
         if not hmac.compare_digest(_seal(key, self.body), self.seal):
             return None
-        issued, name, resource, policy, managed = json.loads(zlib.decompress(self.claims, wbits=_RAW))
-        return Claims(issued, name, resource, policy, tuple(managed)), _secret_key(key, self.body)
+        claims = _read_claims(self.claims)
+        return None if claims is None else (claims, _secret_key(key, self.body))
+
+
+def _read_claims(data: bytes) -> Claims | None:
+    """The holder of the parent key can seal any bytes, if it also knows the id of the store."""
+    try:
+        text = zlib.decompressobj(_RAW).decompress(data, MAX_CLAIMS_BYTES)
+        issued, name, resource, policy, managed = json.loads(text)
+        "".join([name, resource, policy, *managed]).encode()  # each must be text in UTF-8
+    except (ValueError, TypeError, RecursionError, zlib.error):
+        return None
+    is_valid = isinstance(issued, int) and 0 <= issued < 1 << 47 and (not name or NAME.fullmatch(name))
+    return Claims(issued, name, resource, policy, tuple(managed)) if is_valid else None
 
 
 def sealing_key(parent_secret: Secret, store_id: str, seq: int) -> bytes:

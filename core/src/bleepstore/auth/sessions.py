@@ -38,7 +38,9 @@ async def find_session(
         parent = await find_permanent_key(x, accounts, sealed.parent, scheme)
     except S3Error:
         error = S3Error("InvalidAccessKeyId", AWSAccessKeyId=access_key)
-        error.add_note("the parent of the session was disabled or deleted, or auth.key_file lacks its key")
+        error.add_note(
+            "the access key that requested the session was disabled or deleted, or its key file is missing"
+        )
         raise error from None
     opened = sealed.open(sealing_key(parent.secret, metadata.store_id, parent.seq))
     if opened is None:
@@ -49,7 +51,7 @@ async def find_session(
         parent.identity,
         session=describe_session(parent.identity, claims, access_key, Secret(token)),
         limits=parent.identity.limits + ((policies,) if policies else ()),
-        expires=sealed.expires,
+        expires=min(sealed.expires, parent.identity.expires or sealed.expires),
         iam_seq=iam_seq if claims.managed else parent.identity.iam_seq,
     )
     return identity, secret

@@ -6,7 +6,6 @@ model.
 
 from __future__ import annotations
 
-import re
 from typing import Any
 
 from bleepstore.access import Session
@@ -14,7 +13,7 @@ from bleepstore.auth.attached_policies import BuiltInPolicy
 from bleepstore.auth.permanent_keys import find_permanent_key
 from bleepstore.auth.policy_language import read_root
 from bleepstore.auth.refusal_reasons import caller_arn
-from bleepstore.auth.session_tokens import MAX_TOKEN_LENGTH, Claims, compact, issue, sealing_key
+from bleepstore.auth.session_tokens import MAX_TOKEN_LENGTH, NAME, Claims, compact, issue, sealing_key
 from bleepstore.auth.sessions import FEDERATED, caller_id, describe_session
 from bleepstore.auth.user_policy import check_user_policy
 from bleepstore.byte_order_marks import without_mark
@@ -36,7 +35,6 @@ MAX_POLICY_TEXT = 16 * 1024
 MAX_POLICY_ARNS = 10
 DEFAULT_NAME = "session"
 DEFAULT_ROLE = "role"
-_NAME = re.compile(r"[A-Za-z0-9_+=,.@-]{1,64}")
 
 
 async def get_caller_identity(call: Call) -> Result:
@@ -50,7 +48,7 @@ async def assume_role(call: Call) -> Result:
     """AssumeRole accepts any ``RoleArn``. MinIO's clients may send neither it nor ``RoleSessionName``."""
     name = _name(call, "RoleSessionName") if call.parameters.get("RoleSessionName") else DEFAULT_NAME
     role = call.parameters.get("RoleArn", "").rpartition("/")[2]
-    resource = f"assumed-role/{role if _NAME.fullmatch(role) else DEFAULT_ROLE}/{name}"
+    resource = f"assumed-role/{role if NAME.fullmatch(role) else DEFAULT_ROLE}/{name}"
     claims = Claims(call.x.now, name, resource, _policy(call), await _managed_policies(call))
     reply, session = await _new_session(call, claims, ROLE_SECONDS)
     source = _name(call, "SourceIdentity") if call.parameters.get("SourceIdentity") else None
@@ -59,7 +57,7 @@ async def assume_role(call: Call) -> Result:
 
 
 async def get_session_token(call: Call) -> Result:
-    if call.parameters.get("Policy") or call.listed("PolicyArns", "arn"):
+    if call.parameters.get("Policy") or _policy_arns(call):
         raise IamError("ValidationError", "GetSessionToken takes no policy: use AssumeRole to narrow rights.")
     reply, _ = await _new_session(call, Claims(call.x.now), TOKEN_SECONDS)
     return {"Credentials": reply["Credentials"]}
@@ -105,7 +103,7 @@ async def _new_session(
 def _name(call: Call, parameter: str) -> str:
     """Raises IamError ValidationError."""
     name = call.parameters.get(parameter, "")
-    if not _NAME.fullmatch(name):
+    if not NAME.fullmatch(name):
         raise IamError("ValidationError", f"{parameter} must have 1 to 64 letters, digits or any of _+=,.@-")
     return name
 
@@ -138,9 +136,17 @@ def _policy(call: Call) -> str:
     return policy
 
 
+def _policy_arns(call: Call) -> list[str]:
+    """Raises IamError ValidationError for another form, because ignoring it would give all rights."""
+    arns = call.listed("PolicyArns", "arn")
+    if len(arns) < sum(name.startswith("PolicyArn") for name, value in call.parameters.items() if value):
+        raise IamError("ValidationError", "PolicyArns must be PolicyArns.member.1.arn, .2.arn and so on.")
+    return arns
+
+
 async def _managed_policies(call: Call) -> tuple[str, ...]:
     """The policies of ``PolicyArns``. Raises IamError ValidationError, MalformedPolicyDocument."""
-    arns, account = call.listed("PolicyArns", "arn"), call.x.identity.account
+    arns, account = _policy_arns(call), call.x.identity.account
     assert account is not None
     if len(arns) > MAX_POLICY_ARNS:
         raise IamError("ValidationError", f"PolicyArns may have at most {MAX_POLICY_ARNS} members.")

@@ -60,9 +60,9 @@ async def describe_creator(x: Exchange) -> str:
 
 
 def is_creator(identity: Identity, job: JobRecord) -> bool:
-    """Whether this user or account has created the job, and does not sign with fewer rights now."""
+    """Whether this user or account has created the job, and does not sign with another restricted key."""
     access_key, name, *_ = json.loads(job.creator)
-    if identity.limits and (identity.session is not None or identity.access_key != access_key):
+    if identity.is_restricted and (identity.session is not None or identity.access_key != access_key):
         return False
     return bool(name == _name(identity))
 
