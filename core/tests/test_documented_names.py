@@ -23,8 +23,9 @@ NAME = re.compile(r"`~?([\w./-]*\w)[^`\n]*`")
 NO_NAMES = {
     *("metadata.db", "bleepstore.yaml", "bleepstore.toml"),
     *("s3.localhost", "s3.amazonaws.com", "storage.objects.create", "storage.shelf", "storage.sqlitefs"),
+    *("s3.endpoint", "s3.region"),
 }
-"""What looks like a module: a file, a host, a right of Google's, sections of examples."""
+"""What looks like a module: a file, a host, a right of Google's, sections of examples, options of PyIceberg."""
 
 
 @cache
