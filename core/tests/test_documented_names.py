@@ -25,7 +25,7 @@ NO_NAMES = {
     *("s3.localhost", "s3.amazonaws.com", "storage.objects.create", "storage.shelf", "storage.sqlitefs"),
     *("s3.endpoint", "s3.region"),
 }
-"""What looks like a module: a file, a host, a right of Google's, sections of examples, options of PyIceberg."""
+"""Not modules: files, hosts, a right of Google's, sections of examples, and options of PyIceberg."""
 
 
 @cache

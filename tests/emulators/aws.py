@@ -3,13 +3,11 @@
 Each differs from AWS, BleepStore the least:
 
 - MinIO ignores the preconditions of deletes, and refuses names with `//` and segments of more than 255 bytes.
-It
-  does not list `a/b` while there is an object `a`.
+  It does not list `a/b` while there is an object `a`.
 - moto checks neither signatures nor digests, and ignores the preconditions of copies and If-Match of
-  CompleteMultipartUpload.
+  CompleteMultipartUpload. Two conditional PUTs of a key at the same time can both succeed.
 - SeaweedFS treats keys as paths: it joins slashes, has no object ``a/``, no ``a`` next to ``a/b``, and lists
-in the
-  order of folders. If two uploads of a key are completed at the same time, both succeed.
+  in the order of folders. If two uploads of a key are completed at the same time, both succeed.
 """
 
 import json

@@ -165,7 +165,7 @@ def test_chosen_key_can_be_added_again_after_the_key_file_is_lost(old, keys):
     iam, chosen = connect(old.restart().url, "iam", FIRST), keys["chosen"]
     pair = {"UserName": chosen.user, "AccessKeyId": chosen.access_key}
     assert reads(old.url, keys["session of chosen"]) == UNKNOWN_KEY
-    wait_for(lambda: old.log_lines("auth.key_file lacks its key"))
+    wait_for(lambda: old.log_lines("or its key file is missing"))
     with pytest.raises(ClientError, match="EntityAlreadyExists"):
         add_access_key(old.url, FIRST, **pair, SecretAccessKey=chosen.secret_key)
     for name in KEYS:

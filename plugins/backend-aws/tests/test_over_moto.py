@@ -1,5 +1,7 @@
 """Runs the tests of the contract with moto as the service."""
 
+import asyncio
+
 import pytest
 from aws_kit import AwsKit
 
@@ -16,3 +18,14 @@ class TestOverMoto(AwsKit):
     @pytest.fixture
     def upstream_name(self) -> str:
         return "moto"
+
+    async def test_one_of_two_publishing_on_the_same_state_wins(self, storage, monkeypatch) -> None:
+        """The two requests take turns, because moto can accept both if they arrive at the same time."""
+        turn, publish = asyncio.Lock(), self.publish
+
+        async def publish_in_turn(*arguments, **options):
+            async with turn:
+                return await publish(*arguments, **options)
+
+        monkeypatch.setattr(self, "publish", publish_in_turn)
+        await super().test_one_of_two_publishing_on_the_same_state_wins(storage)
