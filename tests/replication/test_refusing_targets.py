@@ -1,7 +1,9 @@
 """Targets that refuse the keys, refuse single versions, are down, or need another authority for TLS."""
 
 import json
+import sqlite3
 import time
+from contextlib import closing
 from itertools import pairwise
 
 import pytest
@@ -100,6 +102,14 @@ def check_one_request_per_interval(source, bucket, proxy):
     assert min(second - first for first, second in pairwise(times)) >= 0.9 * INTERVAL
 
 
+def restart_between_attempts(source):
+    """A stop can interrupt the one request to a refusing target. That would count as a lost reply."""
+    assert source.stop() == 0
+    with closing(sqlite3.connect(source.directory / "data/metadata.db")) as database, database:
+        assert database.execute("UPDATE replication_queue SET tried = 0 WHERE tried").rowcount <= 1
+    source.start()
+
+
 def check_no_secrets(source):
     text = source.log.read_text() + str(source.rows("SELECT * FROM replication_targets, replication_queue"))
     for account in (SECOND, WRONG):
@@ -151,7 +161,7 @@ def test_keys_that_may_not_write_fail_until_they_may_also_after_a_restart(start,
         assert status(source.s3, bucket, "key-9") == "FAILED"
         assert target_row(source)[1].startswith("AccessDenied: ")
         check_no_secrets(source)
-        source.restart()
+        restart_between_attempts(source)
         check_one_request_per_interval(source, bucket, proxy)
         assert source.log_lines("works again") == []
         allow(copy, bucket, "s3:PutObject", "s3:ReplicateObject")
