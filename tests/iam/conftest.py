@@ -7,10 +7,9 @@ import uuid
 from collections.abc import Callable, Iterator
 from typing import Any
 
-import boto3
 import pytest
+import query_calls
 from bleepstore.cli.main import main
-from botocore.config import Config
 from iam_policies import policy
 from query_calls import KeyPair
 from server_process import FIRST, ServerProcess
@@ -35,18 +34,9 @@ Connect = Callable[..., Any]
 @pytest.fixture(scope="session")
 def connect(server: ServerProcess) -> Connect:
     """A client of a service for a key pair. Further arguments go to botocore's Config."""
-    session = boto3.session.Session()  # one session reads the models of the services only once
 
     def connect(service: str, pair: Any = FIRST, endpoint_url: str = server.url, **config: Any) -> Any:
-        return session.client(
-            service,
-            endpoint_url=endpoint_url,
-            region_name="us-east-1",
-            aws_access_key_id=pair.access_key,
-            aws_secret_access_key=pair.secret_key,
-            aws_session_token=getattr(pair, "token", None),
-            config=Config(retries={"total_max_attempts": 1}, **config),
-        )
+        return query_calls.connect(endpoint_url, service, pair, **config)
 
     return connect
 

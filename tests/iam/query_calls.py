@@ -33,8 +33,8 @@ _sdk_session = functools.cache(boto3.session.Session)
 """One session reads the models of the services only once."""
 
 
-def connect(url: str, service: str, pair: Any, attempts: int = 1) -> Any:
-    """A client of a service of any server."""
+def connect(url: str, service: str, pair: Any, attempts: int = 1, **config: Any) -> Any:
+    """A client of a service of any server. Further arguments go to botocore's Config."""
     return _sdk_session().client(
         service,
         endpoint_url=url,
@@ -42,7 +42,7 @@ def connect(url: str, service: str, pair: Any, attempts: int = 1) -> Any:
         aws_access_key_id=pair.access_key,
         aws_secret_access_key=pair.secret_key,
         aws_session_token=getattr(pair, "token", None),
-        config=Config(retries={"total_max_attempts": attempts}),
+        config=Config(retries={"total_max_attempts": attempts}, **config),
     )
 
 

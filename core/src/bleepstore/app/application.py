@@ -30,10 +30,10 @@ from bleepstore.app.hooks import StartFailed as StartFailed
 from bleepstore.app.lifespan import Lifespan, answer_without_slash
 from bleepstore.app.new_store import NewStore
 from bleepstore.app.plugin_manager import Manager, Replacement
-from bleepstore.app.provisioning import check_buckets, provision, warn_of_hidden_keys
+from bleepstore.app.provisioning import check_buckets, provision, provision_unless_full, warn_of_keys
 from bleepstore.app.quota_report import report_full_quotas
 from bleepstore.app.request_handling import request_handling
-from bleepstore.auth.account_ids import fill_account_ids, unowned_buckets
+from bleepstore.auth.account_ids import fill_account_ids
 from bleepstore.auth.accounts import ConfiguredAccounts
 from bleepstore.auth.default_keys import DefaultKeyGuard
 from bleepstore.auth.key_file import KeyFile
@@ -134,25 +134,13 @@ class App:
             rows, replacements = choose_operations(self._manager, operations)
             table = OperationTable(rows)
             self.services = services = await self._open_engines()
-            settings, context = self._settings, self._context()
-            users = await _user_provisioning(services)
+            context, users = self._context(), await _user_provisioning(services)
             if services.metadata.is_writer:
                 await self._check_replacements([*self._manager.replacements, *replacements])
-                assert services.users is not None
-                buckets = await unowned_buckets(settings.auth, services.metadata)
-                unable = None if users else await services.users.unable_to_sign()  # else after the changes
-                for line in filter(None, (buckets, unable)):
-                    log.warning("%s", line)
-                await warn_of_hidden_keys(services)
+                await warn_of_keys(services, key_file=users is None)  # otherwise after the users are applied
             check_buckets(services)
             if services.metadata.is_writer and not services.metadata.replicated:
-                try:
-                    await provision(services)
-                except MetadataFull:  # start anyway: clients must be able to delete objects
-                    log.warning(
-                        "the disk is full: buckets and quotas of the configuration are not applied; free "
-                        "space and restart"
-                    )
+                await provision_unless_full(services)
                 if users is not None:
                     await users.attempt()
             self._running.callback(self._hooks.stop, services)
@@ -280,20 +268,17 @@ class App:
         self._settings = settings = replace(self._configured, auth=auth)
         context, accounts = self._context(), ConfiguredAccounts(settings.auth)
         key_file = KeyFile(settings.auth.key_file, self._folder)
+        region = default_region(settings)
+        users = StoredUsers(
+            metadata, accounts.first, key_file, region=region, new_id=new_id, configured=settings.users
+        )
         lenient = not record  # commands need no authorization
         authenticators = self._hooks.all("authenticators", Authenticator, lenient=lenient, context=context)
         self._shared[Registry] = self._hooks.registry(context)
         return Services(
             settings=settings,
             accounts=accounts,
-            users=StoredUsers(
-                metadata,
-                accounts.first,
-                key_file,
-                region=default_region(settings),
-                new_id=new_id,
-                configured=settings.users,
-            ),
+            users=users,
             metadata=metadata,
             storage=storage,
             objects=objects,

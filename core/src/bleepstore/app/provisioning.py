@@ -15,13 +15,14 @@ from typing import Any
 
 from bleepstore import xml
 from bleepstore.app.stored_policies import bind_stored_policies
+from bleepstore.auth.account_ids import unowned_buckets
 from bleepstore.auth.actions import ARN, POLICY
 from bleepstore.auth.named_buckets import NamedBucket, is_named
 from bleepstore.auth.stored_users import StoredUsers
 from bleepstore.config import bucket_references
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord
+from bleepstore.metadata import BucketRecord, MetadataFull
 from bleepstore.metadata.commands import PutBucketDocument, PutIamDocuments, SetQuota
 from bleepstore.objects.name_rules import check_bucket_name
 from bleepstore.s3.cors_headers import CORS_DOCUMENT, METHODS
@@ -75,10 +76,28 @@ async def provision(services: Services) -> None:
     await _apply_quotas(services)
 
 
-async def warn_of_hidden_keys(services: Services) -> None:
-    """Log the access keys of users that an account also has. Requests with them are those of the account."""
+async def provision_unless_full(services: Services) -> None:
+    """A server with a full disk must start, so that clients can delete objects."""
+    try:
+        await provision(services)
+    except MetadataFull:
+        log.warning(
+            "the disk is full: buckets and quotas of the configuration are not applied; free space and "
+            "restart"
+        )
+
+
+async def warn_of_keys(services: Services, *, key_file: bool) -> None:
+    """Log buckets without an owner, and keys of users that an account also has.
+
+    ``key_file``: also log the users who cannot sign without it.
+    """
     auth, users = services.settings.auth, services.users
     assert isinstance(users, StoredUsers)
+    if buckets := await unowned_buckets(auth, services.metadata):
+        log.warning("%s", buckets)
+    if key_file and (unable := await users.unable_to_sign()):
+        log.warning("%s", unable)
     owners = await users.owners([auth.access_key, *(account.access_key for account in auth.users)])
     for access_key, name in owners.items():
         log.warning(

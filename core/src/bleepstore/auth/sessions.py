@@ -75,7 +75,7 @@ def caller_id(identity: Identity) -> str:
 
 
 async def _policies(claims: Claims, metadata: MetadataEngine) -> tuple[PolicyText, ...]:
-    """Their origins lack the name of the session, so that sessions share compiled policies."""
+    """The session policies. Explanations of them name no session, so that they are compiled only once."""
     policies = [PolicyText("the session policy", claims.policy)] if claims.policy else []
     if claims.managed or (claims.resource.startswith(FEDERATED) and not policies):
         from bleepstore.auth.attached_policies import NOTHING, limiting_policy

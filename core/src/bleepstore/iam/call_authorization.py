@@ -23,7 +23,7 @@ from bleepstore.iam import (
     unsupported_actions,
 )
 from bleepstore.iam.call import Call
-from bleepstore.iam.fixed_rules import ALSO_NEEDS, READS
+from bleepstore.iam.fixed_rules import ALSO_NEEDS, fixed_refusal
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.iam.iam_tags import requested_tags
 
@@ -65,9 +65,8 @@ async def authorize(call: Call) -> None:
         return
     resources, facts = await _subject(call)
     actions = (operation.permission.action, ALSO_NEEDS.get(operation.name, ""))
-    if identity.is_restricted and not operation.name.startswith(READS):
-        kind = "temporary credentials" if identity.session else "a key with an expiry or a policy"
-        raise _denied(call, actions[0], resources[0], f"{kind} cannot manage users or keys", shown=True)
+    if reason := fixed_refusal(identity, actions[0]):
+        raise _denied(call, actions[0], resources[0], reason, shown=True)
     facts |= request_tag_facts(requested_tags(call), RESOURCE_TAG)
     for action, resource in product(filter(None, actions), resources):
         permission = replace(operation.permission, action=action)
@@ -83,8 +82,8 @@ async def _authorize_sts(call: Call) -> None:
         return
     action = x.operation.permission.action
     resource = (x.operation.name == "AssumeRole" and call.parameters.get("RoleArn", "")[:MAX_ARN]) or "*"
-    if x.identity.session is not None:
-        raise _denied(call, action, resource, "temporary credentials cannot request others", shown=True)
+    if reason := fixed_refusal(x.identity, action):
+        raise _denied(call, action, resource, reason, shown=True)
     access = Access(identity=x.identity, permission=x.operation.permission, exchange=x)
     if await decide_by_policies(access, resource) is Decision.DENY:
         raise _denied(call, action, resource, access.rule)
