@@ -23,7 +23,7 @@ from bleepstore.auth.presign import presign
 from bleepstore.cli.main import main
 from bleepstore.exchange import Services
 from bleepstore.secret import Secret
-from bleepstore.settings import AuthSettings, MetadataSettings, Settings, UserSettings
+from bleepstore.settings import AuthSettings, MetadataSettings, Settings, UpkeepSettings, UserSettings
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.sqlite.plugin import SqliteSettings
 from bleepstore_backend_local.plugin import LocalSettings
@@ -51,7 +51,8 @@ def settings(folder: Path, auth: AuthSettings, **more: object) -> Settings:
         "storage.local": LocalSettings(root_dir=folder / "objects"),
     }
     metadata = MetadataSettings(durability="relaxed")
-    return Settings(auth=auth, sections=sections, metadata=metadata, **more)  # type: ignore[arg-type]
+    upkeep = UpkeepSettings(upload_expiry_days=36500)  # the old store has uploads of more than a week ago
+    return Settings(auth=auth, sections=sections, metadata=metadata, upkeep=upkeep, **more)  # type: ignore[arg-type]
 
 
 class Client:
