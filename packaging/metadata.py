@@ -17,6 +17,7 @@ SERVER = {
     "bleepstore-core": "core",
     "bleepstore-backend-local": "plugins/backend-local",
     "bleepstore-console": "plugins/console",
+    "bleepstore-minio-compat": "plugins/minio-compat",
 }
 EXTRAS = {
     "aws": {"bleepstore-backend-aws": "plugins/backend-aws"},

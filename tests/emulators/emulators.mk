@@ -15,8 +15,9 @@ $(EMULATORS)/azurite/.installed: tests/emulators/npm/package.json tests/emulator
 	cd $(@D) && npm ci --silent --no-audit --no-fund --omit-lockfile-registry-resolved
 	@touch $@
 
+# With its client `mc`.
 $(EMULATORS)/minio/.installed: tests/emulators/emulators.mk
-	$(call from_conda_forge,$(@D),minio-server=2025.01.20.14.49.07)
+	$(call from_conda_forge,$(@D),minio-server=2025.01.20.14.49.07 minio-client=2025.08.13.08.35.41)
 	@touch $@
 
 # A message broker, for notification targets.

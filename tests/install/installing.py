@@ -19,12 +19,15 @@ from urllib.request import Request, urlopen
 ROOT = Path(__file__).parents[2]
 CLOUDS = ("aws", "azure", "gcp")
 OURS = (
-    *(".", "core", "plugins/backend-local", "plugins/console"),
+    *(".", "core", "plugins/backend-local", "plugins/console", "plugins/minio-compat"),
     *(f"plugins/backend-{cloud}" for cloud in CLOUDS),
     "plugins/metadata-raft",
     "plugins/select",
 )
-SERVER = ("bleepstore", "bleepstore-core", "bleepstore-backend-local", "bleepstore-console")
+SERVER = (
+    "bleepstore",
+    *(f"bleepstore-{name}" for name in ("core", "backend-local", "console", "minio-compat")),
+)
 """The distributions that ``pip install bleepstore`` installs."""
 PIP = (sys.executable, "-m", "pip", "--disable-pip-version-check", "--quiet")
 UV = str(Path(sys.executable).with_name("uv"))

@@ -33,7 +33,7 @@ SUITES = (
 def programs(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("lowest")
     projects = (
-        *("core[amqp,nats,sqs]", "plugins/backend-local", "plugins/console"),
+        *("core[amqp,nats,sqs]", "plugins/backend-local", "plugins/console", "plugins/minio-compat"),
         "plugins/metadata-raft[postgres]",
     )
     return install_lowest(folder / "venv", *projects, tools=TOOLS)

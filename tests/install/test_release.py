@@ -105,7 +105,7 @@ def test_first_commands_of_the_readme_work_after_an_installation(files_in, distr
     listed = run(str(command), "plugins", cwd=tmp_path)
     assert [
         name
-        for name in ("local", "console", "aws", "gcp", "azure", "raft", "select")
+        for name in ("local", "console", "minio_compat", "aws", "gcp", "azure", "raft", "select")
         if name not in listed.split()
     ] == []
     (tmp_path / "page").mkdir()

@@ -25,7 +25,7 @@ LEFT_OPEN = "left open"
 NEVER = Path(__file__).parents[1] / "durability"
 """Tests of what is kept by a server that is killed: nothing there is chance."""
 DAMNING = re.compile(
-    r"Traceback \(most recent call last\)|(?<![\w.:-])5\d\d(?![\w.:-])|InternalError|SlowDown"
+    r"Traceback \(most recent call last\)|(?<![\w.:-])(?<!:\d\d,)5\d\d(?![\w.:-])|InternalError|SlowDown"
 )
 """Said by a server, or of one."""
 IN_USE = re.compile(r":\d+: is already in use|address already in use", re.IGNORECASE)

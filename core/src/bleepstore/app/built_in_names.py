@@ -14,7 +14,8 @@ from bleepstore.plugin import OLDEST_API_VERSION
 Version: TypeAlias = tuple[int, int]
 
 PACKAGES = frozenset(
-    {"bleepstore", "bleepstore_console", "bleepstore_metadata_raft", "bleepstore_select"}
+    {"bleepstore"}
+    | {f"bleepstore_{name}" for name in ("console", "metadata_raft", "minio_compat", "select")}
     | {f"bleepstore_backend_{name}" for name in ("aws", "azure", "gcp", "local")}
 )
 """The packages of BleepStore's own plugins."""
@@ -52,7 +53,7 @@ ADDED: dict[Version, dict[str, str]] = {
         """,
     },
     (2, 5): {
-        "plugin": "access_log analytics inventory lifecycle notifications undo websites",
+        "plugin": "access_log analytics inventory lifecycle minio_compat notifications undo websites",
         "command": "salvage status",
         "configuration section": "groups policies users",
     },

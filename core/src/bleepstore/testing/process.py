@@ -48,7 +48,11 @@ PLUGINS = (
     *(Known(name, f"bleepstore.{name}.plugin") for name in KERNEL),
     *(Known(name, f"bleepstore.features.{name}.plugin") for _, name, _ in iter_modules(features.__path__)),
     Known("local", "bleepstore_backend_local.plugin"),
-    *([Known("select", "bleepstore_select.plugin")] if find_spec("bleepstore_select") else []),
+    *(
+        Known(name, f"bleepstore_{name}.plugin")
+        for name in ("minio_compat", "select")
+        if find_spec(f"bleepstore_{name}")
+    ),
 )
 OF_TESTS = (
     Known("emptying", "bleepstore.testing.emptying"),

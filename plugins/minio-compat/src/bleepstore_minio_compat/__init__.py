@@ -1,0 +1,1 @@
+"""What users of MinIO expect: its command line, ``mc admin``, listening for events, and its volumes."""
