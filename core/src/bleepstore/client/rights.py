@@ -8,5 +8,15 @@ from bleepstore.auth.built_in_policies import (
     rights_in,
     statements,
 )
+from bleepstore.auth.strict_json import InvalidJson, read_json
 
-__all__ = ["RIGHTS", "bucket_and_folder", "call_to_grant", "granted_rights", "rights_in", "statements"]
+__all__ = [
+    "RIGHTS",
+    "InvalidJson",
+    "bucket_and_folder",
+    "call_to_grant",
+    "granted_rights",
+    "read_json",
+    "rights_in",
+    "statements",
+]
