@@ -17,6 +17,7 @@ from typing import Any
 
 from bleepstore.client.rights import InvalidJson, read_json
 from bleepstore.errors import S3Error
+
 from bleepstore_minio_compat.admin.policies.statements import elements_of, malformed, translate
 
 VERSION = "2012-10-17"

@@ -12,6 +12,7 @@ from fnmatch import fnmatchcase
 from typing import Any
 
 from bleepstore.errors import S3Error
+
 from bleepstore_minio_compat.admin.policies.admin_actions import ALL, equivalents
 
 S3 = "arn:aws:s3:::"
