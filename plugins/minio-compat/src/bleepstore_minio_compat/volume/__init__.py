@@ -1,0 +1,1 @@
+"""The volume of a stopped MinIO with one drive."""

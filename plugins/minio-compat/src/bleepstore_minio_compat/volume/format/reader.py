@@ -1,0 +1,82 @@
+"""The volume as a whole."""
+
+import stat
+from collections.abc import Generator, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Self
+
+from bleepstore_minio_compat.volume.format import format_json, object_folders, version_bytes
+from bleepstore_minio_compat.volume.format.bucket_metadata import parse_bucket
+from bleepstore_minio_compat.volume.format.reasons import Problem, Reason, UnreadableError, damaged
+from bleepstore_minio_compat.volume.format.records import Bucket, StoredObject, Version
+from bleepstore_minio_compat.volume.format.unpacking import MAX_DOCUMENT_SIZE
+from bleepstore_minio_compat.volume.format.volume_files import MissingFileError, entries, read_file
+
+_SYSTEM = ".minio.sys"
+
+
+@dataclass(frozen=True, slots=True)
+class Volume:
+    """Has no state, so threads can share it. Its methods raise no other error than `UnreadableError`."""
+
+    root: Path
+
+    @classmethod
+    def open(cls, root: Path) -> Self:
+        """Raises `UnreadableError` unless `root` is MinIO's only drive, in a known format."""
+        try:
+            document = read_file(root, (_SYSTEM, "format.json"), format_json.MAX_SIZE)
+        except MissingFileError:
+            raise UnreadableError(Reason.NOT_A_VOLUME, f"{_SYSTEM}/format.json is missing") from None
+        format_json.require_single_drive(document)
+        return cls(root)
+
+    def bucket_names(self) -> list[str]:
+        """Sorted. A symbolic link is listed too, so that `objects` reports it."""
+        return sorted(
+            name
+            for name, file_type in entries(self.root, ())
+            if file_type in (stat.S_IFDIR, stat.S_IFLNK) and not name.startswith(".") and name != "lost+found"
+        )
+
+    def bucket(self, name: str) -> Bucket:
+        """Does not raise: see `Bucket.problem`. A folder from `mkdir` is a bucket without settings."""
+        folder = (_SYSTEM, "buckets", name, ".metadata.bin")
+        try:
+            if not self._exists(folder):
+                return Bucket(name)
+            versions = object_folders.read_versions(self.root, folder)
+            if len(versions) != 1 or versions[0].size > MAX_DOCUMENT_SIZE:
+                raise damaged("xl.meta does not describe one document")
+            return parse_bucket(name, b"".join(self.read(versions[0])))
+        except UnreadableError as error:
+            return Bucket(
+                name, problem=Problem(error.problem.reason, f".metadata.bin: {error.problem.detail}")
+            )
+
+    def objects(self, bucket: str) -> Generator[StoredObject, None, None]:
+        """Unsorted, with one `xl.meta` in memory at a time. Does not raise: see `StoredObject.problem`."""
+        return object_folders.walk(self.root, bucket)
+
+    def read(self, version: Version) -> Generator[bytes, None, None]:
+        """The bytes in pieces of at most 1 MiB. A piece is never empty and belongs to one part.
+
+        The last piece is returned after the ETag was verified. Until then, earlier pieces may be wrong.
+        """
+        return version_bytes.read(self.root, version)
+
+    def unfinished_uploads(self) -> int:
+        """Counts the multipart uploads in progress. MinIO does not record their keys."""
+        uploads = (_SYSTEM, "multipart")
+        return sum(1 for name in self._folders(uploads) for _ in self._folders((*uploads, name)))
+
+    def _exists(self, folder: tuple[str, ...]) -> bool:
+        try:
+            return any(entries(self.root, folder)) or True
+        except MissingFileError:
+            return False
+
+    def _folders(self, folder: tuple[str, ...]) -> Iterator[str]:
+        if self._exists(folder):
+            yield from (name for name, file_type in entries(self.root, folder) if file_type == stat.S_IFDIR)

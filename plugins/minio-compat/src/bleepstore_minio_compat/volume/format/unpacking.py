@@ -1,0 +1,91 @@
+"""MessagePack from an untrusted file: bounded, and with a check of each value's type."""
+
+import io
+from collections.abc import Mapping
+from typing import Any, TypeVar
+
+import msgpack
+
+from bleepstore_minio_compat.volume.format.reasons import damaged
+
+T = TypeVar("T")
+
+MAX_PARTS = 10_000
+MAX_MAP_ENTRIES = 100_000
+MAX_DOCUMENT_SIZE = 4 << 20
+"""For a value that may be nested. It limits the number of Python objects that one value becomes."""
+
+
+class Values:
+    """Reads the values that follow each other in `data`."""
+
+    def __init__(self, data: bytes, name: str) -> None:
+        self._size = len(data)
+        self._name = name
+        self._unpacker = msgpack.Unpacker(
+            io.BytesIO(data),
+            max_buffer_size=max(len(data), 1),
+            max_array_len=min(MAX_PARTS, len(data)),
+            max_map_len=min(MAX_MAP_ENTRIES, len(data)),
+            object_pairs_hook=_unique,
+            unicode_errors="surrogateescape",
+        )
+
+    @property
+    def offset(self) -> int:
+        return int(self._unpacker.tell())
+
+    def take(self, expected: type[T]) -> T:
+        try:
+            value = self._unpacker.unpack()
+        except (msgpack.OutOfData, msgpack.BufferFull):
+            raise damaged(f"{self._name} is cut short") from None
+        except (msgpack.UnpackException, ValueError, OverflowError):
+            raise damaged(f"{self._name} is cut short or is not valid MessagePack") from None
+        return typed(value, expected, f"a value in {self._name}")
+
+    def end(self) -> None:
+        if self.offset != self._size:
+            raise damaged(f"{self._name} has bytes after its end")
+
+
+def unpack(data: bytes, expected: type[T], name: str, limit: int = MAX_DOCUMENT_SIZE) -> T:
+    if len(data) > limit:
+        raise damaged(f"{name} has {len(data)} bytes, more than the limit of {limit}")
+    values = Values(data, name)
+    value = values.take(expected)
+    values.end()
+    return value
+
+
+def typed(value: object, expected: type[T], name: str) -> T:
+    if type(value) is not expected:
+        raise damaged(f"{name} is missing or has the wrong type")
+    return value
+
+
+def member(fields: Mapping[str, object], name: str, expected: type[T]) -> T:
+    return typed(fields.get(name), expected, f"the field {name}")
+
+
+def list_member(fields: Mapping[str, object], name: str, expected: type[T]) -> list[T]:
+    """Go writes an empty list as nil."""
+    if fields.get(name) is None:
+        return []
+    return [typed(item, expected, f"an item of {name}") for item in member(fields, name, list)]
+
+
+def map_member(fields: Mapping[str, object], name: str, expected: type[T]) -> dict[str, T]:
+    """Go writes an empty map as nil."""
+    if fields.get(name) is None:
+        return {}
+    return {
+        key: typed(value, expected, f"a value of {name}") for key, value in member(fields, name, dict).items()
+    }
+
+
+def _unique(pairs: list[tuple[Any, Any]]) -> dict[str, Any]:
+    fields = dict(pairs)
+    if len(fields) != len(pairs) or not all(type(key) is str for key in fields):
+        raise ValueError("a key is repeated or is not a string")
+    return fields

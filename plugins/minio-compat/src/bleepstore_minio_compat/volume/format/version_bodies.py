@@ -1,0 +1,139 @@
+"""Turns the entries of an `xl.meta` into versions, and compares each body with its header."""
+
+import re
+from collections.abc import Mapping
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from typing import Any
+from uuid import UUID
+
+from bleepstore_minio_compat.volume.format import internal_keys, stored_headers, xl_meta
+from bleepstore_minio_compat.volume.format.reasons import Reason, UnreadableError, damaged, unknown_format
+from bleepstore_minio_compat.volume.format.records import Location, Part, Version
+from bleepstore_minio_compat.volume.format.unpacking import MAX_PARTS, list_member, map_member, member, unpack
+from bleepstore_minio_compat.volume.format.version_bytes import BLOCK_SIZE, stored_size
+
+_OBJECT, _DELETE_MARKER = 1, 2
+_BODY_NAMES = {_OBJECT: "V2Obj", _DELETE_MARKER: "DelObj"}
+_FIELDS = {
+    _OBJECT: {"ID", "MTime", "MetaSys", "MetaUsr", "DDir", "Size", "CSumAlgo"}
+    | {"EcAlgo", "EcM", "EcN", "EcBSize", "EcIndex", "EcDist"}
+    | {"PartNums", "PartETags", "PartSizes", "PartASizes", "PartIdx"},
+    _DELETE_MARKER: {"ID", "MTime", "MetaSys"},
+}
+_LAYOUT = {"EcAlgo": 1, "EcBSize": BLOCK_SIZE, "EcIndex": 1, "CSumAlgo": 1}
+_FREE, _USES_DATA_FOLDER, _INLINE = 1, 2, 4
+_ETAG = re.compile(r"[0-9a-f]{32}(?:-([1-9][0-9]{0,4}))?")
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+
+
+def parse_versions(data: bytes, folder: tuple[str, ...]) -> tuple[Version, ...]:
+    """The versions in the `xl.meta` of the object in `folder`, oldest first, except deleted ones."""
+    meta = xl_meta.parse(data)
+    versions = (_version(entry, meta.inline, folder) for entry in reversed(meta.entries))
+    return tuple(version for version in versions if version)
+
+
+def _version(entry: xl_meta.Entry, inline: Mapping[str, bytes], folder: tuple[str, ...]) -> Version | None:
+    fields = _fields(entry)
+    version = Version(
+        id=str(UUID(bytes=entry.id)) if any(entry.id) else None,
+        modified=_EPOCH + timedelta(microseconds=entry.time_ns // 1000),
+        delete_marker=entry.type == _DELETE_MARKER,
+    )
+    try:
+        _refuse_unknown("field", fields.keys() - _FIELDS[entry.type])
+        internal = {key.lower(): value for key, value in map_member(fields, "MetaSys", bytes).items()}
+        if bool(entry.flags & _FREE) != (internal_keys.FREE_VERSION in internal):
+            raise damaged("header and body disagree on whether the version was deleted")
+        if internal_keys.is_deleted(internal):
+            return None
+        internal_keys.require_plain_data(internal)
+        if version.delete_marker:
+            return version
+        _require_one_drive(entry, fields)
+        version = replace(version, parts=_parts(fields), size=member(fields, "Size", int))
+        version = stored_headers.with_headers(version, map_member(fields, "MetaUsr", str))
+        return replace(
+            version,
+            multipart=_is_multipart(version, internal),
+            checksum=internal_keys.checksum(internal),
+            location=_location(version, entry, fields, internal, inline, folder),
+        )
+    except UnreadableError as error:
+        return Version(version.id, version.modified, version.delete_marker, error.problem)
+
+
+def _fields(entry: xl_meta.Entry) -> dict[str, Any]:
+    """Raises for the whole object: if header and body disagree, the order of the versions is unknown."""
+    body = unpack(entry.body, dict, "the body of a version")
+    if member(body, "Type", int) != entry.type:
+        raise damaged("header and body of a version have different types")
+    if entry.type not in _BODY_NAMES:
+        raise unknown_format(f"a version has type {entry.type}")
+    if entry.flags & ~(_FREE | _USES_DATA_FOLDER | _INLINE):
+        raise unknown_format(f"a version has the flags {entry.flags}")
+    _refuse_unknown("field", body.keys() - {"Type", "v", _BODY_NAMES[entry.type]})
+    fields = member(body, _BODY_NAMES[entry.type], dict)
+    if (member(fields, "ID", bytes), member(fields, "MTime", int)) != (entry.id, entry.time_ns):
+        raise damaged("header and body of a version have different ids or times")
+    if not 0 < entry.time_ns < 1 << 63:
+        raise damaged("the time of a version is out of range")
+    return fields
+
+
+def _refuse_unknown(kind: str, names: set[str]) -> None:
+    if names:
+        raise unknown_format(f"a version has the {kind} {min(names)[:80]!r}")
+
+
+def _require_one_drive(entry: xl_meta.Entry, fields: Mapping[str, object]) -> None:
+    parity, data = member(fields, "EcN", int), member(fields, "EcM", int)
+    # Zeros: a newer release rewrote the header of an older one.
+    if entry.drives not in ((), (0, 0), (parity, data)):
+        raise damaged("header and body of the version have different numbers of drives")
+    if (parity, data) != (0, 1):
+        raise UnreadableError(Reason.SEVERAL_DRIVES, f"the data is spread over {parity + data} drives")
+    for name, expected in _LAYOUT.items():
+        if member(fields, name, int) != expected:
+            raise unknown_format(f"the version has {name} {fields[name]}")
+
+
+def _parts(fields: Mapping[str, object]) -> tuple[Part, ...]:
+    numbers, sizes = list_member(fields, "PartNums", int), list_member(fields, "PartSizes", int)
+    if not numbers or numbers != sorted(set(numbers)) or numbers[0] < 1 or numbers[-1] > MAX_PARTS:
+        raise damaged("the part numbers are not valid")
+    if len(sizes) != len(numbers) or min(sizes) < 0 or sum(sizes) != member(fields, "Size", int):
+        raise damaged("the sizes of the parts do not add up to the size of the version")
+    if list_member(fields, "PartASizes", int) != sizes or any(list_member(fields, "PartIdx", bytes)):
+        raise unknown_format("the parts are not stored as they were uploaded")
+    return tuple(map(Part, numbers, sizes))
+
+
+def _is_multipart(version: Version, internal: Mapping[str, bytes]) -> bool:
+    match = _ETAG.fullmatch(version.etag)
+    if not match or int(match[1] or 1) != len(version.parts):
+        detail = f"the ETag {version.etag[:80]!r} is not an MD5 of {len(version.parts)} part(s)"
+        raise UnreadableError(Reason.NOT_VERIFIABLE, detail)
+    return bool(match[1])
+
+
+def _location(
+    version: Version,
+    entry: xl_meta.Entry,
+    fields: Mapping[str, object],
+    internal: Mapping[str, bytes],
+    inline: Mapping[str, bytes],
+    folder: tuple[str, ...],
+) -> Location:
+    if bool(entry.flags & _INLINE) != (internal_keys.INLINE in internal):
+        raise damaged("header and body disagree on whether the data is inline")
+    if entry.flags & _INLINE:
+        data = inline.get(version.id or "null", b"")
+        if len(version.parts) != 1 or len(data) != stored_size(version.size):
+            raise damaged(f"the inline data has {len(data)} bytes instead of {stored_size(version.size)}")
+        return Location(inline=data)
+    data_folder = member(fields, "DDir", bytes)
+    if len(data_folder) != 16:
+        raise damaged("the name of the data folder is not a UUID")
+    return Location((*folder, str(UUID(bytes=data_folder))))
