@@ -174,6 +174,16 @@ async def test_operations_are_rows_beside_the_built_in_ones(serve):
         assert (await client.get("/bucket?greeting")).status_code == 403
 
 
+async def test_listings_get_elements_on_request(serve):
+    async with serve(buckets=["bucket"]) as (_, client):
+        await client.put("/bucket/a", content=b"1", headers={"content-type": "text/x&y"})
+        assert (
+            "<Type>text/x&amp;y</Type></Contents>"
+            in (await client.get("/bucket?list-type=2&types=true")).text
+        )
+        assert "<Type>" not in (await client.get("/bucket?list-type=2")).text
+
+
 async def test_address_resolvers_are_asked_first(serve):
     async with serve(buckets=["bucket"]) as (_, client):
         assert (await client.put("/~bucket/a%20key", content=b"1")).status_code == 200

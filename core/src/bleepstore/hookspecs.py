@@ -36,6 +36,7 @@ if TYPE_CHECKING:
         ConsoleSpec,
         Context,
         KeyProviderSpec,
+        ListingSpec,
         MetadataSpec,
         ProblemCheck,
         SectionSpec,
@@ -97,6 +98,12 @@ def bleepstore_authorizers(context: Context) -> Iterable[Authorizer]:
 @hookspec
 def bleepstore_operations(context: Context) -> Iterable[Operation]:
     """Return operations: rows of the table that routes requests to handlers."""
+    return ()
+
+
+@hookspec
+def bleepstore_listings() -> Iterable[ListingSpec]:
+    """Return further elements for the objects in listings, which clients request by a query parameter."""
     return ()
 
 

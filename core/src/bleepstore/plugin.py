@@ -11,7 +11,7 @@ costs almost no memory and start time.
 from __future__ import annotations
 
 import logging
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import field
 from socket import socket
 from typing import Any, Literal, TypeAlias
@@ -116,6 +116,28 @@ class CommandSpec:
     """Subcommands: ``bleepstore NAME ACTION``. A command that has them has no ``module``."""
     parent: str = ""
     """Makes this an action of another command that has actions: ``bleepstore PARENT NAME``."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ObjectDetails:
+    """The properties of a listed object that the client may read. The others are empty."""
+
+    headers: Mapping[str, str]
+    """Content headers, storage class, encryption and lock, as the headers of a HeadObject in lower case."""
+    metadata: Mapping[str, str]
+    """User metadata: lower-case names without ``x-amz-meta-``."""
+    tags: str
+    """As in the header ``x-amz-tagging``."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ListingSpec:
+    """Further XML elements for each object of a ListObjectsV2 or ListObjectVersions with ``NAME=true``."""
+
+    name: str
+    """The name of the query parameter."""
+    elements: Callable[[ObjectDetails], Mapping[str, str | Mapping[str, str]]]
+    """Returns the text or the children of each element by name. Names that XML does not allow are omitted."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

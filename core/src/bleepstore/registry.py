@@ -9,6 +9,7 @@ if TYPE_CHECKING:
     from bleepstore.admin_calls import CallSpec
     from bleepstore.exchange import Operation
     from bleepstore.metrics import MetricSource
+    from bleepstore.plugin import ListingSpec
 
 
 class Registry(NamedTuple):
@@ -18,3 +19,4 @@ class Registry(NamedTuple):
     admin_calls: Callable[[], Sequence[CallSpec]]
     metrics: Callable[[], Sequence[tuple[str, MetricSource]]]
     """Each with the name of its plugin, those of the core first."""
+    listings: Callable[[], Sequence[ListingSpec]] = tuple

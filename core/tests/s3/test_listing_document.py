@@ -9,6 +9,7 @@ from bleepstore.auth.accounts import ConfiguredAccounts
 from bleepstore.http.dates import iso_time
 from bleepstore.metadata import Listing, ObjectEntry
 from bleepstore.metadata.columns import ObjectColumns
+from bleepstore.registry import Registry
 from bleepstore.s3.listing.list_objects import list_objects, list_objects_v2
 from bleepstore.s3.listing.paging import is_unreserved, make_token, owner_element
 from bleepstore.settings import AuthSettings, UserSettings
@@ -71,7 +72,8 @@ def exchange(page: Listing[ObjectEntry], query: dict[str, str]) -> SimpleNamespa
     async def listed(*_: object, **__: object) -> Listing[ObjectEntry]:
         return page
 
-    services = SimpleNamespace(accounts=ACCOUNTS, metadata=SimpleNamespace(list_objects=listed))
+    metadata, shared = SimpleNamespace(list_objects=listed), {Registry: Registry(tuple, tuple, tuple)}
+    services = SimpleNamespace(accounts=ACCOUNTS, metadata=metadata, shared=shared)
     bucket = SimpleNamespace(id=1)
     return SimpleNamespace(query=query, bucket_name="bucket", loaded_bucket=bucket, services=services)
 

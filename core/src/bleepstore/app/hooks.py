@@ -15,7 +15,7 @@ from bleepstore.app.discovery import remedy
 from bleepstore.app.hook_results import WrongContribution, call, contributions
 from bleepstore.app.plugin_manager import Manager, implementations
 from bleepstore.exchange import Operation, Services
-from bleepstore.plugin import PROJECT, Context
+from bleepstore.plugin import PROJECT, Context, ListingSpec
 from bleepstore.registry import Registry
 from bleepstore.terminal import CommandFailed
 
@@ -87,6 +87,7 @@ class Hooks:
             built_in_operations=cache(built_in_operations),
             admin_calls=cache(lambda: self._admin_calls(context)),
             metrics=cache(lambda: self._core_first(self.by_plugin("metrics", callable, context=context))),
+            listings=cache(lambda: self.all("listings", ListingSpec, lenient=True)),
         )
 
     def _admin_calls(self, context: Context) -> Sequence[CallSpec]:

@@ -2,12 +2,26 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
+
+from bleepstore.plugin import ListingSpec, ObjectDetails, hookimpl
+
+
+def _metadata_elements(details: ObjectDetails) -> Mapping[str, str | Mapping[str, str]]:
+    from bleepstore_minio_compat.listings.metadata_elements import metadata_elements
+
+    return metadata_elements(details)
+
 
 class MinioCompatPlugin:
     """What users of MinIO expect."""
 
     name = "minio_compat"
     requires_api = (2, 5)
+
+    @hookimpl
+    def bleepstore_listings(self) -> Iterable[ListingSpec]:
+        return (ListingSpec(name="metadata", elements=_metadata_elements),)
 
 
 plugin = MinioCompatPlugin()

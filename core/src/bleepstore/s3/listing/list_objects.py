@@ -8,14 +8,16 @@ entries, because the metadata engine skips the keys of a common prefix.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from functools import cache
+from itertools import repeat
 from typing import Any, TypeVar, cast
 
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.dates import iso_time
 from bleepstore.metadata import Listing, ObjectEntry, VersionEntry
 from bleepstore.metadata.columns import ObjectColumns
+from bleepstore.registry import Registry
 from bleepstore.s3.documents import document
 from bleepstore.s3.listing.paging import (
     at_its_turn,
@@ -31,6 +33,7 @@ from bleepstore.xml.shapes import CommonPrefix, ListBucketResult, Object
 
 T = TypeVar("T")
 Write = Callable[[str], str]
+NO_DETAILS = repeat("")
 
 
 async def list_objects(x: Exchange) -> Reply:
@@ -55,6 +58,7 @@ async def list_objects_v2(x: Exchange) -> Reply:
     page = await requested_page(
         x, x.services.metadata.list_objects, token if token is not None else start_after or ""
     )
+    owners = query.get("fetch-owner", "").lower() == "true"
     return document(
         ListBucketResult(
             **page_fields(x, page, write),
@@ -62,7 +66,7 @@ async def list_objects_v2(x: Exchange) -> Reply:
             continuation_token=query.get("continuation-token"),
             next_continuation_token=make_token(last_name(page)) if page.truncated else None,
             key_count=len(page.entries),
-            contents=contents(x, page, write, owners=query.get("fetch-owner", "").lower() == "true"),
+            contents=contents(x, page, write, owners=owners, details=await requested_details(x, page)),
         )
     )
 
@@ -93,6 +97,17 @@ async def requested_page(
     return await at_its_turn(page)
 
 
+async def requested_details(x: Exchange, page: Listing[ObjectEntry] | Listing[VersionEntry]) -> Iterator[str]:
+    """The elements of plugins for each object of a page; ``""`` if the request asks for none."""
+    specs = [spec for spec in x.services.shared[Registry].listings() if x.query.get(spec.name) == "true"]
+    # Version 2 does not sign the parameter, so the holder of a presigned URL could have added it.
+    if not specs or "AWSAccessKeyId" in x.query:
+        return NO_DETAILS
+    from bleepstore.s3.listing.object_details import detail_elements
+
+    return iter(await detail_elements(x, page, specs))
+
+
 def last_name(page: Listing[ObjectEntry] | Listing[VersionEntry]) -> str:
     """The last key or common prefix, after which the next page begins."""
     last = page.entries[-1]
@@ -105,7 +120,14 @@ def common_prefixes(page: Listing[T], write: Write) -> tuple[CommonPrefix, ...]:
     return tuple(CommonPrefix(prefix=write(entry)) for entry in page.entries if isinstance(entry, str))
 
 
-def contents(x: Exchange, page: Listing[ObjectEntry], write: Write, *, owners: bool) -> tuple[Object, ...]:
+def contents(
+    x: Exchange,
+    page: Listing[ObjectEntry],
+    write: Write,
+    *,
+    owners: bool,
+    details: Iterator[str] = NO_DETAILS,
+) -> tuple[Object, ...]:
     """The objects of a page as XML text.
 
     Shapes for a thousand objects would take twice as long as the rest of the listing. A test compares this
@@ -127,7 +149,7 @@ def contents(x: Exchange, page: Listing[ObjectEntry], write: Write, *, owners: b
         f"<Contents><Key>{key if plain else escape(write(key))}</Key>"
         f"<LastModified>{time(modified // 1000)}</LastModified><ETag>&quot;{etag}&quot;</ETag>"
         f"{checksum(algorithm, kind)}<Size>{size}</Size><StorageClass>{storage_class}</StorageClass>"
-        f"{owner(owner_id)}</Contents>"
+        f"{owner(owner_id)}{next(details)}</Contents>"
         for key, size, etag, modified, owner_id, _, storage_class, algorithm, kind in rows
     ]
     return cast(tuple[Object, ...], Fragment("".join(written)))

@@ -8,6 +8,7 @@ request the next one, so the markers of a page are valid also if their version n
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from functools import cache
 from typing import cast
 
@@ -24,6 +25,7 @@ from bleepstore.s3.listing.list_objects import (
     last_name,
     owner_writer,
     page_fields,
+    requested_details,
     requested_page,
 )
 from bleepstore.s3.listing.paging import name_writer
@@ -50,7 +52,7 @@ async def list_object_versions(x: Exchange) -> Reply:
             version_id_marker=version_marker,
             next_key_marker=write(last_name(page)) if page.truncated else None,
             next_version_id_marker=_marker(x, last) if isinstance(last, VersionEntry) else None,
-            versions=_versions(x, page, write),
+            versions=_versions(x, page, write, await requested_details(x, page)),
         )
     )
 
@@ -67,7 +69,9 @@ def _marker(x: Exchange, last: VersionEntry) -> str:
     return place_id(last.seq) if VERSIONING in x.loaded_bucket.documents else NULL_VERSION
 
 
-def _versions(x: Exchange, page: Listing[VersionEntry], write: Write) -> tuple[ObjectVersion, ...]:
+def _versions(
+    x: Exchange, page: Listing[VersionEntry], write: Write, details: Iterator[str]
+) -> tuple[ObjectVersion, ...]:
     """Versions and delete markers in their common order, as XML text.
 
     The shape has a list for each, so the document would contain all versions before all delete markers.
@@ -89,6 +93,7 @@ def _versions(x: Exchange, page: Listing[VersionEntry], write: Write) -> tuple[O
             f"<{name}>{content}<Key>{escape(write(entry.key))}</Key>"
             f"<VersionId>{entry.version or NULL_VERSION}</VersionId>"
             f"<IsLatest>{'true' if entry.is_latest else 'false'}</IsLatest>"
-            f"<LastModified>{iso_time(entry.modified)}</LastModified>{owner(entry.owner)}</{name}>"
+            f"<LastModified>{iso_time(entry.modified)}</LastModified>{owner(entry.owner)}"
+            f"{next(details)}</{name}>"
         )
     return cast(tuple[ObjectVersion, ...], Fragment("".join(written)))

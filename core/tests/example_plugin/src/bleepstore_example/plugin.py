@@ -24,6 +24,7 @@ from bleepstore.plugin import (
     ConsoleSpec,
     Context,
     KeyProviderSpec,
+    ListingSpec,
     MetadataSpec,
     ProblemCheck,
     SectionSpec,
@@ -160,6 +161,10 @@ class ExamplePlugin:
         from bleepstore_example.requests import GREETING
 
         return [GREETING]
+
+    @hookimpl
+    def bleepstore_listings(self) -> Iterable[ListingSpec]:
+        return [ListingSpec(name="types", elements=lambda of: {"Type": of.headers.get("content-type", "")})]
 
     @hookimpl
     def bleepstore_address_resolvers(self, context: Context) -> Iterable[AddressResolver]:

@@ -1,0 +1,86 @@
+"""Adds the elements of a plugin to the entries of a listing: see :class:`bleepstore.plugin.ListingSpec`.
+
+The right to list does not include the properties of objects. So each object is authorized as for a HeadObject
+and for a GetObjectTagging, and the plugin gets only what these requests would return.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+
+from bleepstore.access import AclRight, Permission, Scope
+from bleepstore.exchange import Exchange
+from bleepstore.metadata import Listing, ObjectEntry, ObjectRecord, VersionEntry
+from bleepstore.metadata.encryption import SSE_C
+from bleepstore.metadata.version_ids import NULL_VERSION
+from bleepstore.plugin import ListingSpec, ObjectDetails
+from bleepstore.s3.authorization import may, may_read_tags
+from bleepstore.s3.encryption_headers import encryption_headers
+from bleepstore.s3.lock_headers import is_locked, lock_headers
+from bleepstore.turns import in_turns
+from bleepstore.xml import escape
+
+READ_OBJECT = Permission(action="s3:GetObject", right=AclRight.READ, on=Scope.OBJECT)
+_is_element_name = re.compile(r"[A-Za-z_][A-Za-z0-9_.-]*").fullmatch
+
+
+async def detail_elements(
+    x: Exchange, page: Listing[ObjectEntry] | Listing[VersionEntry], specs: Sequence[ListingSpec]
+) -> list[str]:
+    """XML text for each entry of the page that is not a common prefix."""
+    texts = []
+    async for entry in in_turns([entry for entry in page.entries if not isinstance(entry, str)]):
+        details = await _details(x, entry)
+        texts.append("" if details is None else "".join(_xml(spec.elements(details)) for spec in specs))
+    x.refusal = ""  # the listing itself was allowed
+    return texts
+
+
+async def _details(x: Exchange, entry: ObjectEntry | VersionEntry) -> ObjectDetails | None:
+    """``None`` for a delete marker, and for an object that was replaced after it was listed."""
+    listed_bucket = x.loaded_bucket
+    version = (entry.version or NULL_VERSION) if isinstance(entry, VersionEntry) else None
+    bucket, record = await x.services.metadata.object(listed_bucket.name, entry.key, version)
+    if bucket is None or bucket.id != listed_bucket.id or record is None:
+        return None
+    if (record.version, record.etag, record.modified) != (entry.version, entry.etag, entry.modified):
+        return None
+    attributes, tags = record.properties.attributes, record.properties.tags
+    if tags is not None and not await may_read_tags(x, record, listed_bucket, version):
+        tags = None
+    needs_key = attributes.encryption is not None and attributes.encryption.algorithm == SSE_C
+    is_readable = not needs_key and await may(x, READ_OBJECT, record.key, record, version)
+    return ObjectDetails(
+        headers=await _headers(x, record) if is_readable else {},
+        metadata=attributes.metadata if is_readable else {},
+        tags="" if tags is None else tags.decode(),
+    )
+
+
+async def _headers(x: Exchange, record: ObjectRecord) -> dict[str, str]:
+    attributes = record.properties.attributes
+    headers = {name: _as_text(value) for name, value in attributes.headers.items()}
+    headers |= encryption_headers(x, attributes.encryption)
+    if attributes.storage_class != "STANDARD":
+        headers["x-amz-storage-class"] = attributes.storage_class
+    if is_locked(x):
+        headers |= await lock_headers(x, record)
+    return headers
+
+
+def _as_text(value: str) -> str:
+    """Headers are stored as latin-1, but most clients mean UTF-8."""
+    try:
+        return value.encode("latin-1").decode()
+    except UnicodeError:
+        return value
+
+
+def _xml(elements: Mapping[str, str | Mapping[str, str]]) -> str:
+    """Clients choose the names of user metadata, and one invalid name would make the page unreadable."""
+    return "".join(
+        f"<{name}>{escape(content) if isinstance(content, str) else _xml(content)}</{name}>"
+        for name, content in elements.items()
+        if _is_element_name(name)
+    )

@@ -1,0 +1,1 @@
+"""Listings with ``metadata=true``."""
