@@ -27,6 +27,7 @@ MODULES = (
     *("objects.body", "access", "exchange", "events", "notifications", "plugin", "problems", "terminal"),
     *("client.signed_client", "client.s3", "client.transport", "client.asgi_transport"),
     *("client.http_transport", "kms", "metadata.encryption", "certificate_expiry", "admin_calls", "metrics"),
+    "signed_apis",
 )
 """The modules in the reference, in this order."""
 HOOKS = {name: hook for name, hook in vars(hookspecs).items() if name.startswith("bleepstore_")}

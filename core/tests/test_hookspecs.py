@@ -213,6 +213,17 @@ async def test_admin_calls_need_an_administrator(serve):
         assert (await client.get("/_bleepstore/v1/example/buckets")).status_code == 403
 
 
+async def test_signed_apis_act_with_the_rights_of_the_caller(serve):
+    async with serve(auth={"users": [{"access_key": "second", "secret_key": "second-secret"}]}) as (
+        _,
+        client,
+    ):
+        assert (await client.get("/_bleepstore/example/users")).text == "second\n"
+        del client.headers["authorization"]
+        refused = await client.get("/_bleepstore/example/users")
+        assert (refused.status_code, refused.headers["content-type"]) == (403, "text/plain")
+
+
 async def test_metrics_are_added_to_those_of_the_server(serve):
     async with serve(example={"frozen": ["ice"]}) as (_, client):
         page = (await client.get("http://127.0.0.1/_bleepstore/metrics")).text
@@ -410,7 +421,7 @@ def test_the_example_imports_what_is_published_and_nothing_else():
             "exchange",
         ),
         *("errors", "events", "notifications", "sqlite", "terminal", "testing", "client", "kms"),
-        *("problems", "admin_calls", "metrics"),
+        *("problems", "admin_calls", "signed_apis", "metrics"),
     }
     for source in SOURCES[:-1]:
         for node in ast.walk(ast.parse(source)):

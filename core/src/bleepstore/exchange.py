@@ -460,3 +460,5 @@ class Operation:
     queries_object: bool = False
     """The body is a query on the bytes of the object. Before it calls the handler, the server reads the body
     into ``Exchange.document``, authorizes the request again and sets ``Exchange.customer_key``."""
+    any_region: bool = False
+    """Signatures may name any region, even if ``server.region`` is set. Since API 2.5."""

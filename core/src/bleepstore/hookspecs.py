@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from bleepstore.metrics import MetricSource
     from bleepstore.notifications import TargetSpec
     from bleepstore.plugin import (
+        ApiSpec,
         BackgroundTask,
         CommandSpec,
         ConsoleSpec,
@@ -134,6 +135,12 @@ def bleepstore_routes(context: Context, services: Services) -> Iterable[BaseRout
 @hookspec
 def bleepstore_admin_calls(context: Context) -> Iterable[CallSpec]:
     """Return calls of the admin API, which the server authenticates and authorizes."""
+    return ()
+
+
+@hookspec
+def bleepstore_signed_apis(context: Context) -> Iterable[ApiSpec]:
+    """Return APIs with their own paths and formats, whose requests are signed like requests to S3."""
     return ()
 
 

@@ -18,7 +18,7 @@ from typing import Any, Literal, TypeAlias
 
 import pluggy
 
-from bleepstore.exchange import Services, SharedState
+from bleepstore.exchange import Handler, Services, SharedState
 from bleepstore.kms import KeyProvider
 from bleepstore.metadata import MetadataEngine
 from bleepstore.problems import Problem
@@ -166,6 +166,16 @@ class ProblemCheck:
 
     name: str
     run: Callable[[Services], Awaitable[Iterable[Problem]]]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ApiSpec:
+    """An API with its own paths and formats: see :mod:`bleepstore.signed_apis`. Since API 2.5."""
+
+    prefix: str
+    """The beginning of its paths, below ``/_bleepstore/`` or ``/minio/admin/``. It hides routes there."""
+    build: Callable[[Services], Handler]
+    """Returns ``answer`` of a ``SignedApi``. Each process calls it at its first request to the API."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

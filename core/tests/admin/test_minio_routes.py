@@ -7,14 +7,19 @@ from pathlib import Path
 import httpx
 import pytest
 from bleepstore.app import create_app
-from bleepstore.settings import MetadataSettings, Settings
+from bleepstore.settings import MetadataSettings, PluginsSettings, Settings
 
 pytestmark = pytest.mark.anyio
 
 
 @asynccontextmanager
 async def serving(data: Path, *buckets: str) -> AsyncIterator[httpx.AsyncClient]:
-    app = create_app(Settings(buckets=buckets, metadata=MetadataSettings(durability="relaxed")), data=data)
+    settings = Settings(
+        buckets=buckets,
+        metadata=MetadataSettings(durability="relaxed"),
+        plugins=PluginsSettings(disabled=("minio_compat",)),
+    )
+    app = create_app(settings, data=data)
     await app.start()
     try:
         async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://s3") as client:

@@ -111,18 +111,18 @@ class AdminApi(Service):
         )
 
     def error(self, fault: Exception, x: Exchange) -> S3Error:
-        """The reply for an exception. Faults that the operator must know of are logged."""
-        if isinstance(fault, S3Error):
-            return fault
-        if isinstance(fault, Refused):
-            return AdminError("Conflict", f"{AdminError.codes['Conflict'][1]} ({fault.reason.value})")
-        if isinstance(fault, MetadataBusy | MetadataUnavailable | MetadataFull | StorageFault):
-            log.warning("%s is refused, request %s: %s", x.operation.name, x.request_id, fault)
-            if isinstance(fault, MetadataFull):
-                return AdminError("InsufficientStorage")
-            return AdminError("ServiceUnavailable", str(fault) or None)
-        log.error("%s failed, request %s", x.operation.name, x.request_id, exc_info=fault)
-        return AdminError("InternalError")
+        """See :func:`admin_error`."""
+        return admin_error(fault, x)
+
+    async def result(self, x: Exchange, path: str) -> Json:
+        """The result of a call without a body, for a request that is authenticated. Raises S3Error."""
+        x.raw_path = PREFIX + path
+        x.operation = operation = await self.find(x)
+        assert operation.handler is not None
+        body = (await operation.handler(x)).body
+        assert isinstance(body, bytes)
+        content: Json = json.loads(body)
+        return content
 
     async def _authorize(
         self, x: Exchange, path: Mapping[str, str], row: CallSpec | None
@@ -145,6 +145,21 @@ class AdminApi(Service):
         if await decide_by_policies(access, "*") is not Decision.ALLOW:
             raise AdminError("AccessDenied", f"{text} Refused: {access.rule}." if x.identity.limits else text)
         return None
+
+
+def admin_error(fault: Exception, x: Exchange) -> S3Error:
+    """The reply for an exception. Faults that the operator must know of are logged."""
+    if isinstance(fault, S3Error):
+        return fault
+    if isinstance(fault, Refused):
+        return AdminError("Conflict", f"{AdminError.codes['Conflict'][1]} ({fault.reason.value})")
+    if isinstance(fault, MetadataBusy | MetadataUnavailable | MetadataFull | StorageFault):
+        log.warning("%s is refused, request %s: %s", x.operation.name, x.request_id, fault)
+        if isinstance(fault, MetadataFull):
+            return AdminError("InsufficientStorage")
+        return AdminError("ServiceUnavailable", str(fault) or None)
+    log.error("%s failed, request %s", x.operation.name, x.request_id, exc_info=fault)
+    return AdminError("InternalError")
 
 
 def _not_found(methods: list[str]) -> AdminError:

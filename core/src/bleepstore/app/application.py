@@ -29,6 +29,7 @@ from bleepstore.app.hooks import Hooks
 from bleepstore.app.hooks import StartFailed as StartFailed
 from bleepstore.app.lifespan import Lifespan, answer_without_slash
 from bleepstore.app.new_store import NewStore
+from bleepstore.app.plugin_apis import plugin_apis
 from bleepstore.app.plugin_manager import Manager, Replacement
 from bleepstore.app.provisioning import check_buckets, provision, provision_unless_full, warn_of_keys
 from bleepstore.app.quota_report import report_full_quotas
@@ -163,6 +164,7 @@ class App:
                 services,
                 self._other_application(context),
                 addressing=addressing,
+                apis=plugin_apis(self._hooks, context, services),
                 observers=self._hooks.all("reply_observers", callable, context=context),
             )
             self._running.callback(entry.close)

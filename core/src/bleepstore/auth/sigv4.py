@@ -206,6 +206,7 @@ class SignatureV4(Authenticator):
             region != expected
             and expected
             and x.operation.service not in GLOBAL_SERVICES
+            and not x.operation.any_region
             and not (region == CLASSIC_REGION and x.operation.name in REGION_LOOKUPS)
         ):
             raise fault(f"the region '{region}' is wrong; expecting '{expected}'", region=expected)

@@ -33,17 +33,38 @@ def new_id(prefix: str) -> str:
     return prefix + base64.b32encode(secrets.token_bytes(10)).decode()
 
 
+class Changes:
+    """The documents that one call, or several together, have read and changed."""
+
+    def __init__(self) -> None:
+        self.unchanged: dict[str, int] = {}
+        """The seq of each document that was read."""
+        self.documents: dict[str, bytes | None] = {}
+
+    async def write(self, x: Exchange) -> None:
+        """Raises Refused IAM_CHANGED if another call was faster, and engine errors."""
+        if self.documents:
+            command = PutIamDocuments(
+                id=x.services.new_id(), at=x.now, documents=self.documents, unchanged=self.unchanged
+            )
+            await x.services.metadata.apply(command)
+
+
 class Call:
     """The context of a handler. Changes are written only by :meth:`commit`, all or none."""
 
     def __init__(
-        self, x: Exchange, parameters: Mapping[str, str], operations: Sequence[Operation] = ()
+        self,
+        x: Exchange,
+        parameters: Mapping[str, str],
+        operations: Sequence[Operation] = (),
+        changes: Changes | None = None,
     ) -> None:
-        """``operations``: the operations of S3, with their permissions."""
+        """``operations``: those of S3, with their permissions. ``changes``: those of earlier calls."""
         self.x = x
         self.operations = operations
         self.parameters = parameters
-        self._unchanged: dict[str, int] = {}
+        self._changes = changes or Changes()
         self._documents: dict[str, bytes | None] = {}
         self._changed: list[Named] = []
 
@@ -111,9 +132,11 @@ class Call:
 
     async def body(self, name: str) -> bytes | None:
         """The content of a document. :meth:`commit` fails if the document has changed by then."""
+        if name in self._changes.documents:
+            return self._changes.documents[name]
         found = await self.x.services.metadata.iam_document(name)
         # The first read counts, because the call was authorized with it.
-        self._unchanged.setdefault(name, 0 if found is None else found.seq)
+        self._changes.unchanged.setdefault(name, 0 if found is None else found.seq)
         return None if found is None else found.body
 
     async def find(self, kind: type[E], name: str) -> E | None:
@@ -188,21 +211,17 @@ class Call:
         if await self.find(kind, name) is not None:
             raise IamError("EntityAlreadyExists", f"{kind.kind.title()} with name {name} already exists.")
 
-    async def commit(self) -> None:
-        """Write the changes. Raises Refused IAM_CHANGED if another call was faster, and engine errors."""
+    def stage(self) -> None:
+        """Add the changes to those of earlier calls."""
         changed = {entity.document(entity.name): entity.dump() for entity in self._changed}
         if any(map(record_needs_key_level, self._changed)):
             changed[KEY_LEVEL_DOCUMENT] = b""
-        if documents := {**self._documents, **changed}:
-            services = self.x.services
-            await services.metadata.apply(
-                PutIamDocuments(
-                    id=services.new_id(),
-                    at=self.x.now,
-                    documents=documents,
-                    unchanged=self._unchanged,
-                )
-            )
+        self._changes.documents |= {**self._documents, **changed}
+
+    async def commit(self) -> None:
+        """Write the changes. Raises Refused IAM_CHANGED if another call was faster, and engine errors."""
+        self.stage()
+        await self._changes.write(self.x)
 
 
 def record_needs_key_level(entity: Named) -> bool:

@@ -10,7 +10,7 @@ from urllib.parse import unquote_to_bytes
 
 from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.errors import S3Error
-from bleepstore.exchange import Exchange, Load, Operation, Reply
+from bleepstore.exchange import Exchange, Handler, Load, Operation, Reply
 from bleepstore.http.entrance import Service
 from bleepstore.iam import (
     access_keys,
@@ -68,6 +68,19 @@ async def answer(x: Exchange, operations: Sequence[Operation]) -> Reply:
     return await QueryService(service, operations).answer(x)
 
 
+def operation_of(service: str, action: str, method: str, handler: Handler | None = None) -> Operation:
+    """The operation for an action of IAM or STS. It has no name if the action does not exist."""
+    return Operation(
+        name=action if action in ACTIONS[service] else "",
+        method=method,
+        scope=Scope.SERVICE,
+        permission=Permission(action=f"{service}:{action}", right=AclRight.SIGNED, on=Scope.SERVICE),
+        loads=Load.NOTHING,
+        handler=handler,
+        service=service,
+    )
+
+
 class QueryService(Service):
     """IAM or STS: a form has the operation and its parameters."""
 
@@ -87,15 +100,7 @@ class QueryService(Service):
         if self._name == "sts":  # MinIO's client for Java sends the parameters in the query
             parameters = {**x.query, **parameters}
         name = parameters.get("Action", "")
-        return Operation(
-            name=name if name in ACTIONS[self._name] else "",
-            method=x.method,
-            scope=Scope.SERVICE,
-            permission=Permission(action=f"{self._name}:{name}", right=AclRight.SIGNED, on=Scope.SERVICE),
-            loads=Load.NOTHING,
-            handler=partial(self._call, name, parameters),
-            service=self._name,
-        )
+        return operation_of(self._name, name, x.method, partial(self._call, name, parameters))
 
     def error(self, fault: Exception, x: Exchange) -> S3Error | None:
         """An IamError with its document."""

@@ -62,15 +62,20 @@ class S3Entry:
         *,
         addressing: Addressing | None = None,
         observers: Sequence[ReplyObserver] = (),
+        apis: Mapping[bytes, Handler] | None = None,
         request_id: Callable[[], str] = new_request_id,
         host_id: str | None = None,
     ) -> None:
-        """``answer`` is the pipeline. ``other`` serves OTHER_PATHS and the lifespan events of ASGI."""
+        """``answer`` is the pipeline. ``other`` serves OTHER_PATHS and the lifespan events of ASGI.
+
+        ``apis``: handlers for some of OTHER_PATHS, by their prefix.
+        """
         server = services.settings.server
         self._through_asgi = server.http == "asgi"
         self._answer = answer
         self._services = services
         self._other = other
+        self._apis = apis or {}
         self._observers = observers
         self._observer_calls = [fast_call(observer) for observer in observers]
         self._addressing = addressing or Addressing(server.domains)
@@ -103,7 +108,7 @@ class S3Entry:
     ) -> Awaitable[None]:
         x = self._exchange(cycle.method, raw_path, query, client, scheme)
         x.sender = cycle
-        return self._serve(x, headers, cycle.receive, cycle)
+        return self._serve(self._answer, x, headers, cycle.receive, cycle)
 
     def refusal(self, error: S3Error, raw_path: bytes, client: str, scheme: str) -> Work:
         """A function that sends ``error``, for bytes on a connection that are not a valid request."""
@@ -122,12 +127,15 @@ class S3Entry:
         client = (scope.get("client") or ("",))[0]
         path, root = below_root(scope)
         outside_s3 = self._is_outside_s3(path, scope["headers"], client)
+        answer: Handler | None = self._answer
         if outside_s3 and not await self._is_key_in_minio_bucket(path):
+            answer = next((api for prefix, api in self._apis.items() if path.startswith(prefix)), None)
+        if answer is None:
             await self._other(scope, receive, send)
             return
         x = self._exchange(scope["method"], path, scope["query_string"], client, scope["scheme"], root)
         x.services = scope.get(SCOPE_SERVICES, x.services)
-        await self._serve(x, scope["headers"], receive, AsgiWriter(send))
+        await self._serve(answer, x, scope["headers"], receive, AsgiWriter(send))
 
     def _is_outside_s3(self, raw_path: bytes, headers: Headers, client: str) -> bool:
         """Whether a request is not for the S3 API.
@@ -155,9 +163,11 @@ class S3Entry:
 
     # --- from the request to the reply ----------------------------------------------------------------
 
-    async def _serve(self, x: Exchange, pairs: Headers, receive: Receive, writer: ReplyWriter) -> None:
+    async def _serve(
+        self, answer: Handler, x: Exchange, pairs: Headers, receive: Receive, writer: ReplyWriter
+    ) -> None:
         started, whole = perf_counter(), False
-        reply = await self._reply_to(x, pairs, receive)
+        reply = await self._reply_to(answer, x, pairs, receive)
         try:
             await self._write(writer, x, reply)
             whole = True
@@ -168,14 +178,14 @@ class S3Entry:
             if self._observer_calls:
                 call_observers(self._observer_calls, x, writer, seconds, whole=whole)
 
-    async def _reply_to(self, x: Exchange, pairs: Headers, receive: Receive) -> Reply:
+    async def _reply_to(self, answer: Handler, x: Exchange, pairs: Headers, receive: Receive) -> Reply:
         try:
             read_head(x, pairs, receive, self._proxies, self._limit, self.budget)
         except S3Error as error:
             return self._error_reply(error, x)
         body: Any = x.body
         try:
-            return await self._answer(x)
+            return await answer(x)
         except S3Error as error:
             if error.code == "AccessDenied" and (reply := redirect_to_console(x)) is not None:
                 return reply

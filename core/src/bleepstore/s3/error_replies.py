@@ -192,6 +192,6 @@ def error_reply(
 ) -> Reply:
     return Reply(
         status=error.status,
-        headers={**error.headers, "content-type": "application/xml"},
+        headers={"content-type": "application/xml", **error.headers},
         body=error.document or error_document(error, resource, request_id, host_id, control=control),
     )

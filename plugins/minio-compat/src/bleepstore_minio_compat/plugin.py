@@ -4,13 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from bleepstore.plugin import ListingSpec, ObjectDetails, hookimpl
+from bleepstore.exchange import Handler, Services
+from bleepstore.plugin import ApiSpec, ListingSpec, ObjectDetails, hookimpl
 
 
 def _metadata_elements(details: ObjectDetails) -> Mapping[str, str | Mapping[str, str]]:
     from bleepstore_minio_compat.listings.metadata_elements import metadata_elements
 
     return metadata_elements(details)
+
+
+def _admin_api(services: Services) -> Handler:
+    from bleepstore_minio_compat.admin.admin_api import MinioAdminApi
+
+    return MinioAdminApi().answer
 
 
 class MinioCompatPlugin:
@@ -22,6 +29,10 @@ class MinioCompatPlugin:
     @hookimpl
     def bleepstore_listings(self) -> Iterable[ListingSpec]:
         return (ListingSpec(name="metadata", elements=_metadata_elements),)
+
+    @hookimpl
+    def bleepstore_signed_apis(self) -> Iterable[ApiSpec]:
+        return (ApiSpec(prefix="/minio/admin/", build=_admin_api),)
 
 
 plugin = MinioCompatPlugin()

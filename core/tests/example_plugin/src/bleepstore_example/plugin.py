@@ -19,6 +19,7 @@ from bleepstore.exchange import (
 )
 from bleepstore.notifications import NotificationTarget, TargetSpec
 from bleepstore.plugin import (
+    ApiSpec,
     BackgroundTask,
     CommandSpec,
     ConsoleSpec,
@@ -196,6 +197,12 @@ class ExamplePlugin:
         from bleepstore_example.operating import COUNT_BUCKETS
 
         return [COUNT_BUCKETS]
+
+    @hookimpl
+    def bleepstore_signed_apis(self) -> Iterable[ApiSpec]:
+        from bleepstore_example.user_names import UserNames
+
+        return [ApiSpec(prefix="/_bleepstore/example/users", build=lambda services: UserNames().answer)]
 
     @hookimpl
     def bleepstore_metrics(self) -> Iterable[MetricSource]:

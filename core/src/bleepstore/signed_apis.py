@@ -1,0 +1,139 @@
+"""APIs of plugins with their own paths and formats, whose requests are signed like requests to S3.
+
+The hook ``bleepstore_signed_apis`` adds them. The server authenticates their requests and shows them to the
+reply observers. It does not authorize them: a handler acts through :class:`Iam` and :func:`admin_call`, which
+decide for the sender of the request, with its address, its session and the policy of its key. Since API 2.5.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable
+from copy import copy
+from typing import Any, TypeVar
+
+from bleepstore.admin.api import AdminApi, admin_error
+from bleepstore.admin_calls import Json
+from bleepstore.auth.signers import find_signer
+from bleepstore.errors import S3Error
+from bleepstore.exchange import Exchange, Operation, Reply
+from bleepstore.http.entrance import Service
+from bleepstore.iam.iam_errors import IamError
+from bleepstore.iam.query_service import MAX_ATTEMPTS
+from bleepstore.iam.transaction import Transaction
+from bleepstore.metadata import Reason, Refused
+from bleepstore.secret import Secret
+
+_T = TypeVar("_T")
+
+
+class SignedApi(ABC):
+    """An API below the prefix of an ``ApiSpec``, whose ``build`` returns :meth:`answer`."""
+
+    @abstractmethod
+    def operation(self, x: Exchange) -> Operation:
+        """The operation for a request that is not authenticated yet. Raises S3Error.
+
+        Its handler is called after authentication, also for anonymous requests. The server does not check its
+        ``permission``.
+        """
+
+    @abstractmethod
+    def format_error(self, error: S3Error, x: Exchange) -> S3Error:
+        """The error that the client gets. Set its ``document``, and ``content-type`` in its ``headers``.
+
+        Faults of the engines and unexpected exceptions arrive here as the errors of the admin API.
+        """
+
+    async def answer(self, x: Exchange) -> Reply:
+        """The reply to a request. Raises the result of :meth:`format_error`."""
+        return await _ApiService(self).answer(x)
+
+
+class _ApiService(Service):
+    def __init__(self, api: SignedApi) -> None:
+        self._api = api
+
+    async def find(self, x: Exchange) -> Operation:
+        return self._api.operation(x)
+
+    def error(self, fault: Exception, x: Exchange) -> S3Error | None:
+        error = admin_error(fault, x) if isinstance(fault, S3Error) or hasattr(x, "operation") else None
+        return error and self._api.format_error(error, x)
+
+
+class Iam:
+    """The actions of ``specs/iam.md`` for the sender of a request. :func:`with_iam` creates it.
+
+    Parameters have the names of IAM's forms, such as ``UserName`` and ``Tags.member.1.Key``. A result has the
+    elements of IAM's reply as dictionaries and lists; a missing element can also be ``None``. Errors are
+    S3Errors with IAM's codes. An action that fails changes nothing, so the caller can continue after it.
+    """
+
+    def __init__(self, x: Exchange) -> None:
+        self._transaction = Transaction(x)
+        self._own_keys = False
+
+    def with_own_keys(self) -> Iam:
+        """A view of the same changes, in which a user needs no allow for GetUser and for its own access keys.
+
+        Denies, the permissions boundary, and the rules for sessions and restricted keys still apply.
+        """
+        view = copy(self)
+        view._own_keys = True
+        return view
+
+    async def call(self, action: str, /, **parameters: str) -> Json:
+        """Authorize and run an action.
+
+        It reads the changes of earlier actions, except when it searches all users, groups or policies.
+        """
+        return await self._transaction.run(action, parameters, own_keys=self._own_keys)
+
+    async def items(self, action: str, element: str, /, **parameters: str) -> list[Any]:
+        """The list ``element`` of all pages of an action."""
+        items: list[Any] = []
+        position: dict[str, str] = {}
+        while True:
+            page = await self.call(action, MaxItems="1000", **parameters, **position)
+            items += page[element]
+            if not page["IsTruncated"]:
+                return items
+            position = {"Marker": page["Marker"]}
+
+    async def authorize(self, action: str, /, **parameters: str) -> None:
+        """Raises S3Error AccessDenied if :meth:`call` would. It does not run the action."""
+        await self._transaction.authorized(action, parameters, own_keys=self._own_keys)
+
+
+async def with_iam(x: Exchange, work: Callable[[Iam], Awaitable[_T]]) -> _T:
+    """Call ``work``, and write the changes of its actions in one step. If it raises, nothing is changed.
+
+    If another request has changed a user, group or policy that ``work`` read, ``work`` is called again.
+    Raises S3Error ConcurrentModification after ten attempts.
+    """
+    for _ in range(MAX_ATTEMPTS):
+        iam = Iam(x)
+        result = await work(iam)
+        try:
+            await iam._transaction.commit()
+        except Refused as refused:
+            if refused.reason is Reason.IAM_CHANGED:
+                continue
+            raise
+        return result
+    raise IamError("ConcurrentModification")
+
+
+async def admin_call(x: Exchange, path: str, **query: str) -> Json:
+    """The result of a GET of the admin API for the sender of ``x``, such as ``/status``. Raises S3Error."""
+    request = copy(x)
+    request.method, request.query = "GET", query
+    return await AdminApi(x.services).result(request, path)
+
+
+async def secret_key(x: Exchange) -> Secret:
+    """The secret key of the access key or session that signed the request. Raises S3Error."""
+    identity, session = x.identity, x.identity.session
+    access_key, token = (session.access_key, session.token.reveal()) if session else (identity.access_key, "")
+    return (await find_signer(x, x.services.accounts, access_key, identity.signature, token))[1]

@@ -1,0 +1,60 @@
+"""Finds the call for a request, runs its handler, and writes the reply."""
+
+from __future__ import annotations
+
+import json
+from functools import partial
+
+from bleepstore.access import AclRight, Permission, Scope
+from bleepstore.errors import S3Error
+from bleepstore.exchange import Exchange, Load, Operation, Reply
+from bleepstore.signed_apis import SignedApi, with_iam
+
+from bleepstore_minio_compat.admin import user_calls
+from bleepstore_minio_compat.admin.admin_call import AdminCall, Request
+from bleepstore_minio_compat.admin.body_encryption import KeyDerivation
+from bleepstore_minio_compat.admin.minio_errors import MinioError, with_document
+from bleepstore_minio_compat.admin.other_calls import not_implemented
+
+PREFIX = "/minio/admin/v3/"
+CALLS: tuple[AdminCall, ...] = (*user_calls.CALLS,)
+
+
+class MinioAdminApi(SignedApi):
+    """The API of one server process."""
+
+    def __init__(self) -> None:
+        self._calls = {(call.method, PREFIX + call.path): call for call in CALLS}
+        self._derivation = KeyDerivation()
+
+    def operation(self, x: Exchange) -> Operation:
+        """Raises MinioError for a call that this server does not have."""
+        call = self._calls.get((x.method, x.raw_path))
+        if call is None:
+            raise not_implemented(x.raw_path)
+        return Operation(
+            name=call.name,
+            method=call.method,
+            scope=Scope.SERVICE,
+            permission=Permission(action=f"admin:{call.name}", right=AclRight.SIGNED, on=Scope.SERVICE),
+            loads=Load.NOTHING,
+            handler=partial(self._answer, call),
+            any_region=True,  # the clients sign with an empty region
+        )
+
+    def format_error(self, error: S3Error, x: Exchange) -> S3Error:
+        """The error with a JSON document."""
+        return with_document(error, x)
+
+    async def _answer(self, call: AdminCall, x: Exchange) -> Reply:
+        # Programs presign URLs for keys that their users choose, and Version 2 does not sign the query.
+        if x.identity.anonymous or not x.headers.get("authorization", "").startswith("AWS4-HMAC-SHA256"):
+            raise MinioError("AccessDenied", "Sign the request by Signature Version 4, in its headers.")
+        request = Request(x, self._derivation)
+        result = await with_iam(x, partial(call.handler, request))
+        if result is None:
+            return Reply(call.status)
+        body, kind = json.dumps(result).encode(), "application/json"
+        if call.encrypts_reply:
+            body, kind = await request.encrypt(body), "application/octet-stream"
+        return Reply(call.status, {"content-type": kind, "cache-control": "no-store"}, body)
