@@ -45,7 +45,9 @@ UpdateBucketMetadataInventoryTableConfiguration UpdateBucketMetadataJournalTable
 UpdateObjectEncryption
 """
 
-ACTIONS = frozenset(f"s3:{name.lower()}" for name in _NAMES.split())
+LISTEN = "s3:ListenBucketNotification"
+"""The right to watch the events of a bucket. AWS does not have it. ``s3:List*`` includes it."""
+ACTIONS = frozenset({LISTEN.lower(), *(f"s3:{name.lower()}" for name in _NAMES.split())})
 """In lower case, because IAM ignores the case of action names."""
 _WITHOUT_THE_WORD = frozenset(
     {

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from bleepstore.access import Accounts
-from bleepstore.auth.actions import ACTIONS, ARN, OBJECT_ACTIONS
+from bleepstore.auth.actions import ACTIONS, ARN, LISTEN, OBJECT_ACTIONS
 from bleepstore.auth.policy_conditions import InvalidCondition, check_actions
 from bleepstore.auth.policy_language import (
     EVERYONE,
@@ -89,6 +89,12 @@ def _statement(item: dict[str, Any], bucket: str, principals: _Principals) -> St
         excepts_user_alone=principals.binding is None or principals.binding.older,
         services=_services(principal),
     )
+
+
+def needs_watch_level(policy: Policy) -> bool:
+    """Whether releases before feature level 13 cannot read it, because of one of its actions."""
+    patterns = (pattern for statement in policy.statements for pattern in statement.actions.patterns)
+    return any(_ACTIONS.matching([pattern]) == {LISTEN.lower()} for pattern in patterns)
 
 
 def _services(principal: Any) -> frozenset[str]:

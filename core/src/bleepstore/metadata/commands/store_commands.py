@@ -12,6 +12,10 @@ KEY_LEVEL = 12
 that earlier releases cannot read (``Policy.needs_key_level``)."""
 KEY_LEVEL_DOCUMENT = f"level/{KEY_LEVEL}"
 """A :class:`PutIamDocuments` that has this empty document needs :data:`KEY_LEVEL`."""
+WATCH_LEVEL = 13
+"""Feature level of watched buckets, and of bucket policies that name their action."""
+WATCH_LEVEL_DOCUMENT = f"level/{WATCH_LEVEL}"
+"""A :class:`PutIamDocuments` that has this empty document needs :data:`WATCH_LEVEL`."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -41,6 +45,8 @@ class PutIamDocuments(Command):
     """The expected seq of documents by name; 0: there is no such document."""
 
     def _level(self) -> int:
+        if WATCH_LEVEL_DOCUMENT in self.documents:
+            return WATCH_LEVEL
         return KEY_LEVEL if KEY_LEVEL_DOCUMENT in self.documents else 2
 
     level = property(_level)  # see Command.level; published without a type

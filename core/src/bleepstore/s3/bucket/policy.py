@@ -13,7 +13,7 @@ from bleepstore.byte_order_marks import decode_text
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.metadata.commands import PutIamDocuments
-from bleepstore.metadata.commands.store_commands import KEY_LEVEL_DOCUMENT
+from bleepstore.metadata.commands.store_commands import KEY_LEVEL_DOCUMENT, WATCH_LEVEL_DOCUMENT
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.s3.documents import document, read_body
 from bleepstore.xml.shapes import PolicyStatus
@@ -54,7 +54,7 @@ async def _check(x: Exchange, body: bytes) -> bytes:
 
     Raises S3Error MalformedPolicy (also for unsupported elements), AccessDenied (public access is blocked).
     """
-    from bleepstore.auth.bucket_policy import check, no_principal
+    from bleepstore.auth.bucket_policy import check, needs_watch_level, no_principal
     from bleepstore.auth.policy_users import Binding, bind, find_users, may_name_users, unbind_others
 
     bucket = x.loaded_bucket
@@ -64,8 +64,8 @@ async def _check(x: Exchange, body: bytes) -> bytes:
         raise no_principal(min(missing))
     if policy.public and (await public_access(x.services, bucket)).block_public_policy:
         raise access_denied("the bucket's public access block refuses public policies (BlockPublicPolicy)")
-    if policy.needs_key_level:
-        marker = {KEY_LEVEL_DOCUMENT: b""}
+    if (names_listening := needs_watch_level(policy)) or policy.needs_key_level:
+        marker = {WATCH_LEVEL_DOCUMENT if names_listening else KEY_LEVEL_DOCUMENT: b""}
         await x.services.metadata.apply(
             PutIamDocuments(id=x.services.new_id(), at=x.now, documents=marker, unchanged={})
         )
