@@ -15,9 +15,14 @@ from bleepstore_minio_compat.admin.admin_call import AdminCall, Request
 from bleepstore_minio_compat.admin.body_encryption import KeyDerivation
 from bleepstore_minio_compat.admin.minio_errors import MinioError, with_document
 from bleepstore_minio_compat.admin.other_calls import not_implemented
+from bleepstore_minio_compat.admin.policies import attachment_calls, policy_calls
 
 PREFIX = "/minio/admin/v3/"
-CALLS: tuple[AdminCall, ...] = (*user_calls.CALLS,)
+CALLS: tuple[AdminCall, ...] = (
+    *user_calls.CALLS,
+    *policy_calls.CALLS,
+    *attachment_calls.CALLS,
+)
 
 
 class MinioAdminApi(SignedApi):

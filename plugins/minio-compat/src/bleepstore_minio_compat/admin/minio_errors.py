@@ -25,6 +25,7 @@ class MinioError(S3Error):
         "XMinioAdminServiceAccountNotFound": (404, "The specified service account is not found."),
         "XMinioAdminVersionMismatch": (426, "The server has version 3 of the admin API."),
         "XMinioIAMActionNotAllowed": (403, "The specified IAM action is not allowed."),
+        "XMinioIAMPolicyInUse": (400, "The policy cannot be removed, as it is in use."),
         "XMinioIAMServiceAccountNotAllowed": (400, "The specified service account action is not allowed."),
         "XMinioInvalidIAMCredentials": (403, "The access key cannot be used for a user."),
         "XMinioMalformedIAMPolicy": (400, "The policy is not well-formed."),
@@ -34,6 +35,7 @@ class MinioError(S3Error):
 _FROM_IAM = {
     "InvalidInput": "XMinioAdminInvalidArgument",
     "LimitExceeded": "XMinioAdminInvalidArgument",
+    "MalformedPolicy": "XMinioMalformedIAMPolicy",
     "MalformedPolicyDocument": "XMinioMalformedIAMPolicy",
     "UnmodifiableEntity": "XMinioIAMActionNotAllowed",
     "ValidationError": "XMinioAdminInvalidArgument",

@@ -31,16 +31,21 @@ _ORIGINAL = "minio:"
 def to_iam(document: str | bytes) -> str:
     """The policy of IAM for a policy of MinIO. Raises S3Error MalformedPolicy.
 
-    IAM checks the conditions and the size when it stores the result.
+    IAM checks the conditions when it stores the result.
     """
     content = document.encode(errors="surrogatepass") if isinstance(document, str) else document
     original = _read(content)
     translated = _translated(original)
+    if (size := _size(_compact(translated))) > _MAX_STORED:
+        raise malformed(
+            f"The policy has {size} characters without white space, and the limit is {_MAX_STORED}; "
+            "split it into several policies"
+        )
     if translated == original:
         return _compact(translated)
     packed = base64.b64encode(zlib.compress(_compact(original).encode(), 9)).decode()
     with_original = _compact({**translated, "Id": _ORIGINAL + packed})
-    return with_original if len(with_original) <= _MAX_STORED else _compact(translated)
+    return with_original if _size(with_original) <= _MAX_STORED else _compact(translated)
 
 
 def to_minio(document: str) -> str:
@@ -96,3 +101,7 @@ def _original(stored: dict[str, Any]) -> Any:
 
 def _compact(value: Any) -> str:
     return json.dumps(value, separators=(",", ":"))
+
+
+def _size(document: str) -> int:
+    return sum(map(len, document.split()))
