@@ -54,7 +54,7 @@ ADDED: dict[Version, dict[str, str]] = {
     },
     (2, 5): {
         "plugin": "access_log analytics inventory lifecycle minio_compat notifications undo websites",
-        "command": "salvage status",
+        "command": "salvage server status",
         "configuration section": "groups policies users",
     },
 }

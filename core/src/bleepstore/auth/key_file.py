@@ -2,8 +2,8 @@
 
 A generated secret key is not stored. It is the HMAC-SHA256 of the access key id and a random salt, which are
 both in the metadata. A chosen secret key is stored *sealed*: encrypted by AES-GCM, with the access key id as
-associated data. Both need a key from this file, which is outside of the data directory. So backups, snapshots
-and the log of a cluster contain no usable key pair, and need no encryption.
+associated data. Both need a key from this file, which is by default outside of the data directory. So
+backups, snapshots and the log of a cluster contain no usable key pair, and need no encryption.
 
 Each line of the file is a key of at least 32 characters. New key pairs use the first line. The other lines
 are for older key pairs.
@@ -27,6 +27,8 @@ if TYPE_CHECKING:
 MIN_KEY_LENGTH = 32
 """Minimum length of a key, in characters."""
 NONCE_BYTES = 12
+INSIDE = "users.key"
+"""Name of a key file in the data directory, for a server that has no other volume. Backups leave it out."""
 
 
 class KeyFileUnusable(Exception):
@@ -37,11 +39,16 @@ class KeyFile:
     """The key file of a server. It is read at each use, so that an operator can restore it at any time."""
 
     def __init__(self, path: Path | None, folder: Path | None = None) -> None:
-        """``path``: ``auth.key_file``. By default the file is next to ``folder``, where the metadata is."""
+        """``path``: ``auth.key_file``. By default the file is next to ``folder``, where the metadata is.
+
+        If that file is missing and ``folder`` has :data:`INSIDE`, the default is the latter.
+        """
         self._configured = path is not None
         self._folder = None if folder is None else folder.absolute()
         if path is None and self._folder is not None and self._folder.name:
             path = self._folder.with_name(f"{self._folder.name}.key")
+            if not os.path.lexists(path) and os.path.lexists(self._folder / INSIDE):
+                path = self._folder / INSIDE
         self.path = path
 
     def _keys(self) -> dict[str, bytes]:

@@ -16,6 +16,7 @@ from bleepstore.auth.regions import default_region
 from bleepstore.config.console_address import console_address
 from bleepstore.config.data_directory import in_directory, locate
 from bleepstore.config.loader import Choices, Configuration, disabled_plugins, find_file, load
+from bleepstore.config.run_file import read_run_file
 from bleepstore.secret import Secret
 from bleepstore.settings import DEFAULT_ACCESS_KEY, DEFAULT_SECRET_KEY, ConfigError, ServerSettings, Settings
 from bleepstore.terminal import CommandFailed, print_error
@@ -111,12 +112,19 @@ def admin_client(options: Namespace) -> closing[BlockingClient]:
     return closing(BlockingClient(*_server(options)))
 
 
-def discover_plugins(config: Path | None = None, *, lenient: bool = True, warn: bool = True) -> Plugins:
+def discover_plugins(
+    config: Path | None = None,
+    *,
+    lenient: bool = True,
+    warn: bool = True,
+    environ: Mapping[str, str] | None = None,
+) -> Plugins:
     """The installed plugins that the configuration does not disable. Raises ConfigError, DiscoveryError.
 
     ``lenient``: skip broken plugins instead of raising; ``warn`` prints the reasons.
     """
-    disabled = disabled_plugins(find_file(config, os.environ, Path()), os.environ)
+    environ = os.environ if environ is None else environ
+    disabled = disabled_plugins(find_file(config, environ, Path()), environ)
     plugins = discover(disabled.names, source=disabled.source, lenient=lenient)
     for problem in plugins.problems if warn else ():
         print_error(f"{problem}; continuing without this plugin")
@@ -131,17 +139,25 @@ def configuration(
     store: bool = True,
     lenient: bool = True,
     warn: bool = True,
+    defaults: Mapping[str, tuple[Any, str]] | None = None,
+    environ: Mapping[str, str] | None = None,
 ) -> tuple[Configuration, Plugins]:
     """The plugins, and the configuration from file, environment and command line.
 
     ``directory``: the data directory. ``overrides``: values by dotted path, such as ``server.port``.
     ``store``: whether the command needs the paths of the data and the setting ``users``. For the others see
-    :func:`discover_plugins`. Raises ConfigError, DiscoveryError.
+    :func:`discover_plugins` and :func:`load`. Without ``config`` and ``defaults``, the run file of a running
+    server is read too. Raises ConfigError, DiscoveryError.
     """
-    plugins = discover_plugins(config, lenient=lenient, warn=warn)
+    environ = os.environ if environ is None else environ
+    if config is None and defaults is None:
+        address, defaults = read_run_file(environ)
+        overrides = {**address, **(overrides or {})}
+    plugins = discover_plugins(config, lenient=lenient, warn=warn, environ=environ)
     loaded = load(
-        find_file(config, os.environ, Path()),
-        environ=os.environ,
+        find_file(config, environ, Path()),
+        environ=environ,
+        defaults=defaults,
         overrides={**({} if directory is None else in_directory(directory)), **(overrides or {})},
         choices=Choices.of(plugins.manager.hook, complete=not plugins.problems),
         users=store,

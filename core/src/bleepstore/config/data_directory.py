@@ -12,13 +12,14 @@ import contextlib
 import json
 import logging
 import os
+import shlex
 from collections.abc import Iterator, Mapping
 from dataclasses import fields, is_dataclass, replace
 from pathlib import Path
 from typing import Any
 
 from bleepstore.config.environment import FILE, variable_file
-from bleepstore.config.minio_volumes import how_to_import, is_volume
+from bleepstore.config.minio_volumes import SYSTEM_FOLDERS, how_to_import, is_volume
 from bleepstore.settings import ConfigError, Settings
 
 log = logging.getLogger("bleepstore")
@@ -145,6 +146,40 @@ def missing_database(settings: Settings) -> Path | None:
         return None
     _check_not_minio(database.parent, local_objects(settings))
     return database
+
+
+def check_not_shared(settings: Settings) -> None:
+    """Raise ConfigError if the store is next to the system folder of MinIO."""
+    database = _value(settings, f"metadata.{settings.metadata.engine}.path")
+    if database is not None and any(_exists(database.parent / name) for name in SYSTEM_FOLDERS):
+        _check_not_minio(database.parent)
+
+
+def check_writable(settings: Settings) -> None:
+    """Raise ConfigError with the remedy if the user of the process may not write the store.
+
+    The engines report all other errors, such as a file system that is read-only.
+    """
+    database = _value(settings, f"metadata.{settings.metadata.engine}.path")
+    if database is None:
+        return
+    directory = database.parent.absolute()
+    nearest = next(folder for folder in (directory, *directory.parents) if _exists(folder))
+    for path in filter(None, (nearest, database, local_objects(settings))):
+        if not _exists(path) or os.access(path, os.R_OK | os.W_OK) or os.statvfs(path).f_flag & os.ST_RDONLY:
+            continue
+        user, status, quoted = f"{os.getuid()}:{os.getgid()}", path.stat(), shlex.quote(str(directory))
+        if nearest != directory:
+            remedy = f"run `mkdir -p {quoted} && chown {user} {quoted}`"
+        elif status.st_uid == os.getuid():
+            remedy = f"run `chmod -R u+rwX {shlex.quote(str(path))}`"
+        else:
+            target = quoted if path.absolute().is_relative_to(directory) else shlex.quote(str(path))
+            remedy = (
+                f"run `chown -R {user} {target}` (for a container: on the directory of the host), or run the "
+                f'server as the owner, in a compose file with `user: "{status.st_uid}:{status.st_gid}"`'
+            )
+        raise ConfigError(f"{path}: Permission denied for the user {user}: {remedy}")
 
 
 def local_objects(settings: Settings) -> Path | None:

@@ -28,7 +28,7 @@ from bleepstore.values import dataclass
 FILES = ("bleepstore.yaml", "bleepstore.yml", "bleepstore.toml", "bleepstore.TOML")
 """Names of the file that is read from the current folder, if no file is given."""
 OTHER_VARIABLES = frozenset(
-    {"CONFIG", "ENDPOINT", "COMMAND", "SERVER_TOKEN", "SERVER_RUNNING", "SERVER_MEMORY"}
+    {"CONFIG", "ENDPOINT", "COMMAND", "RUN_FILE", "SERVER_TOKEN", "SERVER_RUNNING", "SERVER_MEMORY"}
 )
 """``BLEEPSTORE_`` variables that are not settings."""
 TEST_PREFIX = "E2E_"
@@ -151,17 +151,24 @@ def load(
     overrides: Mapping[str, Any] | None = None,
     choices: Choices | None = None,
     users: bool = True,
+    defaults: Mapping[str, tuple[Any, str]] | None = None,
 ) -> Configuration:
     """Load the whole configuration. ``overrides``: values of the command line by dotted path.
 
     ``users``: read ``users``, ``groups`` and ``policies``. A client may lack their variables and files.
+    ``defaults``: values with the names of their sources. They replace ``MINIO_*`` variables and defaults.
     Raises :class:`ConfigError`.
     """
     choices = choices or Choices()
     tree = SettingsTree(choices.sections, absent=PACKAGES, targets=choices.targets, complete=choices.complete)
     tree.unread = () if users else [at for at in USER_SETTINGS if at in tree.leaves]
-    raw: dict[KeyPath, RawValue] = {}
-    of_minio = {name: at for name, at in MINIO_VARIABLES.items() if at[:1] not in tree.plugin_sections}
+    given = (_raw_value(name, value, source) for name, (value, source) in (defaults or {}).items())
+    raw = {value.place.at: value for value in given}
+    of_minio = {
+        name: at
+        for name, at in MINIO_VARIABLES.items()
+        if at[:1] not in tree.plugin_sections and at not in raw
+    }
     raw |= {value.place.at: value for value in variables(environ, of_minio, tree.leaves) if value.value}
     if path is None:
         return _configuration(tree, raw, environ, overrides or {}, choices)
@@ -182,6 +189,10 @@ def load(
     )
 
 
+def _raw_value(name: str, value: Any, source: str) -> RawValue:
+    return RawValue(value, Place(tuple(name.split(".")), lambda _: source))
+
+
 def _configuration(
     tree: SettingsTree,
     raw: dict[KeyPath, RawValue],
@@ -197,8 +208,7 @@ def _configuration(
     written = tuple(raw)
     warnings = _take_environment(tree, environ, raw, used)
     for name, value in overrides.items():
-        option = tuple(name.split("."))
-        raw[option] = RawValue(value, Place(option, lambda _: "command line"))
+        raw[tuple(name.split("."))] = _raw_value(name, value, "command line")
     settings, minio = tree.build(raw), minio_targets(environ, choices.targets)
     warnings += tuple(dict.fromkeys(text for value in raw.values() for text in value.place.warnings))
 

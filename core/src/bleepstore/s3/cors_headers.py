@@ -2,6 +2,7 @@
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/cors.html and the Fetch standard.
 The first rule of the bucket that allows the origin, the method and (for a preflight) all headers applies.
+Requests that have no bucket with rules follow ``server.cors_origins``.
 ``Vary`` names the request headers on which a reply depends, so that caches do not use it for another origin.
 """
 
@@ -12,6 +13,7 @@ from functools import lru_cache
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
+from bleepstore.http.wildcards import wildcard
 from bleepstore.values import dataclass
 from bleepstore.xml import read
 from bleepstore.xml.shapes import CORSConfiguration, CORSRule
@@ -22,6 +24,11 @@ METHODS = frozenset({"GET", "PUT", "HEAD", "POST", "DELETE"})
 VARY = "Origin, Access-Control-Request-Headers, Access-Control-Request-Method"
 MAX_HEADERS = 256
 """Maximum number of headers in a preflight. No request has more."""
+EXPOSED = (
+    "Accept-Ranges, Content-Disposition, Content-Encoding, Content-Range, Date, ETag, Location, Retry-After, "
+    "x-amz-bucket-region, x-amz-delete-marker, x-amz-request-id, x-amz-version-id, *"
+)
+"""For ``server.cors_origins``. Browsers ignore the ``*`` if a request has credentials."""
 
 
 class Patterns:
@@ -111,6 +118,13 @@ async def _document(x: Exchange) -> bytes | None:
     return await metadata.bucket_document(bucket.id, CORS_DOCUMENT)
 
 
+def _default_headers(x: Exchange, origin: str) -> dict[str, str]:
+    """The headers that allow ``origin`` if it is in ``server.cors_origins``; otherwise none."""
+    if not any(wildcard(pattern).matches(origin) for pattern in x.services.settings.server.cors_origins):
+        return {}
+    return {"access-control-allow-origin": origin, "access-control-allow-credentials": "true", "vary": VARY}
+
+
 async def allows_origin(x: Exchange, origin: str) -> bool:
     """Whether a rule of the bucket allows a page of ``origin`` to send this request."""
     document = await _document(x)
@@ -123,9 +137,11 @@ async def origin_headers(x: Exchange) -> Mapping[str, str]:
     As on S3, ``Access-Control-Request-Method`` replaces the method of the request, as in a preflight.
     """
     document = await _document(x)
-    if document is None:
-        return {}
     origin = x.headers["origin"]
+    if document is None:
+        if allowed := _default_headers(x, origin):
+            return {**allowed, "access-control-expose-headers": EXPOSED}
+        return {"vary": VARY} if x.services.settings.server.cors_origins else {}
     method = x.headers.get("access-control-request-method") or x.method
     for rule in rules(document):
         if rule.allows(origin, method):
@@ -145,12 +161,15 @@ async def preflight(x: Exchange) -> Reply:
         raise S3Error("BadRequest", message)
     kind = "BUCKET" if x.key is None else "OBJECT"
     document = await _document(x)
-    if document is None:
+    if document is None and not x.services.settings.server.cors_origins:
         message = "CORSResponse: CORS is not enabled for this bucket."
         raise S3Error("AccessForbidden", message, Method=method, ResourceType=kind)
     listed = headers.get("access-control-request-headers", "").split(",")
     names = tuple(dict.fromkeys(name for item in listed if (name := item.strip().lower())))
-    for rule in rules(document) if len(names) <= MAX_HEADERS else ():
+    if document is None and len(names) <= MAX_HEADERS and (allowed := _default_headers(x, origin)):
+        allowed["access-control-allow-methods"] = method
+        return Reply(headers=allowed | ({"access-control-allow-headers": ", ".join(names)} if names else {}))
+    for rule in rules(document) if document is not None and len(names) <= MAX_HEADERS else ():
         if rule.allows(origin, method, names):
             return Reply(headers={**rule.reply_headers(origin, names), "vary": VARY})
     raise S3Error(

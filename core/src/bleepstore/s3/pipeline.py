@@ -64,6 +64,7 @@ class Pipeline:
         self._table = table
         self._replicated = services.metadata.replicated
         self._process = self._process_in_cluster if self._replicated else self._process_request
+        self._has_default_cors = bool(services.settings.server.cors_origins)
         self._addressing = addressing
         self._control = control
         self._wrappers = wrappers
@@ -81,7 +82,7 @@ class Pipeline:
             return await preflight(x)
         if "origin" not in x.headers:
             reply = await self._process(x)
-            if x.bucket is not None and CORS_DOCUMENT in x.bucket.documents:
+            if self._has_default_cors or (x.bucket is not None and CORS_DOCUMENT in x.bucket.documents):
                 # The reply to an <img> lacks the CORS headers. A browser must not take it from its cache
                 # when a script requests the same URL.
                 reply.headers["vary"] = VARY

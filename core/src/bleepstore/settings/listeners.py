@@ -73,6 +73,11 @@ class ServerSettings:
         "Host names that show a bucket as a website: {HOST: BUCKET} for a bucket of the first account, or "
         "{HOST: OWNER/BUCKET}. Requests to them are anonymous, and cannot use the S3 API.",
     )
+    cors_origins: tuple[str, ...] = setting(
+        (),
+        "Origins of web pages that may send any request to buckets without CORS rules, with the wildcards * "
+        "and ?. Requests still need authorization.",
+    )
     trusted_proxies: tuple[str, ...] = setting(
         (),
         "Addresses or networks of proxies whose X-Forwarded-Proto and X-Forwarded-For headers are trusted.",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from bleepstore.exchange import Handler, Services
-from bleepstore.plugin import ApiSpec, ListingSpec, ObjectDetails, hookimpl
+from bleepstore.plugin import ApiSpec, CommandSpec, ListingSpec, ObjectDetails, hookimpl
 
 
 def _metadata_elements(details: ObjectDetails) -> Mapping[str, str | Mapping[str, str]]:
@@ -25,6 +25,16 @@ class MinioCompatPlugin:
 
     name = "minio_compat"
     requires_api = (2, 5)
+
+    @hookimpl
+    def bleepstore_commands(self) -> Iterable[CommandSpec]:
+        return (
+            CommandSpec(
+                name="server",
+                help="run the server with the command line and the variables of MinIO",
+                module="bleepstore_minio_compat.start.server_command",
+            ),
+        )
 
     @hookimpl
     def bleepstore_listings(self) -> Iterable[ListingSpec]:

@@ -37,6 +37,7 @@ _shtab_bleepstore_commands() {
     salvage:'Build a new store from one whose database is damaged.'
     scrub:'Read and check all stored data, also while the server runs.'
     serve:'Run the server.'
+    server:'Run the server with the command line and the variables of MinIO.'
     sql:'Query a CSV, JSON or Parquet object with SQL.'
     status:'Show whether the store of a running server is safe, on all its nodes, and how to mend each problem. Exit code 1: there is a problem, or the server does not answer.'
     undo:'Make the objects of a bucket what they were at an earlier time.'
@@ -1143,6 +1144,22 @@ _shtab_bleepstore_serve_options=(
 # guard to ensure default positional specs are added only once per session
 _shtab_bleepstore_serve_defaults_added=0
 
+_shtab_bleepstore_server_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--address[address to listen on (default\: \:9000, on all interfaces)]:[HOST]:PORT:"
+  "--console-address[address of the console (default\: port 9001)]:[HOST]:PORT:"
+  "--certs-dir[directory with public.crt and private.key for HTTPS (default\: \~\/.minio\/certs)]:DIR:_files -/"
+  "--config-dir[the same as --certs-dir DIR\/certs]:DIR:_files -/"
+  "--config[configuration file of BleepStore]:FILE:_files"
+  "--endpoint-file[when ready, write the URL of the server to this file]:FILE:_files"
+  "--quiet[print no banner]"
+  "--json[write the log as JSON, one object per line]"
+  "(*)::data directory (one):_files -/"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_server_defaults_added=0
+
 _shtab_bleepstore_sql_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--format[json is one document, jsonl a value in each line (default\: by extension or content type)]:format:(csv json jsonl parquet)"
@@ -1316,6 +1333,7 @@ _shtab_bleepstore() {
         salvage) _arguments -C -s $_shtab_bleepstore_salvage_options ;;
         scrub) _arguments -C -s $_shtab_bleepstore_scrub_options ;;
         serve) _arguments -C -s $_shtab_bleepstore_serve_options ;;
+        server) _arguments -C -s $_shtab_bleepstore_server_options ;;
         sql) _arguments -C -s $_shtab_bleepstore_sql_options ;;
         status) _arguments -C -s $_shtab_bleepstore_status_options ;;
         undo) _arguments -C -s $_shtab_bleepstore_undo_options ;;

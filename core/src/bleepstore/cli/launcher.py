@@ -1,0 +1,181 @@
+"""The steps from the configuration to a running server. :mod:`bleepstore.serving` publishes them."""
+
+from __future__ import annotations
+
+import gc
+import logging
+import shlex
+from abc import ABC, abstractmethod
+from collections.abc import Mapping, Sequence
+from dataclasses import field, replace
+from pathlib import Path
+from typing import Any
+
+from bleepstore import __version__
+from bleepstore.app.discovery import Plugins
+from bleepstore.auth.regions import CLASSIC_REGION, default_region
+from bleepstore.cli.console_port import ConsolePort, bind_console
+from bleepstore.cli.options import check_exposure, configuration, has_documented_keys, local_endpoint
+from bleepstore.config.data_directory import (
+    check_not_shared,
+    check_writable,
+    local_objects,
+    missing_database,
+    note_configured_files,
+)
+from bleepstore.config.loader import Configuration
+from bleepstore.config.run_file import write_run_file
+from bleepstore.server import logs, startup
+from bleepstore.server.heap_trimmer import use_one_heap
+from bleepstore.server.sockets import bind_with_retries
+from bleepstore.settings import Settings
+from bleepstore.terminal import CommandFailed, print_result
+from bleepstore.values import dataclass
+
+log = logging.getLogger("bleepstore")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Sources:
+    """What a command adds to the configuration. Settings are named by dotted path: ``server.port``."""
+
+    directory: str | None = None
+    """The data directory, as ``DIR`` of ``serve``."""
+    config: Path | None = None
+    """The configuration file, as ``--config``."""
+    overrides: Mapping[str, Any] = field(default_factory=dict, repr=False)
+    """Values of the command line, which have the highest priority."""
+    defaults: Mapping[str, tuple[Any, str]] = field(default_factory=dict, repr=False)
+    """Values that apply unless the file or a ``BLEEPSTORE_*`` variable has one. Each has the name of its
+    source, for messages."""
+    environ: Mapping[str, str] | None = field(default=None, repr=False)
+    """The variables to read instead of those of the process."""
+
+
+class Launcher(ABC):
+    """The steps of a start that differ between commands. They run in the first process only."""
+
+    json_logs = False
+    """Whether the log is JSON, one object a line."""
+    port_option = "--port"
+    """The option that selects another port, for the message if the port is in use."""
+    refuses_foreign_files = False
+    """Whether even an existing store is refused if it shares its directory with a volume of MinIO."""
+    writes_run_file = False
+    """Whether the server writes its address and keys to ``$BLEEPSTORE_RUN_FILE``, for other commands."""
+
+    @abstractmethod
+    def sources(self) -> Sources:
+        """Called at the start and at each SIGHUP. Raises CommandFailed."""
+
+    def adjust(self, settings: Settings) -> Settings:
+        """The settings to use. Called after each :meth:`sources`. Raises CommandFailed."""
+        return settings
+
+    def starting(self, settings: Settings) -> None:  # noqa: B027 - optional
+        """Called once before the store is opened, when the log works and the ports are bound."""
+
+    def ready(self, settings: Settings, banner: Sequence[str]) -> None:
+        """Called once when all processes answer requests. ``settings.server.url`` has the address."""
+        print_result(*banner)
+
+
+def run_server(launcher: Launcher) -> int:
+    """Serve until a signal stops the server, and return the exit code. Raises CommandFailed."""
+    gc.disable()  # until the server is ready: objects from the start are not garbage
+    use_one_heap()
+    loaded, plugins = _read(launcher)
+    settings = loaded.settings
+    check_exposure(loaded)
+    new_database = missing_database(settings)  # before the lock files are created
+    if launcher.refuses_foreign_files:
+        check_not_shared(settings)
+    check_writable(settings)
+    logs.configure(json_lines=launcher.json_logs)
+    for warning in loaded.warnings:
+        log.warning("%s", warning)
+    if loaded.credentials and has_documented_keys(settings):
+        log.warning(
+            "the configured keys are the public defaults: set your own auth.access_key and auth.secret_key"
+        )
+    sockets = bind_with_retries(settings.server.host, settings.server.port, launcher.port_option)
+    port = sockets[0].getsockname()[1]
+    console = bind_console(settings, plugins)
+    settings = replace(
+        settings,
+        server=replace(settings.server, url=local_endpoint(settings.server, port)),
+        console=replace(settings.console, url=console.url),
+    )
+    launcher.starting(settings)
+
+    def ready() -> None:
+        note_configured_files(settings, loaded.path)
+        if launcher.writes_run_file:
+            write_run_file(settings, port)
+        launcher.ready(settings, _banner(loaded, port, console))
+
+    def read_again() -> Settings:
+        return _read(launcher)[0].settings
+
+    try:
+        return startup.run(settings, plugins, sockets, ready, read_again, console.sockets)
+    except CommandFailed:
+        # A worker that is refused cannot remove the store while another worker has it open.
+        if new_database is not None and (objects := local_objects(settings)) is not None:
+            from bleepstore.sqlite.unused_store import discard_new_store
+
+            discard_new_store(new_database, objects, settings)
+        raise
+
+
+def _read(launcher: Launcher) -> tuple[Configuration, Plugins]:
+    sources = launcher.sources()
+    loaded, plugins = configuration(
+        sources.config,
+        sources.directory,
+        sources.overrides,
+        lenient=False,
+        defaults=sources.defaults,
+        environ=sources.environ,
+    )
+    return replace(loaded, settings=launcher.adjust(loaded.settings)), plugins
+
+
+def _banner(loaded: Configuration, port: int, console: ConsolePort) -> list[str]:
+    settings, server = loaded.settings, loaded.settings.server
+    endpoint = local_endpoint(server, port)
+    region = "" if default_region(settings) == CLASSIC_REGION else f" --region {server.region}"
+    access_key = settings.auth.access_key
+    # Print only the default secret key, which is public.
+    secret = settings.auth.secret_key.reveal() if has_documented_keys(settings) else "***"
+    lines = [
+        f"BleepStore {__version__}",
+        f"  endpoint    {endpoint}",
+        *([f"  console     {shown}"] if (shown := console.url or console.problem) else ()),
+        *(f"  data        {place}" for place in _data(settings)),
+        f"  access key  {access_key}",
+    ]
+    if not loaded.credentials:
+        lines.append(f"  secret key  {secret}  (the public default, accepted only from this machine)")
+    if loaded.path is not None:
+        lines.append(f"  config      {loaded.path}")
+    return [
+        *lines,
+        "",
+        f"  AWS_ACCESS_KEY_ID={shlex.quote(access_key)} AWS_SECRET_ACCESS_KEY={shlex.quote(secret)} \\",
+        f"    aws --endpoint-url {endpoint}{region} s3 ls",
+        "",
+        "Press Ctrl-C to stop.",
+    ]
+
+
+def _data(settings: Settings) -> list[str]:
+    """The data directory, or the names of the engines if they have none."""
+    places = []
+    for kind, engine, setting in (
+        ("metadata", settings.metadata.engine, "path"),
+        ("storage", settings.storage.backend, "root_dir"),
+    ):
+        path = getattr(settings.sections.get(f"{kind}.{engine}"), setting, None)
+        places.append(engine if path is None else str(path.absolute().parent))
+    return list(dict.fromkeys(places))

@@ -1,0 +1,1 @@
+"""``bleepstore server``: starts the server from the command line and the variables of MinIO."""

@@ -1,0 +1,61 @@
+"""Finds the certificate for HTTPS where MinIO has it.
+
+Authority: https://docs.min.io/community/minio-object-store/operations/network-encryption.html
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from pathlib import Path
+
+from bleepstore.settings import ConfigError
+
+FILES = {"server.tls.certificate": "public.crt", "server.tls.key": "private.key"}
+OF_ROOT = Path("/root/.minio/certs")
+"""The default in the image of MinIO, which runs as root."""
+MOUNTS = Path("/proc/self/mounts")
+
+
+def named_directory(options: Mapping[str, str]) -> Path | None:
+    if options.get("certs-dir"):
+        return Path(options["certs-dir"])
+    return Path(options["config-dir"], "certs") if options.get("config-dir") else None
+
+
+def certificate_in(directory: Path) -> dict[str, str]:
+    """The settings for HTTPS; empty if both files are missing. Raises ConfigError if that is unknown."""
+    for name in FILES.values():
+        try:
+            (directory / name).lstat()
+        except FileNotFoundError:
+            continue
+        except OSError as error:
+            raise ConfigError(f"{directory / name}: {error.strerror}") from None
+        return {setting: str(directory / name) for setting, name in FILES.items()}
+    return {}
+
+
+def default_certificate(environ: Mapping[str, str]) -> dict[str, str]:
+    """As :func:`certificate_in`, for the default directories."""
+    own = [Path(environ["HOME"], ".minio/certs")] if environ.get("HOME") else []
+    for directory in (*own, *([OF_ROOT] if _is_mounted(OF_ROOT) else [])):
+        if os.path.lexists(directory) and (settings := certificate_in(directory)):
+            return settings
+    return {}
+
+
+def check_readable_mount() -> None:
+    """Raise ConfigError if a container has certificates for root, which this user cannot read."""
+    if _is_mounted(OF_ROOT) and not os.access(OF_ROOT.parent.parent, os.X_OK):
+        raise ConfigError(
+            f"{OF_ROOT}: Permission denied: mount the certificates at /certs, and add --certs-dir /certs"
+        )
+
+
+def _is_mounted(directory: Path) -> bool:
+    """Whether the directory, its parent or a file in it is a mount point."""
+    try:
+        return f" {directory.parent}".encode() in MOUNTS.read_bytes()
+    except OSError:
+        return False

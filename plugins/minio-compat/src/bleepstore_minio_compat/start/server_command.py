@@ -1,0 +1,164 @@
+"""``bleepstore server``: runs the server with the command line and the variables of ``minio server``."""
+
+from __future__ import annotations
+
+import logging
+import os
+from argparse import ArgumentParser, Namespace
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from bleepstore.serving import Launcher, Sources, run_server
+from bleepstore.settings import ConfigError, Settings
+from bleepstore.sqlite.unused_store import configured_buckets
+from bleepstore.terminal import DONE, print_result
+
+from bleepstore_minio_compat.start import certificates
+from bleepstore_minio_compat.start.bucket_folders import BucketFolders
+from bleepstore_minio_compat.start.command_line import (
+    OPTIONS,
+    PAGE,
+    SWITCHES,
+    CommandLine,
+    host_and_port,
+    only_drive,
+    parse,
+)
+from bleepstore_minio_compat.start.variables import Defaults, Variables
+
+KEY_FILE = "users.key"
+"""In the data directory. The core finds it there without a setting, once it exists."""
+SOURCE = "bleepstore server"
+"""The source of this command's own defaults."""
+
+log = logging.getLogger("bleepstore")
+
+
+def configure(parser: ArgumentParser) -> None:
+    parser.add_argument("words", nargs="*", metavar="DIR", help="data directory (one)")
+    for name, (metavar, text) in OPTIONS.items():
+        parser.add_argument(f"--{name}", metavar=metavar, help=text)
+    for name, text in SWITCHES.items():
+        parser.add_argument(f"--{name}", action="store_true", help=text)
+    parser.epilog = f"Other options of `minio server` are accepted and ignored. See {PAGE}."
+    # The options above are for help and completion. No argument begins with this character, so all of them
+    # arrive in ``words``.
+    parser.prefix_chars = "\0"
+    parser.set_defaults(print_help=parser.print_help)
+
+
+def run(options: Namespace) -> int:
+    command_line = parse(options.words)
+    if command_line.switches.get("help"):
+        options.print_help()
+        return DONE
+    return run_server(Server(command_line))
+
+
+class Server(Launcher):
+    port_option = "--address"
+    refuses_foreign_files = True
+    writes_run_file = True
+
+    def __init__(self, command_line: CommandLine) -> None:
+        """Raises CommandFailed."""
+        self._command_line, self._options = command_line, command_line.options
+        self.json_logs = command_line.switches.get("json", False)
+        self._variables = Variables(os.environ)
+        # As in MinIO, the variable has priority over the command line.
+        volumes = self._variables.get("MINIO_VOLUMES").split()
+        self._directory = Path(
+            only_drive(volumes, "MINIO_VOLUMES") if volumes else only_drive(command_line.drives, "DIR")
+        )
+        self._folders = BucketFolders(self._directory)
+        # A store that ``serve`` has created keeps its key file.
+        self._has_outer_key_file = os.path.lexists(f"{self._directory.absolute()}.key")
+
+    def sources(self) -> Sources:
+        options = self._options
+        self._variables = variables = Variables(os.environ)
+        defaults: Defaults = {"server.host": ("", SOURCE), **variables.defaults()}
+        overrides: dict[str, Any] = {}
+        if options.get("address"):
+            overrides |= _address_settings(options["address"], "--address")
+        elif address := variables.get("MINIO_ADDRESS"):
+            settings = _address_settings(address, "MINIO_ADDRESS")
+            defaults |= {name: (value, "MINIO_ADDRESS") for name, value in settings.items()}
+        if options.get("console-address"):
+            overrides["console.address"] = options["console-address"]
+        if (directory := certificates.named_directory(options)) is not None:
+            overrides |= certificates.certificate_in(directory)
+        else:
+            settings = certificates.default_certificate(variables.environ)
+            defaults |= {name: (value, SOURCE) for name, value in settings.items()}
+        return Sources(
+            directory=str(self._directory),
+            config=Path(options["config"]) if options.get("config") else None,
+            overrides=overrides,
+            defaults=defaults,
+            environ=variables.environ,
+        )
+
+    def adjust(self, settings: Settings) -> Settings:
+        if "auth.access_key" not in settings.sources:
+            missing = "".join(
+                f"; the file of {name} is missing or empty" for name in self._variables.without_file
+            )
+            raise ConfigError(
+                f"no keys are configured: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD{missing}; "
+                f"see {PAGE}#keys"
+            )
+        if settings.server.tls.certificate is None and certificates.named_directory(self._options) is None:
+            certificates.check_readable_mount()
+        sources = {**settings.sources}
+        # All nodes of a cluster need the same key file, so the operator must name it.
+        if (
+            settings.auth.key_file is None
+            and settings.metadata.engine == "sqlite"
+            and not self._has_outer_key_file
+        ):
+            key_file = self._directory.absolute() / KEY_FILE
+            settings = replace(settings, auth=replace(settings.auth, key_file=key_file))
+            sources["auth.key_file"] = SOURCE
+        configured = configured_buckets(settings)  # they can have another owner
+        added = (name for name in self._folders.buckets if name not in configured)
+        return replace(settings, buckets=(*settings.buckets, *added), sources=sources)
+
+    def starting(self, settings: Settings) -> None:
+        if ignored := [*self._command_line.ignored, *self._variables.ignored()]:
+            log.warning("ignored, because they have no meaning here: %s; see %s", ", ".join(ignored), PAGE)
+        for name in self._variables.without_file:
+            log.warning("%s: ignored, because the file is missing or empty", name)
+        directory = certificates.named_directory(self._options)
+        if directory is not None and settings.server.tls.certificate is None:
+            log.warning("%s has no public.crt and private.key: the server uses HTTP, not HTTPS", directory)
+        if settings.auth.secret_key.matches("minioadmin"):
+            log.warning("the secret key is the public default of MinIO: set your own MINIO_ROOT_PASSWORD")
+        if settings.sources.get("auth.key_file") == SOURCE:
+            log.info(
+                "the key file of users is %s, in the data directory; backups do not contain it, so keep a "
+                "copy, or set auth.key_file",
+                settings.auth.key_file,
+            )
+        self._folders.starting()
+
+    def ready(self, settings: Settings, banner: Sequence[str]) -> None:
+        self._folders.ready()
+        url = settings.server.url
+        if named := self._options.get("endpoint-file"):
+            try:
+                Path(named).write_text(f"{url}\n")
+            except OSError as error:
+                log.warning("--endpoint-file: %s: %s", named, error.strerror)
+        # Testcontainers for Rust waits for "API:", in some versions on standard output.
+        log.info("API: %s", url)
+        if not (self.json_logs or self._command_line.switches.get("quiet")):
+            print_result(*banner, f"API: {url}")
+
+
+def _address_settings(address: str, source: str) -> dict[str, Any]:
+    """Without a host, the address leaves ``server.host`` as it is configured. Raises CommandFailed."""
+    host, port = host_and_port(address, source)
+    return {"server.port": port, **({"server.host": host} if host else {})}
