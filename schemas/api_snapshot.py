@@ -34,6 +34,7 @@ PUBLISHED = (
     *("backups.due_rules", "backups.found_damage", "backups.needed_files"),
     *("storage.names", "metadata.records", "metadata.errors", "metadata.engine", "metadata.commands"),
     *("signed_apis", "objects.store", "objects.body"),
+    *("event_messages", "watching"),
     *("client.signed_client", "client.s3", "client.transport", "client.asgi_transport"),
     *("client.http_transport", "client.hosts", "client.rights"),
     *("testing.storage", "testing.scrubbed_storage", "testing.native_storage", "testing.metadata"),

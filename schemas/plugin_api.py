@@ -25,6 +25,7 @@ MODULES = (
     *("storage.names", "metadata.records", "metadata.errors", "metadata.engine"),
     *("metadata.event_reads", "metadata.usage_reads", "metadata.version_reads", "objects.store"),
     *("objects.body", "access", "exchange", "events", "notifications", "plugin", "problems", "terminal"),
+    *("event_messages", "watching"),
     *("client.signed_client", "client.s3", "client.transport", "client.asgi_transport"),
     *("client.http_transport", "kms", "metadata.encryption", "certificate_expiry", "admin_calls", "metrics"),
     "signed_apis",

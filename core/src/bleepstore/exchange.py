@@ -7,6 +7,7 @@ operation requires, authorizes the request, and calls the handler.
 
 from __future__ import annotations
 
+import asyncio
 import enum
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping, MutableMapping, Sequence
@@ -170,6 +171,8 @@ class Reply:
     headers: dict[str, str] = field(default_factory=dict)
     body: bytes | BodyStream = b""
     length: int | None = None
+    endless: bool = False
+    """The body waits for events, so its duration counts as 0 for load and latency. Since API 2.5."""
 
 
 Handler: TypeAlias = "Callable[[Exchange], Awaitable[Reply]]"
@@ -281,6 +284,8 @@ class Services:
     shared: SharedState = field(default_factory=SharedState)
     task: str = ""
     """In a request of a batch job: the beginning of :meth:`change_id`, which names the task."""
+    stopping: asyncio.Event = field(default_factory=asyncio.Event)
+    """Set when the process begins to wait for its last requests. End endless replies then. Since API 2.5."""
 
     def stamp(self) -> Stamp:
         """A new id and the present time for a command: ``Barrier(**services.stamp())``. Since API 2.5."""

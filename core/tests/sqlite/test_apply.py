@@ -27,6 +27,7 @@ from bleepstore.metadata.commands import Command
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.rename_commands import RenameObject
 from bleepstore.metadata.version_ids import version_id
+from bleepstore.metadata.watch_commands import ExpireWatches, WatchBucket
 from bleepstore.metadata.write_times import RecordWriteTimes
 from bleepstore.sqlite.apply.machine import APPLY, State
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD
@@ -495,6 +496,8 @@ def script_of_everything() -> list[Command]:
         ),
         object_annotations.PurgeAnnotations(**common()),
         *script_of_replication(common),
+        WatchBucket(**common(), bucket=LOCKED, watcher="w", until=1 << 60),
+        ExpireWatches(**common()),
         c.DeleteBucket(**common(), bucket=LOCKED),
         DropEvents(**common(), seqs=(10, 12)),
         RecordWriteTimes(**common()),
@@ -546,6 +549,7 @@ def test_deleted_objects_and_buckets_leave_no_rows(new_database: NewDatabase) ->
         "uploads",
         "deleted_buckets",
         "notified_buckets",
+        "watches",
         "intents",
         "locks",
         "annotations",

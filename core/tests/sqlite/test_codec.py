@@ -22,6 +22,7 @@ from bleepstore.metadata import (
     object_annotations,
     rename_commands,
     replication_commands,
+    watch_commands,
     write_times,
 )
 from bleepstore.metadata.codec import _RECORDS, Undecodable, decode, decode_command, encode
@@ -53,6 +54,7 @@ COMMANDS = [
         object_annotations,
         rename_commands,
         replication_commands,
+        watch_commands,
         write_times,
     )
     for kind in vars(module).values()

@@ -17,6 +17,7 @@ from bleepstore.metadata.commands import Command
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.rename_commands import RenameObject
 from bleepstore.metadata.version_ids import version_id
+from bleepstore.metadata.watch_commands import ExpireWatches, WatchBucket
 from bleepstore.metadata.write_times import RecordWriteTimes
 from bleepstore.sqlite.apply import key_versions, version_locks
 from bleepstore.sqlite.apply.machine import APPLY, State
@@ -121,6 +122,8 @@ def attempts(lock: Lock) -> dict[type[Command], Iterable[Command]]:
         c.MoveCursor: [c.MoveCursor(**common, sink="s", seq=FAR)],
         RecordWriteTimes: [RecordWriteTimes(**common)],
         DropEvents: [DropEvents(**common, seqs=(1, 2, 3))],
+        WatchBucket: [WatchBucket(**common, bucket=1, watcher="w", until=FAR)],
+        ExpireWatches: [ExpireWatches(**common)],
         r.WalkExisting: [r.WalkExisting(**common, bucket=1, target="t", keys=1)],
         r.QueueVersions: [r.QueueVersions(**common, bucket=1, target="t", versions=(("k", 2, 1),))],
         r.RecordAttempt: [r.RecordAttempt(**key, target="t", seq=2, changed=2)],

@@ -55,6 +55,7 @@ ADDED: dict[Version, dict[str, str]] = {
     (2, 5): {
         "plugin": "access_log analytics inventory lifecycle minio_compat notifications undo websites",
         "command": "salvage server status",
+        "operation": "ListenBucketNotification ListenNotification",
         "configuration section": "groups policies users",
     },
 }

@@ -367,6 +367,13 @@ class RequestCycle:
             self.wake()
         self._connection.on_response_complete()
 
+    def abort_if_unread(self) -> None:
+        """Abort the connection if a part of this reply still waits in the process for the client."""
+        transport = self._connection.transport
+        is_last_reply = not self.response_complete or transport.is_closing()
+        if is_last_reply and not self.disconnected and transport.get_write_buffer_size():
+            transport.abort()
+
     async def _writable(self) -> None:
         if self._connection.flow.write_paused and not self.disconnected:
             await self._connection.flow.drain()

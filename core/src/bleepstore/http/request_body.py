@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, MutableMapping
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -172,6 +173,12 @@ class RequestBody(VerifiedBody):
             self.held = 0
         self._keep(0)
         self._budget = None
+
+    async def wait_for_disconnect(self) -> None:
+        """Discard the body, and return when the connection is closed or the reply is complete."""
+        with suppress(S3Error):
+            while (await self._receive())["type"] != "http.disconnect":
+                pass
 
     async def drain(self) -> bool:
         """Discard the unread rest if it is small. Returns False if the connection must be closed."""

@@ -37,6 +37,7 @@ from bleepstore.metadata import (
     rename_commands,
     replication,
     replication_commands,
+    watch_commands,
     write_times,
 )
 from bleepstore.metadata.commands import Command
@@ -106,6 +107,8 @@ _RECORDS: dict[str, type] = {
         replication_commands.RecordAttempt,
         replication_commands.RecordTarget,
         replication_commands.WalkExisting,
+        watch_commands.ExpireWatches,
+        watch_commands.WatchBucket,
         write_times.RecordWriteTimes,
     )
 }

@@ -41,6 +41,7 @@ from bleepstore.metadata.replication import ReplicationReads
 from bleepstore.metadata.search import FoundObject, FoundObjects, Search, key_matcher, search_slices
 from bleepstore.metadata.usage_reads import UsageReads
 from bleepstore.metadata.version_reads import VersionReads
+from bleepstore.metadata.watch_commands import WatchReads
 from bleepstore.storage import ENDINGS, Blob, Measure
 from bleepstore.values import dataclass
 
@@ -164,6 +165,11 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
     @property
     def jobs(self) -> JobReads | None:
         """The reads for batch jobs. Without them, jobs are refused with 501."""
+        return None
+
+    @property
+    def watch_reads(self) -> WatchReads | None:
+        """The reads for watched buckets. Without them, listeners are refused with 501."""
         return None
 
     @property

@@ -172,7 +172,7 @@ class S3Entry:
             await self._write(writer, x, reply)
             whole = True
         finally:
-            seconds = perf_counter() - started
+            seconds = 0.0 if reply.endless else perf_counter() - started
             if x.services is self._services:  # replication within the server is not a client
                 self._request_time[0] += seconds + REQUEST_COST
             if self._observer_calls:

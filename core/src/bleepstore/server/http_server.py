@@ -266,6 +266,7 @@ class HttpServer:
     async def _finish_requests(self) -> None:
         """Wait for running requests, and cancel them after ``server.shutdown_grace``."""
         connections, tasks = self._state.connections, self._state.tasks
+        self._app.services.stopping.set()
         for connection in list(connections):
             connection.shutdown()
         await asyncio.sleep(DRAIN_POLL_INTERVAL)  # idle connections close in this time

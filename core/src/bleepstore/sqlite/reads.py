@@ -43,6 +43,7 @@ from bleepstore.metadata.job_records import JobReads
 from bleepstore.metadata.object_annotations import AnnotationReads
 from bleepstore.metadata.replication import ReplicationReads
 from bleepstore.metadata.version_ids import place_id
+from bleepstore.metadata.watch_commands import WatchReads
 from bleepstore.sqlite.aged_versions import aged_versions
 from bleepstore.sqlite.annotation_reads import SqliteAnnotationReads
 from bleepstore.sqlite.apply.references import segment_spans
@@ -67,6 +68,7 @@ from bleepstore.sqlite.rows import (
 )
 from bleepstore.sqlite.scan import Scan
 from bleepstore.sqlite.version_listing import versions_page
+from bleepstore.sqlite.watch_reads import SqliteWatchReads
 from bleepstore.storage import ENDINGS, Blob
 
 # Names are ASCII: those with the prefix sort below the prefix followed by the last code point.
@@ -103,6 +105,10 @@ class SqliteReads(MetadataEngine):
     @property
     def jobs(self) -> JobReads:
         return SqliteJobReads(self._reader, self._scan)
+
+    @property
+    def watch_reads(self) -> WatchReads:
+        return SqliteWatchReads(self._reader)
 
     async def bucket(self, name: str) -> BucketRecord | None:
         return self._reader.bucket(name)

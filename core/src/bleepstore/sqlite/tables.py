@@ -20,6 +20,8 @@
     intents           bucket_id, key -> a write that is being published upstream (native layout)
     events, sinks     events, and the last event that each sink has taken
     notified_buckets  former notification rules of buckets, for events that still wait
+    watches           bucket_id, watcher -> the lease of a process whose clients listen for events
+    watched_events    bucket_id, number -> an event that a watcher has not read yet
     iam               documents of users, groups and policies, by name
     keys              data keys of encrypted objects, wrapped by a root key or a KMS key
     replication_*     targets of buckets, their queue and their ledger (``metadata.replication``)
@@ -37,6 +39,7 @@ UTF-8 bytes, so that SQLite sorts them as S3 does. Times are milliseconds since 
 from bleepstore.sqlite.annotation_tables import ANNOTATION_TABLES
 from bleepstore.sqlite.job_tables import JOB_TABLES
 from bleepstore.sqlite.replication_tables import REPLICATION_TABLES
+from bleepstore.sqlite.watch_tables import WATCH_TABLES
 
 _VERSION_COLUMNS = """
     seq         INTEGER NOT NULL,
@@ -178,7 +181,7 @@ _LOG_WRITERS = """CREATE TABLE IF NOT EXISTS log_writers (
 
 ADDITIONS = (
     f"{_NOTES}{_DELETED_BUCKETS}{_NOTIFIED_BUCKETS}{_USAGE}{_IAM}{_VERSIONS}{_LOG_WRITERS}{_OVERHEAD}{_KEYS}"
-    f"{REPLICATION_TABLES}{_RENAME_TOKENS}{ANNOTATION_TABLES}{JOB_TABLES}{_WRITE_TIMES}"
+    f"{REPLICATION_TABLES}{_RENAME_TOKENS}{ANNOTATION_TABLES}{JOB_TABLES}{_WRITE_TIMES}{WATCH_TABLES}"
 )
 """Tables that the first databases of this schema version lack. See :data:`ADDED_COLUMNS`."""
 

@@ -77,7 +77,7 @@ def _is_started(services: Services) -> bool:
 
 async def _events(x: Exchange, after: int, wait: float) -> list[dict[str, Any]]:
     from bleepstore.auth.regions import location_of
-    from bleepstore.features.notifications.messages import body
+    from bleepstore.event_messages import body
 
     loop = asyncio.get_running_loop()
     end = loop.time() + wait

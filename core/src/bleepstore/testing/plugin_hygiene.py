@@ -32,6 +32,7 @@ from bleepstore.settings import Settings
 from bleepstore.storage import StorageBackend
 
 PUBLISHED = {
+    *("event_messages", "watching"),
     *("plugin", "hookspecs", "settings", "secret", "access", "exchange", "errors", "events", "terminal"),
     *("notifications", "kms", "shares", "problems", "certificate_expiry", "admin_calls", "metrics"),
     *("client", "storage", "metadata", "objects", "sqlite", "backups", "testing", "pytest_plugin"),

@@ -13,6 +13,7 @@ from bleepstore.metadata import Garbage, MetadataUnavailable, Reason, Refused, U
 from bleepstore.metadata.commands import AbortUpload, ForgetGarbage
 from bleepstore.metadata.lifecycle_rules import LIFECYCLE
 from bleepstore.metadata.object_annotations import PurgeAnnotations
+from bleepstore.metadata.watch_commands import ExpireWatches
 from bleepstore.storage import StorageFault, TokenMismatch
 from bleepstore.upkeep.store_listing import all_buckets
 
@@ -36,6 +37,7 @@ async def remove_garbage(services: Services) -> int:
     others. In a cluster, each node removes its own copies, and one node removes shared blobs.
     """
     await _purge_annotations(services)
+    await _expire_watches(services)
     shared = services.storage.capabilities.shared
     if shared and not services.metadata.runs_store_tasks:
         return 0
@@ -57,6 +59,16 @@ async def _purge_annotations(services: Services) -> None:
     reads = services.metadata.annotation_reads
     while reads is not None and services.metadata.runs_store_tasks and await reads.needs_purge():
         await services.metadata.apply(PurgeAnnotations(**services.stamp()))
+
+
+async def _expire_watches(services: Services) -> None:
+    """Delete the leases and events that remain if a process with listeners crashes."""
+    metadata, reads = services.metadata, services.metadata.watch_reads
+    if reads is None or not metadata.runs_store_tasks or not await reads.has_expired(services.clock()):
+        return
+    if metadata.replicated and not await reads.is_agreed():
+        return  # they are from the time before the cluster, and the command would raise its level
+    await metadata.apply(ExpireWatches(**services.stamp()))
 
 
 async def _remove(services: Services, garbage: Garbage) -> bool:

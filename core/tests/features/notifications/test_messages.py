@@ -7,8 +7,8 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from bleepstore import event_messages as messages
 from bleepstore.events import Event, Origin
-from bleepstore.features.notifications import messages
 from bleepstore.http.identifiers import host_id
 from bleepstore.metadata import BucketRecord
 

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from bleepstore.exchange import Handler, Services
+from bleepstore.access import AclRight, Permission, Scope
+from bleepstore.errors import S3Error
+from bleepstore.exchange import Exchange, Handler, Load, Operation, Reply, Services
 from bleepstore.plugin import ApiSpec, CommandSpec, ListingSpec, ObjectDetails, hookimpl
 
 
@@ -18,6 +20,38 @@ def _admin_api(services: Services) -> Handler:
     from bleepstore_minio_compat.admin.admin_api import MinioAdminApi
 
     return MinioAdminApi().answer
+
+
+async def _listen(x: Exchange) -> Reply:
+    from bleepstore_minio_compat.listening.event_lines import listen
+
+    return await listen(x)
+
+
+async def _listen_to_all_buckets(x: Exchange) -> Reply:
+    message = "Listening for the events of all buckets is not implemented. Name a bucket: ALIAS/BUCKET."
+    raise S3Error("NotImplemented", message)
+
+
+_LISTENING = (
+    Operation(
+        name="ListenBucketNotification",
+        method="GET",
+        scope=Scope.BUCKET,
+        query=("events",),
+        permission=Permission(action="s3:ListenBucketNotification", right=AclRight.OWNER, on=Scope.BUCKET),
+        handler=_listen,
+    ),
+    Operation(
+        name="ListenNotification",
+        method="GET",
+        scope=Scope.SERVICE,
+        query=("events",),
+        permission=Permission(action="s3:ListenNotification", right=AclRight.SIGNED, on=Scope.SERVICE),
+        loads=Load.NOTHING,
+        handler=_listen_to_all_buckets,
+    ),
+)
 
 
 class MinioCompatPlugin:
@@ -35,6 +69,10 @@ class MinioCompatPlugin:
                 module="bleepstore_minio_compat.start.server_command",
             ),
         )
+
+    @hookimpl
+    def bleepstore_operations(self) -> Iterable[Operation]:
+        return _LISTENING
 
     @hookimpl
     def bleepstore_listings(self) -> Iterable[ListingSpec]:

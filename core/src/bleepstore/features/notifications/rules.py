@@ -12,9 +12,9 @@ from urllib.parse import unquote_plus
 
 from bleepstore import xml
 from bleepstore.auth.regions import location_of
+from bleepstore.event_messages import body
 from bleepstore.events import NOTIFICATION, Event
 from bleepstore.exchange import Services
-from bleepstore.features.notifications.messages import body
 from bleepstore.features.notifications.targets import Targets, is_source
 from bleepstore.metadata import BucketRecord
 from bleepstore.notifications import Notification

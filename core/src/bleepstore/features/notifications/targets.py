@@ -7,8 +7,8 @@ from collections.abc import Callable
 from urllib.parse import urlsplit
 
 from bleepstore.auth.named_buckets import is_named
+from bleepstore.event_messages import TEST_EVENT, test_body
 from bleepstore.exchange import Services
-from bleepstore.features.notifications.messages import TEST_EVENT, test_body
 from bleepstore.http.outgoing_proxy import ENVIRONMENT
 from bleepstore.http.outgoing_tls import certificate_fault
 from bleepstore.metadata import BucketRecord

@@ -49,6 +49,9 @@ def delete_bucket(transaction: Transaction, command: c.DeleteBucket) -> None:
     upload_parts.drop_bucket(db, seq, bucket, facts.name)
     if facts.followed:
         _keep_rules(transaction, bucket, facts.name)
+    if facts.watched:
+        db.execute("DELETE FROM watches WHERE bucket_id = ?", (bucket,))
+        db.execute("DELETE FROM watched_events WHERE bucket_id = ?", (bucket,))
     if facts.tracked:
         db.execute("DELETE FROM replication_targets WHERE bucket_id = ?", (bucket,))
         db.execute("DELETE FROM replicas WHERE bucket_id = ?", (bucket,))  # the ids of deleted versions

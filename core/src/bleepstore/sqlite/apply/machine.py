@@ -14,11 +14,13 @@ from bleepstore.metadata import commands as c
 from bleepstore.metadata import job_commands, object_annotations, rename_commands, replication_commands
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.job_records import TASK_PREFIX
+from bleepstore.metadata.watch_commands import ExpireWatches, WatchBucket
 from bleepstore.metadata.write_times import RecordWriteTimes
 from bleepstore.sqlite.apply import (
     adopt_object,
     annotation_commands,
     bucket_commands,
+    bucket_watches,
     encryption_commands,
     event_commands,
     iam_commands,
@@ -69,6 +71,8 @@ APPLY: dict[type[c.Command], Callable[[Transaction, Any], Any]] = {
     c.FollowEvents: event_commands.follow_events,
     c.MoveCursor: event_commands.move_cursor,
     DropEvents: event_commands.drop_events,
+    WatchBucket: bucket_watches.watch_bucket,
+    ExpireWatches: bucket_watches.expire_watches,
     replication_commands.WalkExisting: replication_progress.walk_existing,
     replication_commands.QueueVersions: replication_progress.queue_versions,
     replication_commands.RecordAttempt: replication_progress.record_attempt,

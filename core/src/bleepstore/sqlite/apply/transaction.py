@@ -12,9 +12,11 @@ from bleepstore.metadata import Reason, Refused
 from bleepstore.metadata.object_annotations import ANNOTATED
 from bleepstore.metadata.replication import REPLICATION, TRACKED
 from bleepstore.metadata.replication_rules import Rules, read_rules
+from bleepstore.metadata.watch_commands import MAX_WATCHED_EVENTS, WATCHED
 from bleepstore.sqlite.apply.event_headers import event_headers
 from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow
 from bleepstore.sqlite.apply.usage_counters import UsageCounters
+from bleepstore.sqlite.watch_tables import LAST_NUMBER
 
 MAX_BUCKETS = MOST_BUCKETS = 10_000  # with its old name
 """Maximum number of buckets whose facts are cached."""
@@ -36,6 +38,8 @@ class Facts(NamedTuple):
     """The rules of its replication configuration."""
     annotated: bool = False
     """Whether it ever had an annotation."""
+    watched: bool = False
+    """Whether clients listen for its events."""
 
 
 class Write(Protocol):
@@ -134,6 +138,7 @@ class Transaction:
             locked="object-lock" in documents,
             followed=NOTIFICATION in documents,
             tracked=TRACKED in documents,
+            watched=WATCHED in documents,
             annotated=ANNOTATED in documents,
             rules=None if replication is None else read_rules(replication),
         )
@@ -188,19 +193,25 @@ class Transaction:
         storage_class: str | None = None,
         replication: ReplicationFailure | None = None,
     ) -> None:
-        """Store an event of the command ``write``, if a sink wants events of its bucket.
+        """Store an event of the command ``write``, if a sink or a watcher wants events of its bucket.
 
         Call it after :meth:`next`. The event has the sequence number of the command. Further events of the
         same command get numbers of their own.
         """
-        if not self.has_sinks:
-            return
         bucket = self.facts(write.bucket)
-        if not (self.wants_all or bucket.followed):
+        if not (bucket.watched or self.has_sinks):
+            return
+        request = getattr(write, "origin", None)
+        failure = None if replication is None else replication.dump()
+        if bucket.watched:
+            values = name, write.key.encode(), size, etag, write.at, version, request, storage_class, failure
+            self._watched_event(write.bucket, values)
+            request = request if bucket.followed else None  # it was recorded only for the watchers
+        if not (self.wants_all or (self.has_sinks and bucket.followed)):
             return
         self._event_seq = self.next() if self.seq == self._event_seq else self.seq
         # The client has a column of its own, because older releases read ``origin``.
-        origin, _, client = (getattr(write, "origin", None) or "").partition(CLIENT_SEPARATOR)
+        origin, _, client = (request or "").partition(CLIENT_SEPARATOR)
         has_headers = client and not name.startswith("s3:ObjectRemoved:")
         self.connection.execute(
             "INSERT INTO events (seq, name, bucket, key, size, etag, at, version, origin, storage_class, "
@@ -216,11 +227,25 @@ class Transaction:
                 version,
                 origin or None,
                 storage_class,
-                None if replication is None else replication.dump(),
+                failure,
                 client or None,
                 event_headers(self.connection, write.bucket, write.key, version) if has_headers else None,
             ),
         )
+
+    def _watched_event(self, bucket: int, values: tuple[object, ...]) -> None:
+        """It takes no sequence number: a release that ignores watches must assign the same ones."""
+        db = self.connection
+        (last,) = db.execute(LAST_NUMBER, (bucket,)).fetchone()
+        if last is None:  # a salvage keeps the document, but no watches
+            return
+        db.execute(
+            "INSERT INTO watched_events (bucket_id, number, seq, name, key, size, etag, at, version, origin, "
+            "storage_class, replication) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+            (bucket, last + 1, self.seq, *values),
+        )
+        if (surplus := last + 1 - MAX_WATCHED_EVENTS) > 0:
+            db.execute("DELETE FROM watched_events WHERE bucket_id = ? AND number <= ?", (bucket, surplus))
 
     def put_inline(self, blob: str, data: bytes) -> None:
         """Store the bytes of a small blob in the database."""

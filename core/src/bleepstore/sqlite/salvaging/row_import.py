@@ -22,7 +22,16 @@ DOUBTS = {
     STRAY: "is from a page that may have been free, and may have been changed or deleted since",
     MISPLACED: "was out of order, so its name may be damaged",
 }
-REBUILT = ("state", "blobs", "overhead", "log_writers", "intents", "deleted_buckets")
+REBUILT = (
+    "state",
+    "blobs",
+    "overhead",
+    "log_writers",
+    "intents",
+    "deleted_buckets",
+    "watches",
+    "watched_events",
+)
 """Tables whose rows are not copied."""
 WITH_OLDER_ROWS = (
     *("notes", "keys", "iam", "buckets", "bucket_documents", "usage"),

@@ -38,6 +38,7 @@ from bleepstore.testing.metadata.upkeep_tests import UpkeepTests
 from bleepstore.testing.metadata.upload_tests import UploadTests
 from bleepstore.testing.metadata.usage_tests import UsageTests
 from bleepstore.testing.metadata.version_tests import VersionTests
+from bleepstore.testing.metadata.watch_tests import WatchTests
 
 __all__ = ["MetadataKit", "Store"]
 
@@ -61,6 +62,7 @@ class MetadataKit(
     VersionTests,
     ReplicationTests,
     JobTests,
+    WatchTests,
     RaceTests,
 ):
     """The tests that every metadata engine must pass. Inherit it and override ``make_engine``."""

@@ -1,4 +1,4 @@
-"""The JSON messages that targets receive.
+"""The JSON messages about events, which targets and listeners receive. Since API 2.5.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html
 The format ``minio`` is for programs that were written for MinIO:
@@ -22,8 +22,10 @@ from bleepstore.http.object_headers import DEFAULT_CONTENT_TYPE
 from bleepstore.metadata import BucketRecord
 
 Format: TypeAlias = Literal["aws", "minio"]
+"""The formats of messages."""
 
 TEST_EVENT = "s3:TestEvent"
+"""The name of the event that tests a target."""
 _WITHOUT_DATA = ("s3:ObjectRemoved:", "s3:LifecycleExpiration:")
 """Events of these families contain neither size nor ETag."""
 
@@ -33,6 +35,14 @@ def body(event: Event, rule_id: str, bucket: BucketRecord, region: str, format: 
 
     It is the same each time that the event is delivered.
     """
+    records = {"Records": [record(event, rule_id, bucket, region, format)]}
+    if format == "aws":
+        return _json(records)
+    return _json({"EventName": event.name, "Key": f"{event.bucket}/{event.key}", **records})
+
+
+def record(event: Event, rule_id: str, bucket: BucketRecord, region: str, format: Format) -> dict[str, Any]:
+    """The item of ``Records`` in the message about ``event``."""
     origin = event.origin
     sequencer = f"{event.seq:016X}"  # consumers compare it as text
     item: dict[str, Any] = {"key": quote_plus(event.key, safe="/" if format == "aws" else "")}
@@ -43,7 +53,7 @@ def body(event: Event, rule_id: str, bucket: BucketRecord, region: str, format: 
     elif "versioning" in bucket.documents:
         item["versionId"] = "null"  # versioning is suspended, or the object is older
     item["sequencer"] = sequencer
-    record = {
+    fields = {
         "eventVersion": "2.5",
         "eventSource": "aws:s3",
         "awsRegion": region,
@@ -68,19 +78,19 @@ def body(event: Event, rule_id: str, bucket: BucketRecord, region: str, format: 
     }
     if event.storage_class is not None:
         transition = {"destinationStorageClass": event.storage_class}
-        record["lifecycleEventData"] = {"transitionEventData": transition}
+        fields["lifecycleEventData"] = {"transitionEventData": transition}
     if event.replication is not None:
-        record["replicationEventData"] = _replication_data(event.replication)
+        fields["replicationEventData"] = _replication_data(event.replication)
     if format == "aws":
-        return _json({"Records": [record]})
-    record |= _minio_fields(event, region)
+        return fields
+    fields |= _minio_fields(event, region)
     if event.headers is not None:
         metadata = {
             "content-type": DEFAULT_CONTENT_TYPE,
             **{_minio_name(name): _text(value) for name, value in event.headers},
         }
         item |= {"contentType": metadata["content-type"], "userMetadata": metadata}
-    return _json({"EventName": event.name, "Key": f"{event.bucket}/{event.key}", "Records": [record]})
+    return fields
 
 
 def test_body(bucket: str, at: int, request_id: str, host_id: str, format: Format) -> bytes:

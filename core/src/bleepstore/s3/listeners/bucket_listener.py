@@ -1,0 +1,187 @@
+"""The events of a bucket for one request, for as long as its caller has the right to them."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Callable, Sequence
+from copy import copy
+from time import monotonic
+
+from bleepstore.errors import S3Error
+from bleepstore.events import Event
+from bleepstore.exchange import Exchange
+from bleepstore.http.cycle import RequestCycle
+from bleepstore.http.request_body import RequestBody
+from bleepstore.metadata import BucketRecord, MetadataBusy
+from bleepstore.metadata.watch_commands import WatchReads
+from bleepstore.s3.authorization import authorize_again, denied
+from bleepstore.s3.error_replies import FAULTS
+from bleepstore.s3.listeners.event_feed import EventFeed
+from bleepstore.s3.listeners.listener_limit import ListenerLimit
+from bleepstore.s3.listeners.visible_events import is_hidden, may_know_writers, visible_event
+from bleepstore.turns import in_turns, is_set_within, next_turn
+
+READ_TIMEOUT = 30.0
+"""Seconds after which a client that does not read its reply is dropped."""
+CHECK_INTERVAL = 1.0
+"""Seconds between two authorizations while no event happens."""
+END_TIMEOUT = 1.0
+"""Seconds in which the client of an ended watch must read the rest of its reply."""
+
+log = logging.getLogger("bleepstore.watching")
+
+
+class _Listeners:
+    """The listeners of one process."""
+
+    def __init__(self) -> None:
+        self.limit = ListenerLimit()
+        self.feeds: dict[int, EventFeed] = {}
+        """By the id of the bucket."""
+
+
+class BucketListener:
+    """A :class:`bleepstore.watching.Watch` for its operation, and a ``Listener`` for the feed."""
+
+    def __init__(self, x: Exchange, prefix: str, wants: Callable[[Event], bool] | None) -> None:
+        self._x = copy(x)  # its time and identity change
+        self._prefix = prefix
+        self._wants = wants
+        self._listeners: _Listeners = x.services.shared.setdefault(_Listeners, _Listeners())
+        self._feed: EventFeed | None = None
+        self._changed = asyncio.Event()
+        self._has_ended = self._is_closed = False
+        self._sending_since: float | None = None
+        self._sender: asyncio.Task[object] | None = None
+        """The task that sends the reply through another ASGI server."""
+        self._disconnect: asyncio.Task[None] | None = None
+        self.bucket: BucketRecord = x.loaded_bucket
+        """The watched bucket, as of the last authorization."""
+        self.cursor = 0
+
+    async def start(self) -> None:
+        """Begin. Raises S3Error AccessDenied, NotImplemented, SlowDown, and errors of the metadata engine."""
+        x, metadata = self._x, self._x.services.metadata
+        reads = metadata.watch_reads
+        if reads is None:
+            raise S3Error("NotImplemented", "The metadata engine of this server cannot store watched events.")
+        if await is_hidden(x, self._prefix):
+            raise denied(x)
+        self._listeners.limit.add(self, x.identity)
+        try:
+            await self._join(reads)
+        except BaseException as error:
+            self.end()
+            is_unagreed = metadata.replicated and not metadata.is_cut_off
+            if isinstance(error, MetadataBusy) and is_unagreed and not await reads.is_agreed():
+                raise S3Error("NotImplemented", f"Listening for events is not available: {error}") from error
+            raise
+
+    async def _join(self, reads: WatchReads) -> None:
+        feeds, bucket = self._listeners.feeds, self.bucket.id
+        for ended in [key for key, feed in feeds.items() if feed.has_ended]:
+            del feeds[ended]
+        while self._feed is None:
+            feed = feeds.get(bucket)
+            if feed is None or feed.has_ended:
+                feed = feeds[bucket] = EventFeed(self._x.services, reads, bucket)
+            if await feed.join(self):
+                self._feed = feed
+        if self._has_ended:  # another listener has taken its place
+            self._feed.leave(self)
+
+    async def read(self, seconds: float) -> Sequence[Event] | None:
+        self._sending_since, deadline = None, monotonic() + seconds
+        self._notice_disconnect()
+        events: Sequence[Event] = ()
+        try:
+            while not (events or self._has_ended) and (left := deadline - monotonic()) > 0:
+                events = await self._next_batch(min(left, CHECK_INTERVAL))
+        except S3Error as error:
+            self.end(f"its request is now refused with {error.code}")
+        except FAULTS as fault:
+            self.end(str(fault))
+        if self._has_ended:
+            return None
+        self._sending_since = monotonic()
+        return events
+
+    async def _next_batch(self, seconds: float) -> Sequence[Event]:
+        feed, x = self._feed, self._x
+        assert feed is not None, "call start first"
+        if self.cursor >= feed.last:
+            self._changed.clear()
+            await is_set_within(self._changed, seconds)
+        await next_turn()  # many listeners wake up together
+        events = await feed.events_after(self.cursor) if self.cursor < feed.last else ()
+        await self._authorize()  # after the read, so that no event is newer than the rights
+        if events is None:
+            self.end("events were deleted before it read them")
+            return ()
+        self.cursor += len(events)
+        with_writer, visible = bool(events) and await may_know_writers(x), []
+        async for event in in_turns(events):
+            is_wanted = event.key.startswith(self._prefix) and (self._wants is None or self._wants(event))
+            if is_wanted and (shown := await visible_event(x, event, with_writer=with_writer)):
+                visible.append(shown)
+        return visible
+
+    async def _authorize(self) -> None:
+        """Raises S3Error."""
+        x = self._x
+        if x.services.metadata.is_cut_off:
+            raise S3Error("ServiceUnavailable")
+        x.now = x.services.clock()
+        await authorize_again(x)
+        if x.loaded_bucket.id != self.bucket.id:
+            raise S3Error("NoSuchBucket")
+        if await is_hidden(x, self._prefix):
+            raise denied(x)
+        self.bucket = x.loaded_bucket
+
+    async def aclose(self) -> None:
+        """End the watch. Idempotent."""
+        self._is_closed = True
+        self.end()
+        if self._disconnect is not None:
+            self._disconnect.cancel()
+        if self._feed is not None:
+            await self._feed.wait_until_released()
+
+    def _notice_disconnect(self) -> None:
+        """Another ASGI server may accept data for a closed connection without an error."""
+        body = self._x.body
+        if self._x.sender is None and self._disconnect is None and isinstance(body, RequestBody):
+            self._sender = asyncio.current_task()
+            self._disconnect = asyncio.create_task(body.wait_for_disconnect())
+
+    def wake(self) -> None:
+        self._changed.set()
+
+    def supervise(self) -> None:
+        sender = self._x.sender
+        is_closed = isinstance(sender, RequestCycle) and (sender.disconnected or sender.half_closed)
+        is_closed = is_closed or (self._disconnect is not None and self._disconnect.done())
+        if is_closed or self._x.services.stopping.is_set():
+            self.end()
+        elif self._sending_since is not None and monotonic() - self._sending_since > READ_TIMEOUT:
+            self.end(f"the client has not read its events within {READ_TIMEOUT:g} seconds")
+
+    def end(self, cause: str = "") -> None:
+        if self._has_ended:
+            return
+        self._has_ended, x = True, self._x
+        if cause:
+            log.info("dropped a listener of bucket %s, request %s: %s", self.bucket.name, x.request_id, cause)
+        self._listeners.limit.remove(self)
+        if self._feed is not None:
+            self._feed.leave(self)
+        self._changed.set()
+        asyncio.get_running_loop().call_later(END_TIMEOUT, self._abort_unfinished_reply)
+
+    def _abort_unfinished_reply(self) -> None:
+        if isinstance(sender := self._x.sender, RequestCycle):
+            sender.abort_if_unread()
+        elif self._sender is not None and not self._is_closed:
+            self._sender.cancel()

@@ -1,0 +1,170 @@
+"""Reads the events of one bucket for all its listeners in this process, and renews their lease.
+
+Listeners have only a cursor. Unread events stay in the database, and memory holds one page of them. See
+:mod:`bleepstore.metadata.watch_commands`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Protocol
+
+from bleepstore.events import Event
+from bleepstore.exchange import Services
+from bleepstore.metadata import MetadataUnavailable, Refused
+from bleepstore.metadata.watch_commands import MAX_WATCHED_EVENTS, WatchBucket, WatchReads
+from bleepstore.s3.error_replies import FAULTS
+from bleepstore.turns import is_set_within
+
+POLL_INTERVAL = 0.1
+"""Seconds between two checks for new events."""
+RENEW_INTERVAL = 10.0
+"""Seconds between two renewals of the lease. Each also deletes the events that were read."""
+LEASE = 60_000
+"""Milliseconds for which events are stored after a renewal."""
+RELEASE_TIMEOUT = 1.0
+"""Seconds to wait for the end of a lease. Otherwise it expires."""
+PAGE = 200
+"""Events."""
+
+log = logging.getLogger("bleepstore.watching")
+
+
+class Listener(Protocol):
+    cursor: int
+    """The number of the last event that it has read."""
+
+    def wake(self) -> None:
+        """Called while it has unread events."""
+
+    def supervise(self) -> None:
+        """Called with each poll. The listener may end itself."""
+
+    def end(self, cause: str = "") -> None:
+        """End the stream, and leave the feed."""
+
+
+class EventFeed:
+    """It ends when its last listener has left, and cannot be used again."""
+
+    def __init__(self, services: Services, reads: WatchReads, bucket: int) -> None:
+        self._services = services
+        self._reads = reads
+        self._bucket = bucket
+        self._watcher = services.new_id()
+        self._listeners: set[Listener] = set()
+        self._lease_lock = asyncio.Lock()
+        """A renewal must not move the cursor past the position of a listener that is joining."""
+        self._has_lease = False
+        self._page_lock = asyncio.Lock()
+        self._page: Sequence[tuple[int, Event]] = ()
+        self._task: asyncio.Task[None] | None = None
+        self._is_empty = asyncio.Event()
+        self.last = 0
+        """The number of the last known event."""
+        self.has_ended = False
+
+    async def join(self, listener: Listener) -> bool:
+        """Add a listener, which gets all later events. Returns ``False`` if the feed has ended.
+
+        Raises the errors of the metadata engine.
+        """
+        async with self._lease_lock:
+            if self.has_ended:
+                return False
+            try:
+                last = await self._renew()
+            except BaseException:
+                self.has_ended = not self._has_lease
+                raise
+            if last is None or self.has_ended:
+                return False
+            listener.cursor = last
+            self._listeners.add(listener)
+            self._is_empty.clear()
+            self._task = self._task or asyncio.create_task(self._run(), name="events for listeners")
+            return True
+
+    def leave(self, listener: Listener) -> None:
+        self._listeners.discard(listener)
+        if not self._listeners:
+            self._is_empty.set()
+
+    async def wait_until_released(self) -> None:
+        """If the last listener has left, wait until the lease has ended."""
+        if self._task is not None and not self._listeners:
+            await asyncio.wait((self._task,), timeout=RELEASE_TIMEOUT)
+
+    async def events_after(self, cursor: int) -> Sequence[Event] | None:
+        """The next events. ``None`` if they were deleted. Call it only if ``cursor`` is below ``last``."""
+        async with self._page_lock:
+            if not (self._page and self._page[0][0] <= cursor + 1 <= self._page[-1][0]):
+                self._page = await self._reads.events(self._bucket, cursor, PAGE)
+            page = self._page
+        if not page or page[0][0] > cursor + 1:
+            return None
+        return [event for number, event in page if number > cursor]
+
+    async def _run(self) -> None:
+        renewals = asyncio.create_task(self._keep_lease(), name="lease of listeners")
+        try:
+            while not self.has_ended and (self._listeners or self._lease_lock.locked()):
+                await self._poll()
+                if self._listeners:
+                    await is_set_within(self._is_empty, POLL_INTERVAL)
+                elif self._lease_lock.locked():  # a listener may be joining
+                    await asyncio.sleep(POLL_INTERVAL)
+        except MetadataUnavailable as error:
+            self._end(str(error))
+        finally:
+            renewals.cancel()
+            self._end()
+        with suppress(*FAULTS, Refused):  # the lease then expires
+            await self._apply(None, self.last)
+
+    async def _poll(self) -> None:
+        for listener in list(self._listeners):
+            listener.supervise()
+        last = await self._reads.last_number(self._bucket, self._watcher)
+        if last is None:
+            self._end("the bucket was deleted, or the server could not renew its lease on the events")
+            return
+        self.last = max(self.last, last)
+        for listener in list(self._listeners):
+            if self.last - listener.cursor > MAX_WATCHED_EVENTS:
+                listener.end(f"it is more than {MAX_WATCHED_EVENTS:,} events behind")
+            elif listener.cursor < self.last:
+                listener.wake()
+
+    async def _keep_lease(self) -> None:
+        while True:
+            await asyncio.sleep(RENEW_INTERVAL)
+            try:
+                async with self._lease_lock:
+                    await self._renew()
+            except (*FAULTS, Refused) as error:  # a poll notices if the lease ends
+                log.debug("cannot renew the lease of listeners: %s", error)
+
+    async def _renew(self) -> int | None:
+        cursor = min((listener.cursor for listener in self._listeners), default=self.last)
+        last = await self._apply(self._services.clock() + LEASE, cursor if self._has_lease else None)
+        if last is None:
+            self._end("the server could not renew its lease on the events")
+        else:
+            self._has_lease, self.last = True, max(self.last, last)
+        return last
+
+    async def _apply(self, until: int | None, cursor: int | None) -> int | None:
+        command = WatchBucket(
+            **self._services.stamp(), bucket=self._bucket, watcher=self._watcher, until=until, cursor=cursor
+        )
+        last: int | None = await self._services.metadata.apply(command)
+        return last
+
+    def _end(self, cause: str = "") -> None:
+        self.has_ended, self._page = True, ()
+        for listener in list(self._listeners):
+            listener.end(cause)

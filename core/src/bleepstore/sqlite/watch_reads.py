@@ -1,0 +1,53 @@
+"""The reads of watched buckets. See :mod:`bleepstore.metadata.watch_commands`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from bleepstore.events import Event, Origin, ReplicationFailure
+from bleepstore.metadata.commands.store_commands import WATCH_LEVEL
+from bleepstore.metadata.watch_commands import WatchReads
+from bleepstore.sqlite.reader import Reader
+from bleepstore.sqlite.watch_tables import LAST_NUMBER
+
+_EVENTS = """
+    SELECT e.number, e.seq, e.name, b.name, e.key, e.size, e.etag, e.at, e.version, e.origin,
+        e.storage_class, e.replication
+    FROM watched_events e JOIN buckets b ON b.id = e.bucket_id
+    WHERE e.bucket_id = ? AND e.number > ? ORDER BY e.number LIMIT ?"""
+
+
+class SqliteWatchReads(WatchReads):
+    def __init__(self, reader: Reader) -> None:
+        self._reader = reader
+
+    async def is_agreed(self) -> bool:
+        return self._reader.feature_level() >= WATCH_LEVEL
+
+    async def last_number(self, bucket: int, watcher: str) -> int | None:
+        query = f"{LAST_NUMBER} FROM watches WHERE bucket_id = ?1 AND watcher = ?2"
+        rows = self._reader.few_rows(query, (bucket, watcher))
+        return int(rows[0][0]) if rows else None
+
+    async def events(self, bucket: int, after: int, limit: int) -> Sequence[tuple[int, Event]]:
+        rows = await self._reader.rows(_EVENTS, (bucket, after, limit))
+        events = []
+        for number, seq, name, bucket_name, key, size, etag, at, version, origin, new_class, failure in rows:
+            event = Event(
+                seq=seq,
+                name=name,
+                bucket=bucket_name,
+                key=key.decode(),
+                size=size,
+                etag=etag,
+                at=at,
+                version=version,
+                origin=None if origin is None else Origin.load(origin),
+                storage_class=new_class,
+                replication=None if failure is None else ReplicationFailure.load(failure),
+            )
+            events.append((number, event))
+        return events
+
+    async def has_expired(self, now: int) -> bool:
+        return bool(self._reader.few_rows("SELECT 1 FROM watches WHERE until < ? LIMIT 1", (now,)))

@@ -1,0 +1,49 @@
+"""Lets an operation send the events of its bucket to a client while the client is connected. Since API 2.5.
+
+No target or sink is configured. The handler calls :func:`watch_bucket`, and returns a ``Reply`` with
+``endless=True`` whose body reads the watch and closes it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Protocol
+
+from bleepstore.events import Event
+from bleepstore.exchange import Exchange
+from bleepstore.metadata import BucketRecord
+
+
+class Watch(Protocol):
+    """The later events of a bucket, in order and without gaps, from all workers and nodes."""
+
+    bucket: BucketRecord
+    """The bucket, as of the last :meth:`read`."""
+
+    async def read(self, seconds: float) -> Sequence[Event] | None:
+        """The next events; empty if none happened within ``seconds``. ``None``: end the reply.
+
+        The request is authorized again before each result. An event has ``headers`` only if the caller may
+        read the object, and names its writer only if the caller may configure notifications.
+
+        The watch ends if the caller has lost the right, the bucket was deleted, the client is gone or too
+        slow, events were lost, or the server stops.
+        """
+
+    async def aclose(self) -> None:
+        """End the watch. Always call it."""
+
+
+async def watch_bucket(
+    x: Exchange, *, prefix: str = "", wants: Callable[[Event], bool] | None = None
+) -> Watch:
+    """Begin to watch ``x.bucket``. The ``prefix`` of keys and ``wants`` select events.
+
+    Raises S3Error AccessDenied if a policy denies the listing of ``prefix``, NotImplemented if the engine or
+    a node of the cluster cannot do it, and SlowDown for too many listeners. Raises errors of the engine.
+    """
+    from bleepstore.s3.listeners.bucket_listener import BucketListener
+
+    listener = BucketListener(x, prefix, wants)
+    await listener.start()
+    return listener

@@ -1,0 +1,1 @@
+"""``mc watch`` and ``listen_bucket_notification``. See ``docs/listening.md``."""
