@@ -109,7 +109,7 @@ test-isolated:
 		$(MAKE) --no-print-directory $$target VENV=$(ISOLATED_VENV) || status=1; done; exit $$status
 
 test-system: $(VENV)/.development system-tools hostile-tools emulators porcupine .tools/axe/.installed \
-		.tools/clients/go/.installed
+		.tools/clients/go/.installed helm-tools
 	@$(BIN)/python $(PYTEST) $(PARALLEL) -m "system and not repeated" $(OPTIONS)
 
 test-asgi: $(VENV)/.tests
@@ -125,6 +125,7 @@ include tests/durability/crash.mk
 include tests/salvage/damages.mk
 include tests/cluster/torture.mk
 include tests/containers/containers.mk
+include tests/helm/helm.mk
 include tests/performance/bench.mk
 
 check: $(VENV)/.development

@@ -1,0 +1,75 @@
+{{/*
+The configuration of the server, and its secrets. Each entry of a Secret is the file /secrets/SECRET/KEY, so the
+ConfigMap and the variables contain paths only.
+*/}}
+
+{{/* The path of an entry. Argument: (list $ {name, key}). */}}
+{{- define "bleepstore.secretFile" -}}
+{{- $entry := last . -}}
+/secrets/{{ $entry.name | default (first .).Values.existingSecret }}/{{ $entry.key }}
+{{- end }}
+
+{{/* The entries of `secrets` that the server needs, as {VARIABLE: {name, key}}. */}}
+{{- define "bleepstore.secretVariables" -}}
+{{- $secrets := .Values.secrets -}}
+BLEEPSTORE_AUTH_ACCESS_KEY_FILE: {{ toJson $secrets.accessKey }}
+BLEEPSTORE_AUTH_SECRET_KEY_FILE: {{ toJson $secrets.secretKey }}
+BLEEPSTORE_AUTH_KEY_FILE: {{ toJson $secrets.keyFile }}
+{{- if eq (include "bleepstore.mode" .) "cluster" }}
+BLEEPSTORE_CLUSTER_SECRET_FILE: {{ toJson $secrets.clusterSecret }}
+{{- end }}
+{{- if .Values.serviceMonitor.enabled }}
+BLEEPSTORE_METRICS_TOKEN_FILE: {{ toJson $secrets.metricsToken }}
+{{- end }}
+{{- if $secrets.rootKey.key }}
+BLEEPSTORE_ENCRYPTION_ROOT_KEY_FILE: {{ toJson $secrets.rootKey }}
+{{- end }}
+{{- end }}
+
+{{/* All entries that the pods mount, as {SECRET: [KEY]}. */}}
+{{- define "bleepstore.secretEntries" -}}
+{{- $entries := include "bleepstore.secretVariables" . | fromYaml | values -}}
+{{- range $user := .Values.users -}}
+  {{- range prepend ($user.keys | default list) $user -}}
+    {{- $entries = append $entries .secret -}}
+  {{- end -}}
+{{- end -}}
+{{- $keys := dict -}}
+{{- range $entries -}}
+  {{- $name := .name | default $.Values.existingSecret -}}
+  {{- $_ := append (get $keys $name | default list) .key | uniq | sortAlpha | set $keys $name -}}
+{{- end -}}
+{{- toYaml $keys -}}
+{{- end }}
+
+{{/* The settings that follow from the Ingresses. */}}
+{{- define "bleepstore.addresses" -}}
+{{- with .Values.ingress.s3 }}{{ if .host }}
+server:
+  public_url: {{ empty .tlsSecret | ternary "http" "https" }}://{{ .host }}
+  {{- if .bucketHosts }}
+  domains: [localhost, {{ quote .host }}]
+  {{- end }}
+{{- end }}{{ end }}
+console:
+  enabled: {{ .Values.console.enabled }}
+  {{- with .Values.ingress.console }}{{ if .host }}
+  public_url: {{ empty .tlsSecret | ternary "http" "https" }}://{{ .host }}
+  {{- end }}{{ end }}
+{{- end }}
+
+{{/* The text of bleepstore.yaml. */}}
+{{- define "bleepstore.configuration" -}}
+{{- $settings := mergeOverwrite (include "bleepstore.addresses" . | fromYaml) (deepCopy .Values.config) -}}
+{{- $values := pick .Values "buckets" "users" "groups" "policies" | deepCopy -}}
+{{- range $user := $values.users -}}
+  {{- range prepend ($user.keys | default list) $user -}}
+    {{- $_ := include "bleepstore.secretFile" (list $ .secret) | set . "secret_key_file" -}}
+    {{- $_ := unset . "secret" -}}
+  {{- end -}}
+{{- end -}}
+{{- range $name, $value := $values -}}
+  {{- if $value }}{{ $_ := set $settings $name $value }}{{ end -}}
+{{- end -}}
+{{- toYaml $settings -}}
+{{- end }}

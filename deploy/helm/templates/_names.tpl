@@ -1,0 +1,47 @@
+{{/*
+Names and labels. The names of the volume claims contain bleepstore.name. It therefore depends on the name of the
+release only: if a value could change it, an upgrade could start an empty store on new volumes.
+*/}}
+
+{{- define "bleepstore.name" -}}
+{{- contains "bleepstore" .Release.Name | ternary .Release.Name (printf "%s-bleepstore" .Release.Name) -}}
+{{- end }}
+
+{{- define "bleepstore.serviceName" -}}
+{{- .Values.service.name | default (include "bleepstore.name" .) -}}
+{{- end }}
+
+{{- define "bleepstore.mode" -}}
+{{- gt (int .Values.replicas) 1 | ternary "cluster" "single" -}}
+{{- end }}
+
+{{/*
+Selects the pods. Kubernetes copies these labels to the volume claims. They do not include
+app.kubernetes.io/instance, by which tools such as Argo CD find the objects that they may delete.
+*/}}
+{{- define "bleepstore.selector" -}}
+bleepstore/store: {{ include "bleepstore.name" . }}
+{{- end }}
+
+{{- define "bleepstore.firstPodSelector" -}}
+{{ include "bleepstore.selector" . }}
+statefulset.kubernetes.io/pod-name: {{ include "bleepstore.name" . }}-0
+{{- end }}
+
+{{- define "bleepstore.podLabels" -}}
+{{ include "bleepstore.selector" . }}
+app.kubernetes.io/name: bleepstore
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "bleepstore.labels" -}}
+{{ include "bleepstore.podLabels" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{- end }}
+
+{{/* The protocol of the ports s3 and console. */}}
+{{- define "bleepstore.scheme" -}}
+{{- dig "server" "tls" "certificate" "" .Values.config | empty | ternary "http" "https" -}}
+{{- end }}

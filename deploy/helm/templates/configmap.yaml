@@ -1,0 +1,8 @@
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "bleepstore.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "bleepstore.labels" . | nindent 4 }}
+data:
+  bleepstore.yaml: | {{- include "bleepstore.configuration" . | nindent 4 }}

@@ -1,0 +1,107 @@
+# docs/kubernetes.md explains these values. `image.repository` and `existingSecret` are required.
+
+image:
+  repository: ""          # the name of the image with its registry, without a tag
+  tag: ""                 # by default the version of the chart
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# 1: a single server. 3 or more: a cluster. Read "Change the number of nodes" before you change it.
+replicas: 1
+
+# The Secret with the keys. The chart never creates one.
+existingSecret: ""
+# The entries of that Secret. With `name`, an entry is in another Secret.
+secrets:
+  accessKey: {name: "", key: rootUser}
+  secretKey: {name: "", key: rootPassword}
+  keyFile: {name: "", key: keyFile}               # a random line of at least 32 characters
+  clusterSecret: {name: "", key: clusterSecret}   # only in a cluster
+  metricsToken: {name: "", key: metricsToken}     # only with serviceMonitor.enabled
+  rootKey: {name: "", key: ""}                    # with a key, all new objects are encrypted
+
+# The settings of the same names: docs/configuration.md and docs/configured-users.md.
+buckets: []
+# A user has `secret: {key: KEY}` or `secret: {name: SECRET, key: KEY}` instead of `secret_key`.
+users: []
+groups: {}
+policies: {}
+
+# Further settings, as in bleepstore.yaml. Write a secret as "${NAME}", and set NAME in `env`.
+config: {}
+env: []
+envFrom: []
+
+# The volume of each node. Kubernetes does not allow changes of these values after the installation.
+persistence:
+  size: 100Gi
+  storageClass: ""        # by default that of the Kubernetes cluster
+  accessMode: ReadWriteOnce
+
+service:
+  name: ""                # a fixed name for clients, such as minio
+  type: ClusterIP
+  port: 9000
+  annotations: {}
+
+console:
+  enabled: true
+
+# Each Ingress is created if it has a host.
+ingress:
+  className: ""
+  annotations:
+    # By default ingress-nginx refuses uploads of more than 1 MB, and writes bodies to its disk.
+    nginx.ingress.kubernetes.io/proxy-body-size: "0"
+    nginx.ingress.kubernetes.io/proxy-request-buffering: "off"
+    nginx.ingress.kubernetes.io/proxy-buffering: "off"
+  s3:
+    host: ""
+    bucketHosts: false    # also BUCKET.HOST
+    tlsSecret: ""
+    annotations: {}
+  console:
+    host: ""
+    tlsSecret: ""
+    annotations: {}
+
+# For the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  labels: {}              # those that the serviceMonitorSelector of your Prometheus requires
+  interval: 30s
+  tlsConfig: {}           # with config.server.tls
+
+# Whether the nodes of a cluster must run on different machines: required or preferred.
+antiAffinity: required
+# The pods have IPv6 addresses.
+ipv6: false
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  # Otherwise Kubernetes changes the group of every file at each start.
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+
+resources:
+  requests: {cpu: 100m, memory: 256Mi}
+# At least 10 seconds more than config.server.shutdown_grace.
+terminationGracePeriodSeconds: 40
+serviceAccountName: ""
+priorityClassName: ""
+podLabels: {}
+podAnnotations: {}
+nodeSelector: {}
+nodeAffinity: {}
+tolerations: []
+topologySpreadConstraints: []
+# For example for certificates.
+extraVolumes: []
+extraVolumeMounts: []
