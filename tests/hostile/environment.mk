@@ -7,7 +7,7 @@ SECONDS ?= 120
 TARGETS ?= $(sort $(basename $(notdir $(wildcard tests/hostile/targets/*.py))))
 
 $(HOSTILE)/.installed: tests/hostile/requirements.txt $(PROJECTS) | $(BIN)/uv
-	$(call python_environment,$(HOSTILE),-r $< -e ./core)
+	$(call python_environment,$(HOSTILE),-r $< -e ./core -e ./plugins/minio-compat)
 	@touch $@
 
 .PHONY: hostile-tools fuzz

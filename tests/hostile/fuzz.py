@@ -16,7 +16,15 @@ HERE = Path(__file__).parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "wire"), str(HERE.parents[1] / "schemas")]
 
 with atheris.instrument_imports(
-    include=["bleepstore", "python_multipart", "defusedxml", "email", "json", "urllib"]
+    include=[
+        "bleepstore",
+        "bleepstore_minio_compat",
+        "python_multipart",
+        "defusedxml",
+        "email",
+        "json",
+        "urllib",
+    ]
 ):
     import harness
 

@@ -11,7 +11,12 @@ from bleepstore_minio_compat.volume.format.bucket_metadata import parse_bucket
 from bleepstore_minio_compat.volume.format.reasons import Problem, Reason, UnreadableError, damaged
 from bleepstore_minio_compat.volume.format.records import Bucket, StoredObject, Version
 from bleepstore_minio_compat.volume.format.unpacking import MAX_DOCUMENT_SIZE
-from bleepstore_minio_compat.volume.format.volume_files import MissingFileError, entries, read_file
+from bleepstore_minio_compat.volume.format.volume_files import (
+    MissingFileError,
+    entries,
+    folder_exists,
+    read_file,
+)
 
 _SYSTEM = ".minio.sys"
 
@@ -44,7 +49,7 @@ class Volume:
         """Does not raise: see `Bucket.problem`. A folder from `mkdir` is a bucket without settings."""
         folder = (_SYSTEM, "buckets", name, ".metadata.bin")
         try:
-            if not self._exists(folder):
+            if not folder_exists(self.root, folder):
                 return Bucket(name)
             versions = object_folders.read_versions(self.root, folder)
             if len(versions) != 1 or versions[0].size > MAX_DOCUMENT_SIZE:
@@ -71,12 +76,6 @@ class Volume:
         uploads = (_SYSTEM, "multipart")
         return sum(1 for name in self._folders(uploads) for _ in self._folders((*uploads, name)))
 
-    def _exists(self, folder: tuple[str, ...]) -> bool:
-        try:
-            return any(entries(self.root, folder)) or True
-        except MissingFileError:
-            return False
-
     def _folders(self, folder: tuple[str, ...]) -> Iterator[str]:
-        if self._exists(folder):
+        if folder_exists(self.root, folder):
             yield from (name for name, file_type in entries(self.root, folder) if file_type == stat.S_IFDIR)

@@ -11,6 +11,7 @@ from bleepstore_minio_compat.volume.format.reasons import Problem
 class Bucket:
     name: str
     created: datetime | None = None
+    """None if MinIO has no metadata for the bucket, or if there is a `problem`."""
     settings: Mapping[str, bytes] = field(default_factory=dict)
     """The documents that are set, as MinIO stored them, by the query parameter of their S3 operation.
 
@@ -44,7 +45,7 @@ class Checksum:
 
 @dataclass(frozen=True, slots=True)
 class Location:
-    """Where the bytes of a version are: in `inline`, or else in part files in `folder`."""
+    """Where the bytes of a version are: in part files in `folder` if it exists, or else in `inline`."""
 
     folder: tuple[str, ...] = ()
     inline: bytes | None = field(default=None, repr=False)
@@ -68,7 +69,7 @@ class Version:
     headers: Mapping[str, str] = field(default_factory=dict)
     """`content-type`, `cache-control` and the other stored headers, with lower-case names."""
     metadata: Mapping[str, str] = field(default_factory=dict)
-    """User metadata, with lower-case names and without `x-amz-meta-`."""
+    """User metadata, with lower-case names and without `x-amz-meta-`. `x-minio-meta-` stays in a name."""
     tags: Mapping[str, str] = field(default_factory=dict)
     retention: Retention | None = None
     legal_hold: bool = False

@@ -1,7 +1,7 @@
 """MessagePack from an untrusted file: bounded, and with a check of each value's type."""
 
 import io
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
 import msgpack
@@ -11,22 +11,23 @@ from bleepstore_minio_compat.volume.format.reasons import damaged
 T = TypeVar("T")
 
 MAX_PARTS = 10_000
-MAX_MAP_ENTRIES = 100_000
+_MAX_MAP_ENTRIES = 100_000
 MAX_DOCUMENT_SIZE = 4 << 20
 """For a value that may be nested. It limits the number of Python objects that one value becomes."""
+_CONTAINERS = {bytes([marker]) for marker in (*range(0x80, 0xA0), *range(0xDC, 0xE0))}
 
 
 class Values:
     """Reads the values that follow each other in `data`."""
 
     def __init__(self, data: bytes, name: str) -> None:
-        self._size = len(data)
+        self._data = data
         self._name = name
         self._unpacker = msgpack.Unpacker(
             io.BytesIO(data),
             max_buffer_size=max(len(data), 1),
             max_array_len=min(MAX_PARTS, len(data)),
-            max_map_len=min(MAX_MAP_ENTRIES, len(data)),
+            max_map_len=min(_MAX_MAP_ENTRIES, len(data)),
             object_pairs_hook=_unique,
             unicode_errors="surrogateescape",
         )
@@ -36,22 +37,29 @@ class Values:
         return int(self._unpacker.tell())
 
     def take(self, expected: type[T]) -> T:
+        # An unexpected map or array is refused before it is unpacked, because it can be of any size.
+        if expected not in (dict, list) and self._data[self.offset : self.offset + 1] in _CONTAINERS:
+            raise damaged(f"a value in {self._name} has the wrong type")
+        return typed(self._call(self._unpacker.unpack), expected, f"a value in {self._name}")
+
+    def take_map_length(self) -> int:
+        """The keys and values of the map follow as single values."""
+        return int(self._call(self._unpacker.read_map_header))
+
+    def _call(self, read: Callable[[], Any]) -> Any:
         try:
-            value = self._unpacker.unpack()
-        except (msgpack.OutOfData, msgpack.BufferFull):
-            raise damaged(f"{self._name} is cut short") from None
+            return read()
         except (msgpack.UnpackException, ValueError, OverflowError):
             raise damaged(f"{self._name} is cut short or is not valid MessagePack") from None
-        return typed(value, expected, f"a value in {self._name}")
 
     def end(self) -> None:
-        if self.offset != self._size:
+        if self.offset != len(self._data):
             raise damaged(f"{self._name} has bytes after its end")
 
 
-def unpack(data: bytes, expected: type[T], name: str, limit: int = MAX_DOCUMENT_SIZE) -> T:
-    if len(data) > limit:
-        raise damaged(f"{name} has {len(data)} bytes, more than the limit of {limit}")
+def unpack(data: bytes, expected: type[T], name: str) -> T:
+    if len(data) > MAX_DOCUMENT_SIZE:
+        raise damaged(f"{name} has {len(data)} bytes, more than the limit of {MAX_DOCUMENT_SIZE}")
     values = Values(data, name)
     value = values.take(expected)
     values.end()

@@ -10,6 +10,7 @@ from uuid import UUID
 from bleepstore_minio_compat.volume.format import internal_keys, stored_headers, xl_meta
 from bleepstore_minio_compat.volume.format.reasons import Reason, UnreadableError, damaged, unknown_format
 from bleepstore_minio_compat.volume.format.records import Location, Part, Version
+from bleepstore_minio_compat.volume.format.stored_checksums import parse_checksum
 from bleepstore_minio_compat.volume.format.unpacking import MAX_PARTS, list_member, map_member, member, unpack
 from bleepstore_minio_compat.volume.format.version_bytes import BLOCK_SIZE, stored_size
 
@@ -54,12 +55,15 @@ def _version(entry: xl_meta.Entry, inline: Mapping[str, bytes], folder: tuple[st
         _require_one_drive(entry, fields)
         version = replace(version, parts=_parts(fields), size=member(fields, "Size", int))
         version = stored_headers.with_headers(version, map_member(fields, "MetaUsr", str))
-        return replace(
-            version,
-            multipart=_is_multipart(version, internal),
-            checksum=internal_keys.checksum(internal),
-            location=_location(version, entry, fields, internal, inline, folder),
+        multipart = _is_multipart(version)
+        checksum = parse_checksum(
+            internal.get(internal_keys.CHECKSUM, b""), len(version.parts) if multipart else 0
         )
+        if bool(entry.flags & _INLINE) != (internal_keys.INLINE in internal):
+            raise damaged("header and body disagree on whether the data is inline")
+        data_folder = () if entry.flags & _INLINE else (*folder, _data_folder_name(fields))
+        location = _location(version, data_folder, inline.get(version.id or "null", b""))
+        return replace(version, multipart=multipart, checksum=checksum, location=location)
     except UnreadableError as error:
         return Version(version.id, version.modified, version.delete_marker, error.problem)
 
@@ -105,35 +109,35 @@ def _parts(fields: Mapping[str, object]) -> tuple[Part, ...]:
         raise damaged("the part numbers are not valid")
     if len(sizes) != len(numbers) or min(sizes) < 0 or sum(sizes) != member(fields, "Size", int):
         raise damaged("the sizes of the parts do not add up to the size of the version")
-    if list_member(fields, "PartASizes", int) != sizes or any(list_member(fields, "PartIdx", bytes)):
+    # Older releases write -1 for an upload from a form.
+    uploaded_sizes = list_member(fields, "PartASizes", int)
+    if uploaded_sizes not in (sizes, [-1]) or any(list_member(fields, "PartIdx", bytes)):
         raise unknown_format("the parts are not stored as they were uploaded")
     return tuple(map(Part, numbers, sizes))
 
 
-def _is_multipart(version: Version, internal: Mapping[str, bytes]) -> bool:
+def _is_multipart(version: Version) -> bool:
     match = _ETAG.fullmatch(version.etag)
     if not match or int(match[1] or 1) != len(version.parts):
         detail = f"the ETag {version.etag[:80]!r} is not an MD5 of {len(version.parts)} part(s)"
         raise UnreadableError(Reason.NOT_VERIFIABLE, detail)
+    if not match[1] and version.parts[0].number != 1:
+        raise damaged("the only part of a single upload does not have the number 1")
     return bool(match[1])
 
 
-def _location(
-    version: Version,
-    entry: xl_meta.Entry,
-    fields: Mapping[str, object],
-    internal: Mapping[str, bytes],
-    inline: Mapping[str, bytes],
-    folder: tuple[str, ...],
-) -> Location:
-    if bool(entry.flags & _INLINE) != (internal_keys.INLINE in internal):
-        raise damaged("header and body disagree on whether the data is inline")
-    if entry.flags & _INLINE:
-        data = inline.get(version.id or "null", b"")
-        if len(version.parts) != 1 or len(data) != stored_size(version.size):
-            raise damaged(f"the inline data has {len(data)} bytes instead of {stored_size(version.size)}")
-        return Location(inline=data)
-    data_folder = member(fields, "DDir", bytes)
-    if len(data_folder) != 16:
+def _data_folder_name(fields: Mapping[str, object]) -> str:
+    """Always a UUID, so it cannot lead out of the object's folder."""
+    name = member(fields, "DDir", bytes)
+    if len(name) != 16:
         raise damaged("the name of the data folder is not a UUID")
-    return Location((*folder, str(UUID(bytes=data_folder))))
+    return str(UUID(bytes=name))
+
+
+def _location(version: Version, data_folder: tuple[str, ...], inline: bytes) -> Location:
+    # Older releases lose the inline flag when they replace the metadata, and the data stays inline.
+    if len(version.parts) == 1 and len(inline) == stored_size(version.size):
+        return Location(data_folder, inline)
+    if not data_folder:
+        raise damaged(f"the inline data has {len(inline)} bytes instead of {stored_size(version.size)}")
+    return Location(data_folder)

@@ -9,10 +9,11 @@ from collections.abc import Generator, Iterator
 from contextlib import AbstractContextManager, closing
 from pathlib import Path
 from typing import BinaryIO
+from uuid import UUID
 
-from bleepstore_minio_compat.volume.format.reasons import UnreadableError, damaged
+from bleepstore_minio_compat.volume.format.reasons import Reason, UnreadableError, damaged
 from bleepstore_minio_compat.volume.format.records import Part, Version
-from bleepstore_minio_compat.volume.format.volume_files import open_file
+from bleepstore_minio_compat.volume.format.volume_files import folder_exists, open_file
 
 BLOCK_SIZE = 1 << 20
 _HASH_SIZE = 32
@@ -43,9 +44,21 @@ def read(root: Path, version: Version) -> Generator[bytes, None, None]:
         digests.append(md5.digest())
     actual = _etag(digests, multipart=version.multipart)
     if actual != version.etag:
-        raise damaged(f"the data has the ETag {actual}, but {version.etag} is recorded")
+        raise _mismatch(version, actual)
     if last_block:
         yield last_block
+
+
+def _mismatch(version: Version, actual: str) -> UnreadableError:
+    """With `--no-compat`, MinIO uses a random UUID instead of the MD5 of an object or a part."""
+    detail = f"the data has the ETag {actual} instead of {version.etag}"
+    if version.multipart:
+        return damaged(f"{detail}, which is also the case if MinIO ran with --no-compat")
+    if UUID(version.etag).version == 4:
+        return UnreadableError(
+            Reason.NOT_VERIFIABLE, f"{detail}: MinIO ran with --no-compat, or it is damaged"
+        )
+    return damaged(detail)
 
 
 def _etag(digests: list[bytes], *, multipart: bool) -> str:
@@ -76,6 +89,7 @@ def _without_hashes(file: BinaryIO, part: Part) -> Iterator[bytes]:
 
 
 def _open_part(root: Path, version: Version, part: Part) -> AbstractContextManager[BinaryIO]:
-    if version.location.inline is not None:
-        return io.BytesIO(version.location.inline)
-    return open_file(root, (*version.location.folder, f"part.{part.number}"))
+    folder, inline = version.location.folder, version.location.inline
+    if inline is not None and not (folder and folder_exists(root, folder)):
+        return io.BytesIO(inline)
+    return open_file(root, (*folder, f"part.{part.number}"))

@@ -13,8 +13,7 @@ _FLAGS = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
 
 
 class MissingFileError(UnreadableError):
-    def __init__(self, name: str) -> None:
-        super().__init__(Reason.DAMAGED, f"{name} is missing")
+    pass
 
 
 @contextmanager
@@ -28,21 +27,26 @@ def open_file(root: Path, names: Sequence[str]) -> Iterator[BinaryIO]:
 
 def read_file(root: Path, names: Sequence[str], limit: int) -> bytes:
     with open_file(root, names) as file:
-        size = size_of(file)
+        size = os.fstat(file.fileno()).st_size
         if size > limit:
             raise damaged(f"{names[-1]} has {size} bytes, more than the limit of {limit}")
         return file.read(size)
 
 
-def size_of(file: BinaryIO) -> int:
-    return os.fstat(file.fileno()).st_size
+def folder_exists(root: Path, names: Sequence[str]) -> bool:
+    try:
+        with _reported(names[-1]), _open_folder(root, names):
+            return True
+    except MissingFileError:
+        return False
 
 
 def entries(root: Path, names: Sequence[str]) -> Iterator[tuple[str, int]]:
     """The names in a folder with their types (`stat.S_IFDIR` and so on), unsorted. Holds one descriptor."""
     with _reported(names[-1] if names else str(root)):
         with _open_folder(root, names):
-            scan = os.scandir(root.joinpath(*names))
+            # Not a `Path`, which would intern every name.
+            scan = os.scandir("/".join((str(root), *names)))
         with scan:
             for entry in scan:
                 yield entry.name, _type_of(entry)
@@ -93,6 +97,6 @@ def _reported(name: str) -> Iterator[None]:
     try:
         yield
     except FileNotFoundError:
-        raise MissingFileError(name) from None
+        raise MissingFileError(Reason.DAMAGED, f"{name} is missing") from None
     except OSError as error:
         raise UnreadableError(Reason.INACCESSIBLE, f"{name}: {error.strerror}") from error

@@ -19,7 +19,8 @@ from bleepstore_minio_compat.volume.format.unpacking import Values, typed, unpac
 
 NAME = "xl.meta"
 MAX_SIZE = 256 << 20
-"""MinIO's default limit of 10,000 versions, each with 16 KiB of inline data, fits in this size."""
+"""Enough for 10,000 versions with 16 KiB of inline data each."""
+_MAX_VERSIONS = 1_000_000
 
 _MAGIC = b"XL2 "
 _FILE_VERSION = (1, 3)
@@ -70,7 +71,8 @@ def _entries(data: bytes) -> list[Entry]:
     length = _HEADER_LENGTHS.get((header_version, body_version))
     if length is None:
         raise unknown_format(f"xl.meta has header version {header_version} and body version {body_version}")
-    entries = [_entry(values.take(bytes), values.take(bytes), length) for _ in range(values.take(int))]
+    count = _bounded(values.take(int))
+    entries = [_entry(values.take(bytes), values.take(bytes), length) for _ in range(count)]
     values.end()
     if not entries:
         raise damaged("xl.meta has no versions")
@@ -97,5 +99,16 @@ def _inline(data: bytes) -> dict[str, bytes]:
         return {}
     if data[0] != 1:
         raise unknown_format(f"the inline data of xl.meta has version {data[0]}")
-    inline = unpack(data[1:], dict, "the inline data of xl.meta", MAX_SIZE)
-    return {name: typed(value, bytes, "inline data") for name, value in inline.items()}
+    values = Values(data[1:], "the inline data of xl.meta")
+    count = _bounded(values.take_map_length())
+    inline = {values.take(str): values.take(bytes) for _ in range(count)}
+    values.end()
+    if len(inline) != count:
+        raise damaged("a version has inline data twice")
+    return inline
+
+
+def _bounded(count: int) -> int:
+    if count > _MAX_VERSIONS:
+        raise damaged(f"xl.meta has {count} versions, more than the limit of {_MAX_VERSIONS}")
+    return count
