@@ -1,8 +1,10 @@
 """The reader on volumes with damaged, missing, unknown and special files."""
 
+import gc
 import os
 import shutil
-import tracemalloc
+import sys
+from itertools import islice
 from uuid import uuid4
 
 import msgpack
@@ -180,19 +182,21 @@ def test_oversized_xl_meta_is_not_read(root):
     assert "more than the limit" in result(root, "small").detail
 
 
+def allocated_blocks():
+    gc.collect()
+    return sys.getallocatedblocks()
+
+
 def test_walk_does_not_keep_objects(root):
-    for index in range(1000):
-        folder = root / "plain" / f"{index:0200}"
+    for index in range(2000):
+        folder = root / "plain" / f"object-{index}"
         folder.mkdir()
         (folder / "xl.meta").hardlink_to(root / "plain/small/xl.meta")
-    tracemalloc.start()
-    try:
-        count = sum(1 for _ in Volume.open(root).objects("plain"))
-        _, peak = tracemalloc.get_traced_memory()
-    finally:
-        tracemalloc.stop()
-    assert count == 1002
-    assert peak < 200_000
+    objects = Volume.open(root).objects("plain")
+    before = allocated_blocks()
+    assert sum(1 for _ in islice(objects, 2000)) == 2000
+    assert allocated_blocks() - before < 1000
+    objects.close()
 
 
 def test_unreadable_bucket_metadata_is_reported(root):
