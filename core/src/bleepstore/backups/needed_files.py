@@ -8,12 +8,14 @@ import os
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from bleepstore.auth.key_file import KeyFile
+from bleepstore.auth.key_file import INSIDE, KeyFile
 from bleepstore.config.data_directory import CONFIGURED_FILES, VARIABLES, configured_files
 from bleepstore.settings import Settings
 from bleepstore.sqlite.stored_keys import source_keys
 
 KEY_FILE = "auth.key_file"
+KEY_FILE_INSIDE = INSIDE
+"""Name of a key file in the data directory, which every command finds without a setting. Since API 2.5."""
 
 
 def needed_files(
@@ -49,9 +51,12 @@ def files_to_bring_back(
     key_file = KeyFile(settings.auth.key_file, directory)
     if not source_keys(database) <= key_file.names():
         saved = files.get(KEY_FILE, "the key file of the old server")
+        places = [key_file.path]
+        if Path(saved).name == INSIDE and settings.auth.key_file is None:  # a container has no other place
+            places.append(directory.absolute() / INSIDE)
+        shown = " or ".join(dict.fromkeys(map(str, places)))
         lines[KEY_FILE] = (
-            f"  {KEY_FILE}: {saved}. Users cannot sign until its copy is at {key_file.path}, "
-            "or this setting names it"
+            f"  {KEY_FILE}: {saved}. Users cannot sign until its copy is at {shown}, or this setting names it"
         )
     elif KEY_FILE in files:
         lines[KEY_FILE] = _line(KEY_FILE, str(key_file.path))

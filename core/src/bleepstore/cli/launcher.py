@@ -76,7 +76,7 @@ class Launcher(ABC):
         """Called once before the store is opened, when the log works and the ports are bound."""
 
     def ready(self, settings: Settings, banner: Sequence[str]) -> None:
-        """Called once when all processes answer requests. ``settings.server.url`` has the address."""
+        """Called once when all processes answer requests. The server settings have its URL."""
         print_result(*banner)
 
 

@@ -166,8 +166,10 @@ def check_writable(settings: Settings) -> None:
     directory = database.parent.absolute()
     nearest = next(folder for folder in (directory, *directory.parents) if _exists(folder))
     for path in filter(None, (nearest, database, local_objects(settings))):
-        if not _exists(path) or os.access(path, os.R_OK | os.W_OK) or os.statvfs(path).f_flag & os.ST_RDONLY:
+        if not _exists(path) or os.access(path, os.W_OK, effective_ids=True):
             continue
+        if os.statvfs(path).f_flag & os.ST_RDONLY:
+            return
         user, status, quoted = f"{os.getuid()}:{os.getgid()}", path.stat(), shlex.quote(str(directory))
         if nearest != directory:
             remedy = f"run `mkdir -p {quoted} && chown {user} {quoted}`"

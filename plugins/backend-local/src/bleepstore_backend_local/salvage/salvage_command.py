@@ -6,6 +6,7 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from bleepstore.backups.needed_files import KEY_FILE_INSIDE
 from bleepstore.sqlite.stored_keys import active_keys
 from bleepstore.terminal import DONE, FOUND, CommandFailed, print_error, print_json, print_result
 
@@ -45,10 +46,10 @@ def run(options: Namespace) -> int:
             outcome = build(old._replace(is_node=is_node), new, configuration, as_json=options.json)
         if options.json:
             print_json({"kind": "summary", **outcome.report.counts})
-            for line in _next_steps(new, outcome):
+            for line in _next_steps(database.parent, new, outcome):
                 print_error(line)
         else:
-            print_result(f"{new}: {summary(new / DATABASE)}", *_next_steps(new, outcome))
+            print_result(f"{new}: {summary(new / DATABASE)}", *_next_steps(database.parent, new, outcome))
     return FOUND if outcome.report.has_loss else DONE
 
 
@@ -63,11 +64,13 @@ def _check_new(new: Path, sources: Sequence[Path | str]) -> None:
             )
 
 
-def _next_steps(new: Path, outcome: Outcome) -> Iterator[str]:
+def _next_steps(old: Path, new: Path, outcome: Outcome) -> Iterator[str]:
     if outcome.report.has_loss:
         yield f"Some data or settings are lost or may be outdated. All findings are in {new / REPORT}."
     else:
         yield "No loss was found."
     if active_keys(new / DATABASE):
-        yield f"The store has users: copy its key file to {new.resolve()}.key, unless auth.key_file names it."
+        is_inside = (old / KEY_FILE_INSIDE).exists()
+        key_file = new.resolve() / KEY_FILE_INSIDE if is_inside else f"{new.resolve()}.key"
+        yield f"The store has users: copy its key file to {key_file}, unless auth.key_file names it."
     yield from outcome.precautions.lines()

@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from bleepstore.backups.needed_files import KEY_FILE_INSIDE
 from bleepstore.serving import Launcher, Sources, run_server
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.sqlite.unused_store import configured_buckets
@@ -28,8 +29,6 @@ from bleepstore_minio_compat.start.command_line import (
 )
 from bleepstore_minio_compat.start.variables import Defaults, Variables
 
-KEY_FILE = "users.key"
-"""In the data directory. The core finds it there without a setting, once it exists."""
 SOURCE = "bleepstore server"
 """The source of this command's own defaults."""
 
@@ -119,7 +118,7 @@ class Server(Launcher):
             and settings.metadata.engine == "sqlite"
             and not self._has_outer_key_file
         ):
-            key_file = self._directory.absolute() / KEY_FILE
+            key_file = self._directory.absolute() / KEY_FILE_INSIDE
             settings = replace(settings, auth=replace(settings.auth, key_file=key_file))
             sources["auth.key_file"] = SOURCE
         configured = configured_buckets(settings)  # they can have another owner

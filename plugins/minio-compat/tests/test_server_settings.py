@@ -1,0 +1,193 @@
+"""The settings that ``bleepstore server`` derives from its command line and variables."""
+
+import os
+from pathlib import Path
+
+import pytest
+from bleepstore.cli.options import configuration
+from bleepstore.settings import Settings
+from bleepstore.terminal import CommandFailed
+from bleepstore_minio_compat.start import certificates, variables
+from bleepstore_minio_compat.start.bucket_folders import BucketFolders
+from bleepstore_minio_compat.start.command_line import parse
+from bleepstore_minio_compat.start.server_command import Server
+
+ROOT = {"MINIO_ROOT_USER": "root", "MINIO_ROOT_PASSWORD": "root-secret"}
+OLDER = {"MINIO_ACCESS_KEY": "older", "MINIO_SECRET_KEY": "older-secret"}
+ROOT_FILES = {"MINIO_ROOT_USER_FILE": "user", "MINIO_ROOT_PASSWORD_FILE": "password"}
+OLDER_FILES = {"MINIO_ACCESS_KEY_FILE": "user", "MINIO_SECRET_KEY_FILE": "password"}
+
+
+@pytest.fixture(autouse=True)
+def _isolated(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(os, "environ", {"HOME": str(tmp_path)})
+    monkeypatch.setattr(variables, "SECRETS", tmp_path / "secrets")
+    monkeypatch.setattr(certificates, "MOUNTS", tmp_path / "mounts")
+    write("secrets/user", "filed\n")
+    write("secrets/password", " filed-secret \r\n\n")
+
+
+def write(name: str, text: str = "") -> None:
+    Path(name).parent.mkdir(parents=True, exist_ok=True)
+    Path(name).write_text(text)
+
+
+def settings_of(arguments: str = "data", **environ: str) -> Settings:
+    os.environ.update(environ)
+    server = Server(parse(arguments.split()))
+    given = server.sources()
+    loaded, _ = configuration(
+        given.config, given.directory, given.overrides, defaults=given.defaults, environ=given.environ
+    )
+    return server.adjust(loaded.settings)
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        "data --address :9002 --console-address :9003",
+        "--address=:9002 data --console-address=:9003",
+        "-address :9002 -console-address=:9003 -quiet -json=false data",
+        "--ftp address=:8021 --anonymous data --log-dir logs --address :9002 --console-address :9003",
+    ],
+)
+def test_options_are_read_in_all_forms_and_positions(arguments: str) -> None:
+    settings = settings_of(arguments, **ROOT)
+    assert (settings.server.host, settings.server.port, settings.console.address) == ("", 9002, ":9003")
+    assert settings.sections["metadata.sqlite"].path == Path("data/metadata.db")
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ("/data{1...4}", "several drives .* docs/minio-server.md"),
+        ("one --quiet two", "several drives .* docs/minio-server.md"),
+        ("http://node{1...4}/data", "drives on hosts .* docs/minio-server.md"),
+        ("--ftp address=:8021", "name the data directory"),
+        ("data --address", "--address: needs a value"),
+        ("data --address 9000", "expected HOST:PORT or :PORT, found '9000'"),
+        ("data --address :65536", "expected HOST:PORT"),
+        ("data --adress=:9000", "^--adress: no such option"),
+        ("data --json=maybe", "--json: expected true or false"),
+    ],
+)
+def test_invalid_command_line_is_refused(arguments: str, message: str) -> None:
+    with pytest.raises(CommandFailed, match=message):
+        settings_of(arguments, **ROOT)
+
+
+@pytest.mark.parametrize(
+    ("environ", "access_key"),
+    [
+        (OLDER, "older"),
+        (ROOT | OLDER, "root"),
+        (ROOT | ROOT_FILES, "filed"),
+        (ROOT | OLDER_FILES, "filed"),
+        (OLDER | OLDER_FILES, "filed"),
+        (
+            ROOT | {"MINIO_ROOT_USER_FILE": "access_key", "MINIO_KMS_SECRET_KEY_FILE": "kms_master_key"},
+            "root",
+        ),
+        (
+            ROOT_FILES | {"BLEEPSTORE_AUTH_ACCESS_KEY": "own", "BLEEPSTORE_AUTH_SECRET_KEY": "own-secret"},
+            "own",
+        ),
+    ],
+)
+def test_keys_have_the_priority_of_minio(environ: dict[str, str], access_key: str) -> None:
+    auth = settings_of(**environ).auth
+    assert (auth.access_key, auth.secret_key.reveal()) == (access_key, f"{access_key}-secret")
+
+
+def test_secrets_of_minios_image_apply_only_as_a_pair() -> None:
+    write("secrets/secret_key", "image-secret\n")
+    assert settings_of(**ROOT).auth.secret_key.matches("root-secret")
+    write("secrets/access_key", "image\n")
+    assert settings_of().auth.secret_key.matches("image-secret")
+
+
+@pytest.mark.parametrize(
+    ("environ", "message"),
+    [
+        ({}, "set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD"),
+        ({"MINIO_ROOT_USER_FILE": "absent"}, "the file of MINIO_ROOT_USER_FILE is missing"),
+        ({"MINIO_ROOT_USER": "root", **OLDER}, "MINIO_ROOT_PASSWORD: .*must not be empty"),
+        ({"MINIO_SECRET_KEY": "older-secret"}, "MINIO_ACCESS_KEY: .*must not be empty"),
+        ({**ROOT, "MINIO_ROOT_USER_FILE": "secrets"}, "MINIO_ROOT_USER_FILE: secrets: Is a directory"),
+        ({**ROOT, "MINIO_CONFIG_ENV_FILE": "password"}, "FILE: line 1: expected NAME=VALUE$"),
+        ({**ROOT, "MINIO_VOLUMES": "one two"}, "MINIO_VOLUMES: several drives"),
+    ],
+)
+def test_invalid_variables_are_refused_by_name(environ: dict[str, str], message: str) -> None:
+    with pytest.raises(CommandFailed, match=message):
+        settings_of(**environ)
+
+
+def test_environment_file_has_priority_over_the_environment() -> None:
+    write(
+        "minio.env", "# keys\nexport MINIO_ROOT_USER=\"a=b\"\n\nMINIO_VOLUMES='other'\nMINIO_DOMAIN=s3.test\n"
+    )
+    settings = settings_of(**ROOT, MINIO_CONFIG_ENV_FILE="minio.env")
+    assert (settings.auth.access_key, settings.server.domains) == ("a=b", ("s3.test", "localhost"))
+    assert settings.sections["metadata.sqlite"].path == Path("other/metadata.db")
+
+
+def test_command_line_overrides_variables_and_file_which_override_minios_variables() -> None:
+    server = settings_of(**ROOT, MINIO_ADDRESS="[::1]:1").server
+    assert (server.host, server.port, server.cors_origins) == ("::1", 1, ("*",))
+    write("bleepstore.yaml", "server: {port: 2, cors_origins: []}\nauth: {key_file: own.key}")
+    settings = settings_of()
+    assert (settings.server.port, settings.server.cors_origins) == (2, ())
+    assert settings.auth.key_file == Path.cwd() / "own.key"
+    assert settings_of(BLEEPSTORE_SERVER_PORT="3").server.port == 3
+    assert settings_of("data --address :4").server.port == 4
+
+
+def test_key_file_of_serve_stays_in_use() -> None:
+    assert settings_of(**ROOT).auth.key_file == Path.cwd() / "data/users.key"
+    write("data.key")
+    assert settings_of().auth.key_file is None
+
+
+def test_variables_of_kubernetes_are_not_reported_as_ignored() -> None:
+    environ = {"MINIO_PORT": "tcp://10.0.0.1:9000", "MINIO_SERVICE_HOST": "10.0.0.1", "MINIO_UPDATE": "off"}
+    environ |= {"MINIO_PORT_9000_TCP_PORT": "9000", "MINIO_NOTIFY_WEBHOOK_ENABLE_ID": "on"}
+    assert list(variables.Variables(environ | ROOT).ignored()) == ["MINIO_UPDATE"]
+
+
+@pytest.mark.parametrize(
+    ("arguments", "folder"), [("data -S tls", "tls"), ("data -C etc", "etc/certs"), ("data", ".minio/certs")]
+)
+def test_certificate_is_found_and_needs_its_key(arguments: str, folder: str) -> None:
+    assert settings_of(arguments, **ROOT).server.tls.certificate is None
+    write(f"{folder}/public.crt")
+    with pytest.raises(CommandFailed, match=r"private\.key"):
+        settings_of(arguments)
+    write(f"{folder}/private.key")
+    certificate = settings_of(arguments).server.tls.certificate
+    assert certificate.absolute() == Path(folder, "public.crt").absolute()
+
+
+def test_unreadable_certificates_of_root_are_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(certificates, "OF_ROOT", Path.cwd() / "root/.minio/certs")
+    write("mounts", f"/dev/sda {certificates.OF_ROOT} ext4 rw 0 0\n")
+    with pytest.raises(CommandFailed, match="add --certs-dir /certs"):
+        settings_of(**ROOT)
+
+
+def test_folders_of_an_interrupted_first_start_still_become_buckets() -> None:
+    Path("data/objects").mkdir(parents=True)
+    BucketFolders(Path("data")).starting()
+    write("data/metadata.db")
+    write("data/objects/store-id")
+    second = BucketFolders(Path("data"))
+    assert second.buckets == ["objects"]
+    second.ready()
+    assert BucketFolders(Path("data")).buckets == []
+
+
+def test_folders_of_a_refused_start_do_not_become_buckets() -> None:
+    Path("data/objects/blobs").mkdir(parents=True)
+    Path("data/metadata.db-readers").mkdir()
+    assert BucketFolders(Path("data")).buckets == []
