@@ -104,13 +104,16 @@ def test_right_to_own_user_allows_no_action_on_other_entities(iam, server, new_u
     }
     before, done = others(), set()
     connection = BlockingClient(server.url, pair.access_key, Secret(pair.secret_key), "us-east-1")
-    with closing(connection) as client:
-        for action in ACTIONS["iam"]:
+    first = BlockingClient(server.url, FIRST.access_key, Secret(FIRST.secret_key), "us-east-1")
+    with closing(connection) as client, closing(first):
+        for action in sorted(ACTIONS["iam"], key="PurgeUser".__eq__):  # no call can follow it
             with suppress(CommandFailed):
                 client.iam(action, **parameters)
                 done.add(action)
+            if action == "DisableUser":
+                first.iam("EnableUser", UserName=pair.user)
     assert others() == before
-    assert {"GetUser", "TagUser", "PutUserPolicy", "AttachUserPolicy"} <= done
+    assert {"GetUser", "TagUser", "PutUserPolicy", "AttachUserPolicy", "DisableUser", "PurgeUser"} <= done
 
 
 def test_right_to_one_policy_gives_no_right_to_another(iam, connect, adding, new_user, name):

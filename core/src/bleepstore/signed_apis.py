@@ -75,8 +75,9 @@ class Iam:
         self._own_keys = False
 
     def with_own_keys(self) -> Iam:
-        """A view of the same changes, in which a user needs no allow for GetUser and for its own access keys.
+        """A view of the same changes, in which a user needs no allow to manage its own access keys.
 
+        It may also read its own record, and the names of its groups and managed policies.
         Denies, the permissions boundary, and the rules for sessions and restricted keys still apply.
         """
         view = copy(self)

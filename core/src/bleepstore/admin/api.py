@@ -27,7 +27,7 @@ from bleepstore.http.forwarded import TrustedProxies
 from bleepstore.http.identifiers import new_request_id
 from bleepstore.http.mounting import below_root
 from bleepstore.http.reply_writer import Message, Send
-from bleepstore.http.request_body import Receive
+from bleepstore.http.request_body import Receive, RequestBody
 from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataFull, MetadataUnavailable, Refused
 from bleepstore.registry import Registry
 from bleepstore.storage import StorageFault
@@ -116,7 +116,12 @@ class AdminApi(Service):
 
     async def result(self, x: Exchange, path: str) -> Json:
         """The result of a call without a body, for a request that is authenticated. Raises S3Error."""
+
+        async def no_body() -> Message:
+            return {"type": "http.request"}
+
         x.raw_path = PREFIX + path
+        x.body = RequestBody(no_body, x.method, {}, MAX_BODY_BYTES)
         x.operation = operation = await self.find(x)
         assert operation.handler is not None
         body = (await operation.handler(x)).body

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import json
+
 from bleepstore.access import PolicyText
 from bleepstore.auth.built_in_policies import MANAGED, MANAGED_ARN, VERSIONS, document
 from bleepstore.auth.iam_records import PolicyRecord, VersionRecord, attached_arn
@@ -65,3 +67,13 @@ async def limiting_policy(item: str, kind: str, metadata: MetadataEngine) -> Pol
     if found is None:
         return PolicyText(f"{kind} {attached_arn(item)}, which was deleted,", NOTHING)
     return found._replace(origin=f"{kind} {found.origin.removeprefix('policy ')}")
+
+
+def only_denies(text: PolicyText) -> PolicyText | None:
+    """A policy without its statements that allow; ``None`` if it has no others."""
+    document = json.loads(text.document)
+    statements = document["Statement"] if isinstance(document["Statement"], list) else [document["Statement"]]
+    denies = [statement for statement in statements if statement["Effect"] != "Allow"]
+    if not denies:
+        return None
+    return PolicyText(f"the denies of {text.origin}", json.dumps({**document, "Statement": denies}))

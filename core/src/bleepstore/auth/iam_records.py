@@ -31,7 +31,7 @@ from bleepstore.turns import in_turns
 from bleepstore.values import dataclass
 
 BOUNDARY = "boundary:"
-_NEWER_KEY_FIELDS = ("sealed", "expires", "policy", "configured")
+_NEWER_KEY_FIELDS = ("sealed", "expires", "policy", "configured", "name", "description")
 """They are stored only if they are set, because older releases fail on unknown fields."""
 _OLDER_ACCESS_KEY = re.compile(r"[A-Za-z0-9_+=,.@-]+")
 """Older releases cannot disable or delete other access keys."""
@@ -54,6 +54,8 @@ class KeyRecord:
     """A document that narrows the rights of the user."""
     configured: bool = False
     """It is from the setting ``users``. If it is not sealed, only the configuration has its secret key."""
+    name: str = ""
+    description: str = ""
 
     @property
     def needs_key_level(self) -> bool:
@@ -145,6 +147,18 @@ class Entity(Named):
     """Inline policies: documents by name."""
     attached: list[str] = field(default_factory=list)
     """Managed policies."""
+    disabled: bool = False
+    """A disabled user cannot sign with any key. A disabled group grants nothing, but its denies apply."""
+
+    def dump(self) -> bytes:
+        """The document."""
+        return json.dumps(self._fields(), separators=(",", ":")).encode()
+
+    def _fields(self) -> dict[str, Any]:
+        fields = asdict(self)
+        if not self.disabled:
+            del fields["disabled"]  # older releases fail on unknown fields
+        return fields
 
 
 @dataclass(slots=True, kw_only=True)
@@ -168,7 +182,7 @@ class UserRecord(Entity):
 
     def dump(self) -> bytes:
         """The document."""
-        fields = asdict(self)
+        fields = self._fields()
         if boundary := fields.pop("boundary"):
             fields["attached"].append(BOUNDARY + boundary)
         fields["keys"] = [

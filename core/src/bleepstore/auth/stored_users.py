@@ -75,7 +75,7 @@ class StoredUsers:
         record = UserRecord.load(found.body)
         key = next((key for key in record.keys if key.id == access_key and key.active), None)
         secret = key and self.secret_of(key)
-        if not (key and secret):
+        if not (key and secret) or record.disabled:
             return None
         policy = PolicyText("the policy of the access key", key.policy) if key.policy else None
         return UserKey(await self._user(record), secret, owner.seq, key.expires, policy)
@@ -116,6 +116,14 @@ class StoredUsers:
         holders: list[Entity] = [user]
         if user.groups:
             holders += await self._groups(set(user.groups))
+        texts = await self._policies_of([holder for holder in holders if not holder.disabled])
+        if disabled := [holder for holder in holders if holder.disabled]:
+            from bleepstore.auth.attached_policies import only_denies
+
+            texts += filter(None, map(only_denies, await self._policies_of(disabled)))
+        return tuple(texts)
+
+    async def _policies_of(self, holders: Sequence[Entity]) -> list[PolicyText]:
         texts = [
             PolicyText(f"policy {name} of {holder.kind} {holder.name}", document)
             for holder in holders
@@ -126,7 +134,7 @@ class StoredUsers:
 
             managed = [await attached_policy(item, self._metadata) for item in attached]
             texts += [text for text in managed if text is not None]
-        return tuple(texts)
+        return texts
 
     async def _groups(self, ids: set[str]) -> list[GroupRecord]:
         """The groups with these ids, sorted by name. Reads all groups only if one is new or renamed."""

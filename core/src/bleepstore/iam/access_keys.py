@@ -1,13 +1,19 @@
-"""Access keys. CreateAccessKey keeps AWS's limit of two, and AddAccessKey is an action of BleepStore."""
+"""Access keys. CreateAccessKey keeps AWS's limit of two.
+
+AddAccessKey and ChangeAccessKey are actions of BleepStore.
+"""
 
 from __future__ import annotations
 
 import secrets
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from urllib.parse import quote
 
 from bleepstore.auth.chosen_keys import ACCESS_KEY, check_access_key, check_secret_key
 from bleepstore.auth.iam_records import KeyRecord, UserRecord, key_document, use_document
 from bleepstore.auth.key_file import KeyFileUnusable
+from bleepstore.auth.stored_users import StoredUsers
 from bleepstore.http.dates import iso_time, parse_iso_time
 from bleepstore.iam.call import Action, Call, Result, new_id
 from bleepstore.iam.iam_errors import IamError
@@ -20,36 +26,92 @@ MAX_ADDED_KEYS = 100
 """AddAccessKey refuses a user with this many keys."""
 MAX_KEY_POLICIES = 128 * 1024
 """Maximum length of the policies of all keys of a user together, in characters."""
+MAX_LABEL = 256
+"""Maximum length of the name and of the description of a key."""
 STATUSES = {"Active": True, "Inactive": False}
 
 
 async def create_access_key(call: Call) -> Result:
     """CreateAccessKey. No later reply contains the secret key."""
-    return _add_key(call, await _user_with_room(call, MAX_ACCESS_KEYS), new_id("AKIA"))
+    return _add_key(call, await _user_with_room(call, MAX_ACCESS_KEYS), _new_key(call, new_id("AKIA")))
 
 
 async def add_access_key(call: Call) -> Result:
-    """AddAccessKey: as CreateAccessKey, with a chosen access key, secret key, expiry or policy."""
-    parameters = call.parameters
-    access_key, chosen = parameters.get("AccessKeyId"), parameters.get("SecretAccessKey")
-    secret = None if chosen is None else Secret(chosen)
+    """AddAccessKey: as CreateAccessKey, with a chosen access key, secret key, expiry, policy or name."""
+    key = _new_key(call, call.parameters.get("AccessKeyId", new_id("AKIA")))
+    with _validated():
+        check_access_key(key.id)
+    secret = _chosen_secret(call)
+    key.expires = _expiration(call)
+    key.policy = read_document(call) if "PolicyDocument" in call.parameters else ""
+    _set_labels(call, key)
+    user = await _user_with_room(call, MAX_ADDED_KEYS)
+    _check_policy_sizes([*user.keys, key])
+    is_of_account = call.x.services.accounts.credentials(key.id) is not None
+    if is_of_account or await call.body(key_document(key.id)) is not None:
+        raise IamError("EntityAlreadyExists", f"The access key {key.id} already exists.")
+    return _add_key(call, user, key, secret)
+
+
+async def change_access_key(call: Call) -> Result:
+    """ChangeAccessKey: set the values that the call has. An empty expiry or policy removes it."""
+    parameters, users = call.parameters, call.x.services.users
+    assert isinstance(users, StoredUsers)
+    user, key = await _key(call)
+    secret, limits = _chosen_secret(call), (key.expires, key.policy)
+    if "Expiration" in parameters:
+        key.expires = _expiration(call) if parameters["Expiration"] else None
+    if "PolicyDocument" in parameters:
+        key.policy = read_document(call) if parameters["PolicyDocument"] else ""
+        _check_policy_sizes(user.keys)
+    _set_labels(call, key)
+    old = users.secret_of(key)
+    is_new = secret is not None and (old is None or not old.matches(secret.reveal()))
+    if is_new or limits != (key.expires, key.policy):
+        if key.configured:
+            text = f"The access key {key.id} is from the server's configuration (users): change it there."
+            raise IamError("UnmodifiableEntity", text)
+        call.put_body(key_document(key.id), user.name.encode())  # ends its sessions
+    if is_new:
+        _set_secret(call, key, secret)
+    return {"SecretChanged": is_new}
+
+
+def _new_key(call: Call, access_key: str) -> KeyRecord:
+    return KeyRecord(id=access_key, created=call.x.now, salt="", made_from="")
+
+
+@contextmanager
+def _validated() -> Iterator[None]:
     try:
-        if access_key is not None:
-            check_access_key(access_key)
-        if secret is not None:
-            check_secret_key(secret)
+        yield
     except ValueError as error:
         raise IamError("ValidationError", f"The {error}.") from None
-    expires, policy = _expiration(call), read_document(call) if "PolicyDocument" in parameters else ""
-    user = await _user_with_room(call, MAX_ADDED_KEYS)
-    if len(policy) + sum(len(key.policy) for key in user.keys) > MAX_KEY_POLICIES:
+
+
+def _chosen_secret(call: Call) -> Secret | None:
+    """Raises IamError ValidationError."""
+    if "SecretAccessKey" not in call.parameters:
+        return None
+    secret = Secret(call.parameters["SecretAccessKey"])
+    with _validated():
+        check_secret_key(secret)
+    return secret
+
+
+def _set_labels(call: Call, key: KeyRecord) -> None:
+    """Raises IamError ValidationError."""
+    key.name = call.parameters.get("Name", key.name)
+    key.description = call.parameters.get("Description", key.description)
+    if any(len(text) > MAX_LABEL or not text.isprintable() for text in (key.name, key.description)):
+        text = f"The name and the description of a key must be one line of at most {MAX_LABEL} characters."
+        raise IamError("ValidationError", text)
+
+
+def _check_policy_sizes(keys: Sequence[KeyRecord]) -> None:
+    if sum(len(key.policy) for key in keys) > MAX_KEY_POLICIES:
         text = f"The policies of all keys of a user together may have at most {MAX_KEY_POLICIES} characters."
         raise IamError("LimitExceeded", text)
-    access_key = access_key or new_id("AKIA")
-    is_of_account = call.x.services.accounts.credentials(access_key) is not None
-    if is_of_account or await call.body(key_document(access_key)) is not None:
-        raise IamError("EntityAlreadyExists", f"The access key {access_key} already exists.")
-    return _add_key(call, user, access_key, secret, expires, policy)
 
 
 async def _user_with_room(call: Call, limit: int) -> UserRecord:
@@ -72,30 +134,27 @@ def _expiration(call: Call) -> int | None:
     return expires
 
 
-def _add_key(
-    call: Call,
-    user: UserRecord,
-    access_key: str,
-    chosen: Secret | None = None,
-    expires: int | None = None,
-    policy: str = "",
-) -> Result:
+def _add_key(call: Call, user: UserRecord, key: KeyRecord, chosen: Secret | None = None) -> Result:
     """The reply has the secret key only if the server generated it. Raises IamError InvalidInput."""
-    users = call.x.services.users
+    generated = _set_secret(call, key, chosen)
+    user.keys.append(key)
+    call.put_body(key_document(key.id), user.name.encode())
+    return {"AccessKey": {**to_reply(user, key), "SecretAccessKey": generated and generated.reveal()}}
+
+
+def _set_secret(call: Call, key: KeyRecord, chosen: Secret | None) -> Secret | None:
+    """Returns the secret key if it is generated. Raises IamError InvalidInput."""
+    users, generated = call.x.services.users, None
     assert users is not None
-    key = KeyRecord(id=access_key, created=call.x.now, salt="", made_from="", expires=expires, policy=policy)
-    generated = None
     try:
         if chosen is None:
             key.salt = secrets.token_hex(16)
-            generated, key.made_from = users.new_secret(access_key, key.salt)
+            generated, key.made_from = users.new_secret(key.id, key.salt)
         else:
-            key.sealed, key.made_from = users.seal(access_key, chosen)
+            key.salt, (key.sealed, key.made_from) = "", users.seal(key.id, chosen)
     except KeyFileUnusable as error:
         raise IamError("InvalidInput", str(error)) from error
-    user.keys.append(key)
-    call.put_body(key_document(access_key), user.name.encode())
-    return {"AccessKey": {**to_reply(user, key), "SecretAccessKey": generated and generated.reveal()}}
+    return generated
 
 
 async def list_access_keys(call: Call) -> Result:
@@ -153,12 +212,15 @@ def to_reply(user: UserRecord, key: KeyRecord) -> dict[str, str | None]:
         "Expiration": None if key.expires is None else iso_time(key.expires),
         "PolicyDocument": quote(key.policy, safe="") or None,
         "Configured": "true" if key.configured else None,
+        "Name": key.name or None,
+        "Description": key.description or None,
     }
 
 
 ACTIONS: dict[str, Action] = {
     "CreateAccessKey": create_access_key,
     "AddAccessKey": add_access_key,
+    "ChangeAccessKey": change_access_key,
     "ListAccessKeys": list_access_keys,
     "GetAccessKeyLastUsed": get_access_key_last_used,
     "UpdateAccessKey": update_access_key,

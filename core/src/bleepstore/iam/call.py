@@ -15,7 +15,7 @@ from bleepstore.exchange import Exchange, Operation
 from bleepstore.iam.configured_users import ConfiguredUser, configured_users, first_account
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.metadata.commands import PutIamDocuments
-from bleepstore.metadata.commands.store_commands import KEY_LEVEL_DOCUMENT
+from bleepstore.metadata.commands.store_commands import KEY_LEVEL_DOCUMENT, WATCH_LEVEL_DOCUMENT
 
 E = TypeVar("E", bound=Named)
 
@@ -216,6 +216,8 @@ class Call:
         changed = {entity.document(entity.name): entity.dump() for entity in self._changed}
         if any(map(record_needs_key_level, self._changed)):
             changed[KEY_LEVEL_DOCUMENT] = b""
+        if any(map(_needs_watch_level, self._changed)):
+            changed[WATCH_LEVEL_DOCUMENT] = b""
         self._changes.documents |= {**self._documents, **changed}
 
     async def commit(self) -> None:
@@ -231,6 +233,13 @@ def record_needs_key_level(entity: Named) -> bool:
     if isinstance(entity, UserRecord) and any(key.needs_key_level for key in entity.keys):
         return True
     return isinstance(entity, Entity) and any(map(needs_key_level, entity.policies.values()))
+
+
+def _needs_watch_level(entity: Named) -> bool:
+    """Whether it has a field that releases before feature level 13 cannot read."""
+    if isinstance(entity, UserRecord) and any(key.name or key.description for key in entity.keys):
+        return True
+    return isinstance(entity, Entity) and entity.disabled
 
 
 Result: TypeAlias = "Mapping[str, Any] | None"

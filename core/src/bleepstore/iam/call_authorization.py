@@ -23,13 +23,14 @@ from bleepstore.iam import (
     unsupported_actions,
 )
 from bleepstore.iam.call import Call
-from bleepstore.iam.fixed_rules import ALSO_NEEDS, fixed_refusal
+from bleepstore.iam.fixed_rules import ALSO_DENIED_BY, ALSO_NEEDS, fixed_refusal
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.iam.iam_tags import requested_tags
 
 ON_CALLER = frozenset(
     {"GetUser", "GetLoginProfile", "DeleteLoginProfile", *unsupported_actions.USER_LISTS}
     | {"CreateAccessKey", "AddAccessKey", "ListAccessKeys", "UpdateAccessKey", "DeleteAccessKey"}
+    | {"ChangeAccessKey"}
 )
 """Actions on the calling user, if the call names no user."""
 ON_POLICY = frozenset(
@@ -68,10 +69,12 @@ async def authorize(call: Call) -> None:
     if reason := fixed_refusal(identity, actions[0]):
         raise _denied(call, actions[0], resources[0], reason, shown=True)
     facts |= request_tag_facts(requested_tags(call), RESOURCE_TAG)
-    for action, resource in product(filter(None, actions), resources):
+    similar = ALSO_DENIED_BY.get(operation.name, ())
+    for action, resource in product((*filter(None, actions), *similar), resources):
         permission = replace(operation.permission, action=action)
         access = Access(identity=identity, permission=permission, exchange=call.x, facts=facts)
-        if await decide_by_policies(access, resource) is not Decision.ALLOW:
+        decision = await decide_by_policies(access, resource)
+        if decision is Decision.DENY or (decision is not Decision.ALLOW and action not in similar):
             raise _denied(call, action, resource, access.rule)
 
 

@@ -6,8 +6,21 @@ from bleepstore.access import Identity
 
 READS = ("Get", "List", "Simulate", "GenerateCredentialReport")
 """The beginnings of the names of all actions of IAM that change nothing."""
-ALSO_NEEDS = {"AddAccessKey": "iam:CreateAccessKey"}
+ALSO_NEEDS = {
+    "AddAccessKey": "iam:CreateAccessKey",
+    "ChangeAccessKey": "iam:CreateAccessKey",
+    "PurgeGroup": "iam:DeleteGroup",
+    "PurgeUser": "iam:DeleteUser",
+}
 """A second permission for actions that AWS does not have, so that a deny of AWS's action applies."""
+ALSO_DENIED_BY = {
+    "ChangeAccessKey": ("iam:AddAccessKey", "iam:UpdateAccessKey"),
+    "DisableUser": ("iam:UpdateAccessKey",),
+    "EnableUser": ("iam:UpdateAccessKey",),
+    "DisableGroup": ("iam:RemoveUserFromGroup",),
+    "EnableGroup": ("iam:AddUserToGroup",),
+}
+"""Actions with a similar effect. They need no allow, but an explicit deny of them refuses the call."""
 _LASTING_CONFIGURATIONS = {
     "s3:putanalyticsconfiguration": "analyses",
     "s3:putbucketlogging": "access logs",

@@ -57,6 +57,24 @@ async def delete_group(call: Call) -> None:
     call.delete(group)
 
 
+async def purge_group(call: Call) -> None:
+    """PurgeGroup: delete a group without users, also if it has policies."""
+    group = await call.change(GroupRecord)
+    if await _members(call, group, "", 1):
+        raise IamError("DeleteConflict", f"The group {group.name} is not empty: remove its users first.")
+    call.delete(group)
+
+
+async def disable_group(call: Call) -> None:
+    group = await call.change(GroupRecord)
+    group.disabled = True
+
+
+async def enable_group(call: Call) -> None:
+    group = await call.change(GroupRecord)
+    group.disabled = False
+
+
 async def add_user_to_group(call: Call) -> None:
     group = await call.get(GroupRecord)
     user = await call.change(UserRecord)
@@ -81,13 +99,14 @@ async def _members(call: Call, group: GroupRecord, after: str, limit: int) -> li
     return members
 
 
-def to_reply(call: Call, group: GroupRecord) -> dict[str, str]:
+def to_reply(call: Call, group: GroupRecord) -> dict[str, Any]:
     return {
         "Path": group.path,
         "GroupName": group.name,
         "GroupId": group.id,
         "Arn": group.arn(call.account.number),
         "CreateDate": iso_time(group.created),
+        "Disabled": group.disabled or None,
     }
 
 
@@ -98,6 +117,9 @@ ACTIONS: dict[str, Action] = {
     "ListGroupsForUser": list_groups_for_user,
     "UpdateGroup": update_group,
     "DeleteGroup": delete_group,
+    "PurgeGroup": purge_group,
+    "DisableGroup": disable_group,
+    "EnableGroup": enable_group,
     "AddUserToGroup": add_user_to_group,
     "RemoveUserFromGroup": remove_user_from_group,
 }

@@ -31,7 +31,10 @@ async def simulated_caller(call: Call) -> SimulatedCaller:
     """The caller that the parameters name. Raises IamError InvalidInput, NoSuchEntity, ValidationError."""
     arn, token = call.parameters.get("PolicySourceArn", ""), call.parameters.get("SessionToken", "")
     if "AccessKeyId" not in call.parameters and not token:
-        return SimulatedCaller(await _with_arn(call, arn))
+        identity = await _with_arn(call, arn)
+        if identity.user is not None and (await call.get(UserRecord, identity.user.name)).disabled:
+            return SimulatedCaller(identity, refusal=f"user {identity.user.name} is disabled")
+        return SimulatedCaller(identity)
     if arn:
         raise IamError("InvalidInput", "PolicySourceArn cannot be combined with AccessKeyId or SessionToken.")
     if len(token) > MAX_TOKEN_LENGTH:
@@ -74,6 +77,8 @@ async def _why_unusable(call: Call, access_key: str) -> str:
         hint = " A temporary key needs its session token." if access_key.startswith(PREFIX) else ""
         raise IamError("NoSuchEntity", f"The Access Key with id {access_key} cannot be found.{hint}")
     user = await call.get(UserRecord, owner.decode())
+    if user.disabled:
+        return f"user {user.name} is disabled"
     if any(key.id == access_key and key.active for key in user.keys):
         return f"auth.key_file does not have the key for the access key {access_key} of user {user.name}"
     return f"the access key {access_key} of user {user.name} is disabled"

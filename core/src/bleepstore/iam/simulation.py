@@ -28,7 +28,7 @@ from bleepstore.byte_order_marks import without_mark
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange, Load, Operation
 from bleepstore.iam.call import Action, Call, Result
-from bleepstore.iam.fixed_rules import ALSO_NEEDS, fixed_refusal
+from bleepstore.iam.fixed_rules import ALSO_DENIED_BY, ALSO_NEEDS, fixed_refusal
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.iam.simulated_callers import SimulatedCaller, simulated_caller
 from bleepstore.metadata.version_ids import NULL_VERSION
@@ -47,6 +47,7 @@ _DECISIONS = {
 }
 _BYPASS = "s3:BypassGovernanceRetention"
 _NEW_SESSIONS = ("assumerole", "getsessiontoken", "getfederationtoken")
+_ALSO_DENIED_BY = {name.lower(): actions for name, actions in ALSO_DENIED_BY.items()}
 _ALSO_NEEDS = {name.lower(): action for name, action in ALSO_NEEDS.items()}
 _WITHOUT_VERSION = {of_version: action for action, of_version in OF_VERSIONS.items()}
 
@@ -154,6 +155,9 @@ async def _as_request(
     elif service == "iam" and decision == "allowed" and name in _ALSO_NEEDS:
         second = await _policies_alone(call, identity, _ALSO_NEEDS[name], resource, facts)
         decision, rule = (decision, rule) if second[0] == "allowed" else second
+    for similar in _ALSO_DENIED_BY.get(name, ()) if service == "iam" else ():
+        second = await _policies_alone(call, identity, similar, resource, facts)
+        decision, rule = second if second[0] == "explicitDeny" else (decision, rule)
     if (reason := fixed_refusal(identity, action)) is not None and (decision == "allowed" or service != "s3"):
         return "explicitDeny", reason
     if decision == "allowed" and identity.session is not None and action.lower() == "s3:updatejobstatus":

@@ -17,7 +17,10 @@ from bleepstore.iam.call_authorization import authorize
 from bleepstore.iam.iam_errors import iam_error
 from bleepstore.iam.query_service import ACTIONS, operation_of
 
-OWN_KEY_ACTIONS = ("iam:GetUser", "iam:ListAccessKeys", "iam:*AccessKey")
+OWN_KEY_ACTIONS = (
+    *("iam:GetUser", "iam:ListAttachedUserPolicies", "iam:ListGroupsForUser", "iam:ListAccessKeys"),
+    *("iam:CreateAccessKey", "iam:AddAccessKey", "iam:ChangeAccessKey", "iam:DeleteAccessKey"),
+)
 
 
 class Transaction:

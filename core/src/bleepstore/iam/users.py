@@ -4,7 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
-from bleepstore.auth.iam_records import GroupRecord, UserRecord, all_of, attached_arn, key_document
+from bleepstore.auth.iam_records import (
+    GroupRecord,
+    UserRecord,
+    all_of,
+    attached_arn,
+    key_document,
+    use_document,
+)
 from bleepstore.http.dates import iso_time
 from bleepstore.iam.call import Action, Call, Result, new_id
 from bleepstore.iam.configured_users import configured_users
@@ -59,6 +66,28 @@ async def delete_user(call: Call) -> None:
     call.delete(user)
 
 
+async def purge_user(call: Call) -> None:
+    """PurgeUser: delete a user with its access keys, inline policies and group memberships."""
+    user = await call.change(UserRecord)
+    for key in user.keys:
+        call.put_body(key_document(key.id), None)
+        call.put_body(use_document(key.id), None)
+    call.delete(user)
+
+
+async def disable_user(call: Call) -> None:
+    """DisableUser: its keys keep their own status, and their sessions end for good."""
+    user = await call.change(UserRecord)
+    user.disabled = True
+    for key in user.keys:
+        call.put_body(key_document(key.id), user.name.encode())
+
+
+async def enable_user(call: Call) -> None:
+    user = await call.change(UserRecord)
+    user.disabled = False
+
+
 async def put_user_permissions_boundary(call: Call) -> None:
     user = await call.change(UserRecord)
     user.boundary = await _boundary(call)
@@ -109,6 +138,7 @@ def to_reply(call: Call, user: UserRecord) -> dict[str, Any]:
         "CreateDate": iso_time(user.created) if user.created else None,
         "PermissionsBoundary": boundary or None,
         "Tags": tag_list(user.tags) or None,
+        "Disabled": user.disabled or None,
     }
 
 
@@ -118,6 +148,9 @@ ACTIONS: dict[str, Action] = {
     "ListUsers": list_users,
     "UpdateUser": update_user,
     "DeleteUser": delete_user,
+    "PurgeUser": purge_user,
+    "DisableUser": disable_user,
+    "EnableUser": enable_user,
     "PutUserPermissionsBoundary": put_user_permissions_boundary,
     "DeleteUserPermissionsBoundary": delete_user_permissions_boundary,
     "TagUser": tag_user,

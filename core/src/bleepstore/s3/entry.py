@@ -127,9 +127,7 @@ class S3Entry:
         client = (scope.get("client") or ("",))[0]
         path, root = below_root(scope)
         outside_s3 = self._is_outside_s3(path, scope["headers"], client)
-        answer: Handler | None = self._answer
-        if outside_s3 and not await self._is_key_in_minio_bucket(path):
-            answer = next((api for prefix, api in self._apis.items() if path.startswith(prefix)), None)
+        answer = await self._handler_outside_s3(path, scope["headers"]) if outside_s3 else self._answer
         if answer is None:
             await self._other(scope, receive, send)
             return
@@ -152,6 +150,14 @@ class S3Entry:
             return False  # the S3 API reports the error
         self._proxies.origin(client, "", read)
         return not self._addressing.names_bucket(read.get("host", ""))
+
+    async def _handler_outside_s3(self, raw_path: bytes, headers: Headers) -> Handler | None:
+        """The handler for one of OTHER_PATHS; ``None`` if ``other`` serves it."""
+        api = next((api for prefix, api in self._apis.items() if raw_path.startswith(prefix)), None)
+        # Only admin clients sign without a region. They would take a stored object for a success.
+        if api and any(name == b"authorization" and b"//s3/aws4_" in value for name, value in headers):
+            return api
+        return self._answer if await self._is_key_in_minio_bucket(raw_path) else api
 
     async def _is_key_in_minio_bucket(self, raw_path: bytes) -> bool:
         if raw_path.startswith(OWN_PATHS):

@@ -34,7 +34,8 @@ def run(server: BlockingClient, options: Namespace) -> None:
         rights = ", ".join(user["rights"]) or "-"
         if "boundary" in user:
             rights += f" (limited by {user['boundary'].rpartition('/')[2]})"
-        rows.append((user["name"], rights, ", ".join(keys) or "-"))
+        name = f"{user['name']} (disabled)" if "disabled" in user else user["name"]
+        rows.append((name, rights, ", ".join(keys) or "-"))
     print_result(*table(rows))
 
 
@@ -43,6 +44,7 @@ def _user(server: BlockingClient, user: Element) -> dict[str, Any]:
     listed = server.iam_members("ListAccessKeys", "AccessKeyMetadata", UserName=name)
     keys = {text(key, "{*}AccessKeyId"): key for key in listed}
     optional = {
+        "disabled": bool(text(user, "{*}Disabled")),
         "boundary": text(user, "{*}PermissionsBoundary/{*}PermissionsBoundaryArn"),
         "key_limits": {access_key: limits for access_key, key in keys.items() if (limits := _limits(key))},
     }
@@ -89,7 +91,7 @@ def _rights(server: BlockingClient, user: Element) -> Iterator[str]:
     for policy in server.iam_members("ListUserPolicies", "PolicyNames", UserName=name):
         yield _inline_rights(server, name, policy.text or "")
     for group in server.iam_members("ListGroupsForUser", "Groups", UserName=name):
-        yield f"group {text(group, '{*}GroupName')}"
+        yield f"group {text(group, '{*}GroupName')}{' (disabled)' if text(group, '{*}Disabled') else ''}"
 
 
 def _inline_rights(server: BlockingClient, user: str, policy_name: str) -> str:

@@ -13,7 +13,8 @@ that earlier releases cannot read (``Policy.needs_key_level``)."""
 KEY_LEVEL_DOCUMENT = f"level/{KEY_LEVEL}"
 """A :class:`PutIamDocuments` that has this empty document needs :data:`KEY_LEVEL`."""
 WATCH_LEVEL = 13
-"""Feature level of watched buckets, and of bucket policies that name their action."""
+"""Feature level of watched buckets, of bucket policies that name their action, of disabled users and groups,
+and of access keys with a name or a description."""
 WATCH_LEVEL_DOCUMENT = f"level/{WATCH_LEVEL}"
 """A :class:`PutIamDocuments` that has this empty document needs :data:`WATCH_LEVEL`."""
 

@@ -10,7 +10,7 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Load, Operation, Reply
 from bleepstore.signed_apis import SignedApi, with_iam
 
-from bleepstore_minio_compat.admin import user_calls
+from bleepstore_minio_compat.admin import group_calls, info_call, service_account_calls, user_calls
 from bleepstore_minio_compat.admin.admin_call import AdminCall, Request
 from bleepstore_minio_compat.admin.body_encryption import KeyDerivation
 from bleepstore_minio_compat.admin.minio_errors import MinioError, with_document
@@ -18,8 +18,15 @@ from bleepstore_minio_compat.admin.other_calls import not_implemented
 from bleepstore_minio_compat.admin.policies import attachment_calls, policy_calls
 
 PREFIX = "/minio/admin/v3/"
+BUCKET_IN_THE_WAY = (
+    "The paths of the admin API are keys of the bucket named minio. Delete that bucket, or manage users with "
+    "`bleepstore user` or `aws iam`."
+)
 CALLS: tuple[AdminCall, ...] = (
     *user_calls.CALLS,
+    *group_calls.CALLS,
+    *service_account_calls.CALLS,
+    *info_call.CALLS,
     *policy_calls.CALLS,
     *attachment_calls.CALLS,
 )
@@ -55,6 +62,8 @@ class MinioAdminApi(SignedApi):
         # Programs presign URLs for keys that their users choose, and Version 2 does not sign the query.
         if x.identity.anonymous or not x.headers.get("authorization", "").startswith("AWS4-HMAC-SHA256"):
             raise MinioError("AccessDenied", "Sign the request by Signature Version 4, in its headers.")
+        if await x.services.metadata.bucket("minio") is not None:
+            raise MinioError("InvalidRequest", BUCKET_IN_THE_WAY)
         request = Request(x, self._derivation)
         result = await with_iam(x, partial(call.handler, request))
         if result is None:

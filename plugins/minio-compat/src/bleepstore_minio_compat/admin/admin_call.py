@@ -7,8 +7,8 @@ A handler has no rights of its own. It acts through ``iam``, which decides for t
             await iam.call("DeleteGroup", GroupName=request.parameter("group"))
 
 All changes of a handler are written together after it returns, and none if it raises. It is called again if
-another request has changed the same documents. Before it decrypts a body, it must have passed ``iam.call`` or
-``iam.authorize``, because deriving the key is expensive.
+another request has changed the same documents. Before it decrypts a body, IAM must have authorized
+the caller, because deriving the key is expensive.
 """
 
 from __future__ import annotations

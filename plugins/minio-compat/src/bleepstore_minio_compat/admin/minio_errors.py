@@ -22,7 +22,6 @@ class MinioError(S3Error):
         "XMinioAdminNoSuchGroup": (404, "The specified group does not exist."),
         "XMinioAdminNoSuchPolicy": (404, "The canned policy does not exist."),
         "XMinioAdminNoSuchUser": (404, "The specified user does not exist."),
-        "XMinioAdminServiceAccountNotFound": (404, "The specified service account is not found."),
         "XMinioAdminVersionMismatch": (426, "The server has version 3 of the admin API."),
         "XMinioIAMActionNotAllowed": (403, "The specified IAM action is not allowed."),
         "XMinioIAMPolicyInUse": (400, "The policy cannot be removed, as it is in use."),
@@ -62,6 +61,14 @@ def ignored(*codes: str) -> Iterator[None]:
     except S3Error as error:
         if error.code not in codes:
             raise
+
+
+def no_such_service_account(access_key: str) -> MinioError:
+    """MinIO uses this code with two statuses."""
+    text = f"The specified service account is not found: {access_key[:128]}"
+    error = MinioError("XMinioInvalidIAMCredentials", text)
+    error.status = 404
+    return error
 
 
 def with_document(error: S3Error, x: Exchange) -> S3Error:

@@ -21,23 +21,23 @@ _ACTIONS: dict[str, tuple[str, str]] = {
     # MinIO's action: (what an allow gives, what a deny covers)
     # CreateUser also replaces the secret key of any user, and so gives control of that user's keys.
     "CreateUser": (
-        f"iam:CreateUser iam:GetUser iam:ListAccessKeys {_ADD_KEY} iam:UpdateAccessKey iam:DeleteAccessKey",
+        f"iam:CreateUser iam:GetUser iam:ListAccessKeys {_ADD_KEY} iam:ChangeAccessKey iam:EnableUser",
         f"iam:CreateUser iam:UpdateUser {_ADD_KEY}",
     ),
-    "DeleteUser": ("iam:DeleteUser", "iam:DeleteUser iam:DeleteAccessKey"),
+    "DeleteUser": ("iam:DeleteUser iam:PurgeUser", "iam:DeleteUser iam:DeleteAccessKey"),
     "ListUsers": (f"iam:ListUsers {_READ_USER}", f"iam:ListUsers iam:GetCredentialReport {_DETAILS}"),
     "GetUser": (_READ_USER, f"iam:GetUser {_DETAILS}"),
-    "EnableUser": ("", "iam:UpdateAccessKey"),
-    "DisableUser": ("", "iam:UpdateAccessKey"),
+    "EnableUser": ("iam:EnableUser", "iam:UpdateAccessKey"),
+    "DisableUser": ("iam:DisableUser", "iam:UpdateAccessKey"),
     "AddUserToGroup": ("iam:AddUserToGroup iam:CreateGroup", "iam:AddUserToGroup iam:CreateGroup"),
     "RemoveUserFromGroup": (
-        "iam:RemoveUserFromGroup iam:DeleteGroup",
+        "iam:RemoveUserFromGroup iam:DeleteGroup iam:PurgeGroup",
         "iam:RemoveUserFromGroup iam:DeleteGroup",
     ),
     "GetGroup": ("iam:GetGroup iam:ListAttachedGroupPolicies", f"iam:GetGroup {_DETAILS}"),
     "ListGroups": ("iam:ListGroups", f"iam:ListGroups {_DETAILS}"),
-    "EnableGroup": ("", ""),
-    "DisableGroup": ("", ""),
+    "EnableGroup": ("iam:EnableGroup", "iam:EnableGroup"),
+    "DisableGroup": ("iam:DisableGroup", "iam:DisableGroup"),
     "CreatePolicy": (
         "iam:CreatePolicy iam:CreatePolicyVersion iam:DeletePolicyVersion iam:ListPolicyVersions",
         "iam:CreatePolicy* iam:SetDefaultPolicyVersion iam:Put*Policy",
@@ -59,7 +59,7 @@ _ACTIONS: dict[str, tuple[str, str]] = {
     "CreateServiceAccount": (_ADD_KEY, _ADD_KEY),
     "UpdateServiceAccount": ("", "iam:UpdateAccessKey"),
     "RemoveServiceAccount": ("", "iam:DeleteAccessKey"),
-    "ListServiceAccounts": ("iam:ListAccessKeys", "iam:ListAccessKeys"),
+    "ListServiceAccounts": ("iam:ListAccessKeys iam:GetAccessKeyLastUsed", "iam:ListAccessKeys"),
     "ServerInfo": ("bleepstore:GetServer bleepstore:GetStatus", "bleepstore:GetServer bleepstore:GetStatus"),
     "DataUsageInfo": (
         "bleepstore:ListBuckets",

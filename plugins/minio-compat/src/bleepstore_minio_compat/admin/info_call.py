@@ -1,0 +1,67 @@
+"""``mc admin info``, from BleepStore's admin API. Each node is a server with one drive."""
+
+from __future__ import annotations
+
+from bleepstore.admin_calls import Json
+from bleepstore.exchange import Exchange
+from bleepstore.signed_apis import Iam, admin_call
+
+from bleepstore_minio_compat.admin.admin_call import AdminCall, Request
+from bleepstore_minio_compat.admin.minio_errors import ignored
+
+
+async def server_info(request: Request, iam: Iam) -> Json:
+    x = request.x
+    server, status = await admin_call(x, "/server"), await admin_call(x, "/status")
+    network = {node["name"] or x.host: "online" if node["answers"] else "offline" for node in status["nodes"]}
+    online = sum(node["answers"] for node in status["nodes"])
+    return {
+        "mode": "online",
+        "deploymentID": server["metadata"]["store"],
+        "buckets": {"count": await _count_buckets(x)},
+        "objects": {"count": status["objects"] or 0},
+        "usage": {"size": status["bytes"] or 0},
+        "backend": {
+            "backendType": "Erasure",
+            "onlineDisks": online,
+            "offlineDisks": len(network) - online,
+            "totalSets": [1],
+            "totalDrivesPerSet": [len(network)],
+        },
+        "servers": [_server(node, node["name"] or x.host, server, network) for node in status["nodes"]],
+    }
+
+
+def _server(node: Json, name: str, server: Json, network: Json) -> Json:
+    """Version and uptime are known only for the node that answers."""
+    size, free = node["disk_bytes"] or 0, node["disk_free_bytes"] or 0
+    drive = {
+        "endpoint": name,
+        "state": "ok" if node["answers"] else "offline",
+        "totalspace": size,
+        "usedspace": max(size - free, 0),
+        "availspace": free,
+    }
+    own = {"version": f"BleepStore {server['version']}", "uptime": server["uptime_seconds"]}
+    return {
+        "state": network[name],
+        "endpoint": name,
+        "network": network,
+        "drives": [drive],
+        "poolNumber": 1,
+        "poolNumbers": [1],
+        **(own if node["name"] == server["node"] else {}),
+    }
+
+
+async def _count_buckets(x: Exchange) -> int:
+    """0 if the caller may not list the buckets of all accounts."""
+    count, after = 0, ""
+    with ignored("AccessDenied"):
+        while after is not None:
+            page = await admin_call(x, "/buckets", after=after)
+            count, after = count + len(page["buckets"]), page["after"]
+    return count
+
+
+CALLS = (AdminCall("ServerInfo", "GET", "info", server_info),)
