@@ -65,6 +65,7 @@ jobs:
 
   # https://docs.github.com/en/actions/tutorials/publish-packages/publish-docker-images
   # https://docs.docker.com/build/ci/github-actions/attestations/
+  # https://docs.docker.com/build/ci/github-actions/multi-platform/
   image:
     needs: build
     runs-on: ubuntu-latest
@@ -87,11 +88,14 @@ jobs:
           registry: ${{ steps.registry.outputs.host }}
           username: ${{ github.actor }}
           password: ${{ github.token }}
+      - uses: docker/setup-qemu-action@v4
       - uses: docker/setup-buildx-action@v4
       - id: push
         uses: docker/build-push-action@v7
         with:
           context: .
+          build-args: EXTRAS=raft,select
+          platforms: linux/amd64,linux/arm64
           push: true
           provenance: mode=max
           sbom: true

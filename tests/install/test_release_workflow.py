@@ -36,6 +36,15 @@ def test_only_a_person_publishes_and_without_stored_secrets(workflow):
     assert {workflow["jobs"][name]["environment"] for name in writing} == {"release"}
 
 
+def test_image_is_built_for_arm_with_extras_that_the_dockerfile_installs(workflow):
+    steps = {step.get("uses", "").partition("@")[0]: step for step in workflow["jobs"]["image"]["steps"]}
+    build = steps["docker/build-push-action"]["with"]
+    assert build["platforms"] == "linux/amd64,linux/arm64"
+    assert list(steps).index("docker/setup-qemu-action") < list(steps).index("docker/setup-buildx-action")
+    assert build["build-args"] == "EXTRAS=raft,select"
+    assert "\nARG EXTRAS\n" in (ROOT / "Dockerfile").read_text()
+
+
 @pytest.mark.system
 @pytest.mark.parametrize(
     ("changed", "message"),

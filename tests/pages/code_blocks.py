@@ -7,6 +7,7 @@ from pathlib import Path
 
 DOCS = Path(__file__).parents[2] / "docs"
 _BLOCK = re.compile(r"^```\w+\n# (\S+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+_CHANGE = re.compile(r"^```diff\n-(.*)\n\+(.*)\n```$", re.MULTILINE)
 _HEADING = re.compile(r"^## ", re.MULTILINE)
 
 
@@ -19,6 +20,23 @@ def files(page: str, *sections: str) -> dict[str, str]:
     chosen = [part for part in parts if not sections or part.partition("\n")[0] in sections]
     assert len(chosen) == len(sections or parts), f"{page}: sections are missing"
     return {name: text for part in (start, *chosen) for name, text in _BLOCK.findall(part)}
+
+
+def changed(text: str, page: str, *sections: str) -> str:
+    """A text after the changes that the blocks of the language ``diff`` in sections of a page show."""
+    for section in sections:
+        changes = _CHANGE.findall(section_of(page, section))
+        assert changes, f"{page}: no changes in {section}"
+        for old, new in changes:
+            assert f"\n{old}\n" in text, f"{page}: the line is missing: {old}"
+            text = text.replace(f"\n{old}\n", f"\n{new}\n")
+    return text
+
+
+def section_of(page: str, heading: str) -> str:
+    """The text below a heading of the second level."""
+    (text,) = (part for part in _HEADING.split((DOCS / page).read_text()) if part.startswith(f"{heading}\n"))
+    return text
 
 
 def write(folder: Path, page: str, *sections: str) -> None:

@@ -1,17 +1,11 @@
-"""What ``docs/from-minio-compose.md`` promises, by the variables that stand there and the image's command.
+"""The file "After" of ``docs/from-minio-compose.md``, with the image's entry point and default command.
 
-Here the service runs as a process, with a folder for its volume. `make test-containers` runs the page
-as it is.
+``tests/from_minio/test_image_compose.py`` has the other sections. `make test-containers` runs the page as it
+is.
 """
 
-import json
-import os
 import re
-import subprocess
-import sys
-import time
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import boto3
@@ -20,56 +14,28 @@ import pytest
 import yaml
 from botocore.config import Config
 from code_blocks import files
+from image_process import Container, instruction, stop
 
+pytestmark = pytest.mark.system
 PAGE = "from-minio-compose.md"
 SHOP = "https://shop.example"
-PATIENCE = 120.0
-"""Seconds that the service may take until it is healthy."""
 
 
 def compose(section: str) -> Any:
     return yaml.safe_load(files(PAGE, section)["compose.yaml"])
 
 
-def image_command(instruction: str) -> list[str]:
-    """What a container of the image runs."""
-    dockerfile = Path(__file__).parents[2] / "Dockerfile"
-    found = re.search(rf"^{instruction} (.+)$", dockerfile.read_text(), re.MULTILINE)
-    assert found
-    return list(json.loads(found[1]))
-
-
-def installed(command: list[str]) -> list[str]:
-    """A command of the image, as this environment has it."""
-    return [str(Path(sys.executable).with_name(command[0])), *command[1:]]
-
-
 @pytest.fixture(scope="module")
 def endpoint(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     """The address of the service, which is healthy."""
-    folder, service = tmp_path_factory.mktemp("compose"), compose("After")["services"]["minio"]
-    (volume,) = service["volumes"]
-    mounted = volume.partition(":")[2]
-    command = [str(folder / "data") if word == mounted else word for word in image_command("CMD")]
-    environ = {"PATH": os.environ["PATH"], **service["environment"]}
-    with (folder / "out").open("w") as out:
-        process = subprocess.Popen(
-            installed([*command, "--port", "0"]), cwd=folder, env=environ, stdout=out, stderr=out
-        )
-    try:
-        end = time.monotonic() + PATIENCE
-        while not (found := re.search(r"endpoint +http://\S+:(\d+)\n", (folder / "out").read_text())):
-            assert process.poll() is None, (folder / "out").read_text()
-            assert time.monotonic() < end
-            time.sleep(0.01)
-        environ["BLEEPSTORE_SERVER_PORT"] = found[1]
-        subprocess.run(
-            installed(image_command("HEALTHCHECK --interval=5s CMD")), cwd=folder, env=environ, check=True
-        )
-        yield f"http://127.0.0.1:{found[1]}"
-    finally:
-        process.terminate()
-        process.wait()
+    service = compose("After")["services"]["minio"]
+    assert service["volumes"] == ["bleepstore:/data"]
+    container = Container(tmp_path_factory.mktemp("compose"), service["environment"])
+    with container.serving() as process:
+        port = container.url.rpartition(":")[2]
+        assert container.execute(*instruction("HEALTHCHECK"), BLEEPSTORE_SERVER_PORT=port).returncode == 0
+        yield container.url
+        assert stop(process) == 0
 
 
 @pytest.fixture(scope="module")
