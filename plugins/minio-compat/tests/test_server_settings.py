@@ -178,7 +178,9 @@ def test_unreadable_certificates_of_root_are_refused(monkeypatch: pytest.MonkeyP
 
 def test_folders_of_an_interrupted_first_start_still_become_buckets() -> None:
     Path("data/objects").mkdir(parents=True)
+    Path("data/removed").mkdir()
     BucketFolders(Path("data")).starting()
+    Path("data/removed").rmdir()
     write("data/metadata.db")
     write("data/objects/store-id")
     second = BucketFolders(Path("data"))

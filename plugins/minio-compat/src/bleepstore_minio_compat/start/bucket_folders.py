@@ -37,7 +37,8 @@ class BucketFolders:
         self._with_files: list[str] = []
         names: set[str] = set()
         with contextlib.suppress(OSError, ValueError):
-            names.update(filter(is_bucket_name, self._pending.read_text().split()))
+            pending = filter(is_bucket_name, self._pending.read_text().split())
+            names.update(name for name in pending if (directory / name).is_dir())
         if not os.path.lexists(directory / DATABASE):
             with contextlib.suppress(OSError):  # the core reports a directory that it cannot use
                 names.update(path.name for path in sorted(directory.iterdir()) if self._is_bucket(path))
