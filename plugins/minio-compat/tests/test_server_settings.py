@@ -24,6 +24,7 @@ def _isolated(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "environ", {"HOME": str(tmp_path)})
     monkeypatch.setattr(variables, "SECRETS", tmp_path / "secrets")
     monkeypatch.setattr(certificates, "MOUNTS", tmp_path / "mounts")
+    monkeypatch.setattr(certificates, "OF_ROOT", tmp_path / "root/.minio/certs")
     write("secrets/user", "filed\n")
     write("secrets/password", " filed-secret \r\n\n")
 
@@ -169,8 +170,14 @@ def test_certificate_is_found_and_needs_its_key(arguments: str, folder: str) -> 
     assert certificate.absolute() == Path(folder, "public.crt").absolute()
 
 
-def test_unreadable_certificates_of_root_are_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(certificates, "OF_ROOT", Path.cwd() / "root/.minio/certs")
+def test_other_user_finds_the_certificate_of_root(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(os, "getuid", lambda: 10001)
+    write("root/.minio/certs/public.crt")
+    write("root/.minio/certs/private.key")
+    assert settings_of(**ROOT).server.tls.key == Path.cwd() / "root/.minio/certs/private.key"
+
+
+def test_unreadable_certificates_of_root_are_refused() -> None:
     write("mounts", f"/dev/sda {certificates.OF_ROOT} ext4 rw 0 0\n")
     with pytest.raises(CommandFailed, match="add --certs-dir /certs"):
         settings_of(**ROOT)

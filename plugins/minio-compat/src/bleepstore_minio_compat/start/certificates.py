@@ -37,9 +37,9 @@ def certificate_in(directory: Path) -> dict[str, str]:
 
 
 def default_certificate(environ: Mapping[str, str]) -> dict[str, str]:
-    """As :func:`certificate_in`, for the default directories."""
+    """As :func:`certificate_in`, for the user's directory, and then for that of MinIO's image."""
     own = [Path(environ["HOME"], ".minio/certs")] if environ.get("HOME") else []
-    for directory in (*own, *([OF_ROOT] if _is_mounted(OF_ROOT) else [])):
+    for directory in (*own, *([OF_ROOT] if os.getuid() else [])):
         if os.path.lexists(directory) and (settings := certificate_in(directory)):
             return settings
     return {}
@@ -47,7 +47,7 @@ def default_certificate(environ: Mapping[str, str]) -> dict[str, str]:
 
 def check_readable_mount() -> None:
     """Raise ConfigError if a container has certificates for root, which this user cannot read."""
-    if _is_mounted(OF_ROOT) and not os.access(OF_ROOT.parent.parent, os.X_OK):
+    if _is_mounted(OF_ROOT) and not os.access(OF_ROOT.parent, os.X_OK):
         raise ConfigError(
             f"{OF_ROOT}: Permission denied: mount the certificates at /certs, and add --certs-dir /certs"
         )
