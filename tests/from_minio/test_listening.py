@@ -13,7 +13,7 @@ from event_stream_client import EventStream, stored, watch_rows
 from iam_policies import allow, deny, policy
 from mc_program import Mc
 from minio import Minio, S3Error
-from query_calls import KeyPair, connect, request_session
+from query_calls import KeyPair, connect, outcome, request_session
 from server_process import FIRST, PATIENCE, SECOND
 from warm_server import WarmServer
 
@@ -118,9 +118,27 @@ def test_invalid_query_is_refused(server, bucket, query):
         assert (stream.status, b"<Code>InvalidArgument<" in stream.reply.read()) == (400, True)
 
 
-def test_listening_to_all_buckets_gets_501(server):
-    with EventStream(server.url, "") as stream:
-        assert (stream.status, b"Name a bucket" in stream.reply.read()) == (501, True)
+def test_listener_of_all_buckets_gets_those_to_which_its_right_applies(server, s3, iam):
+    with EventStream(server.url, "", SECOND) as stream:
+        assert stream.status == 403
+    with EventStream(server.url, "", new_user(iam, allow("s3:*", "shown", "shown/*"))) as stream:
+        assert stream.status == 403
+    others = {"Effect": "Allow", "Action": "s3:ListenNotification", "NotResource": "arn:aws:s3:::excepted"}
+    user = new_user(iam, others, deny(LISTEN, "denied"))
+    events = ["s3:ObjectCreated:*", "s3:BucketCreated:*", "s3:BucketRemoved:*"]
+    with EventStream(server.url, "", user, events=events) as stream:
+        for name in ("excepted", "denied", "shown"):
+            s3.create_bucket(Bucket=name)
+            s3.put_object(Bucket=name, Key="a")
+        records = stream.records(2)
+        s3.delete_object(Bucket="shown", Key="a")
+        s3.delete_bucket(Bucket="shown")
+        records += stream.records(1)
+    assert [(record["eventName"], record["s3"]["bucket"]["name"]) for record in records] == [
+        ("s3:BucketCreated:*", "shown"),
+        ("s3:ObjectCreated:Put", "shown"),
+        ("s3:BucketRemoved:*", "shown"),
+    ]
 
 
 def test_all_listeners_get_all_writes_in_order_and_leave_nothing(server, s3, bucket):
@@ -260,3 +278,22 @@ def test_mc_watches_and_mirrors(server, s3, bucket, tmp_path):
         until(lambda: not (mirror / "earlier").exists(), "the deletion")
         until(lambda: "s3:ObjectRemoved:Delete" in output.read_text(), "the line of mc watch")
     assert f"{bucket}/a b/ü" in output.read_text()
+
+
+@pytest.mark.system
+def test_mc_mirrors_all_buckets_to_another_server(tmp_path):
+    with ExitStack() as stack:
+        source, target = WarmServer(tmp_path / "source"), WarmServer(tmp_path / "target")
+        for server in (source, target):
+            stack.callback(server.kill)
+            server.start()
+        mc = Mc(tmp_path / "mc", source.url)
+        mc("alias", "set", "other", target.url, FIRST.access_key, FIRST.secret_key, "--api", "s3v4")
+        command = [mc.path, "mirror", "--watch", "s3", "other"]
+        stack.callback(stack.enter_context(subprocess.Popen(command, env=mc.environ)).kill)
+        until(lambda: watch_rows(source), "the listener")
+        s3, copy = connect(source.url, "s3", FIRST), connect(target.url, "s3", FIRST)
+        s3.create_bucket(Bucket="later")
+        until(lambda: not outcome(copy.head_bucket, Bucket="later"), "the bucket")
+        s3.put_object(Bucket="later", Key="a", Body=b"x")
+        until(lambda: not outcome(copy.head_object, Bucket="later", Key="a"), "the copy")

@@ -47,7 +47,7 @@ def flood(s3, count):
 def test_stop_waits_neither_for_idle_nor_for_blocked_listeners(tmp_path, http):
     prelude = FEED + "bucket_listener.READ_TIMEOUT = 3600"
     with serving(tmp_path, prelude, settings={"server": {"shutdown_grace": 600, **http}}) as (server, s3):
-        with EventStream(server.url, "bucket"):
+        with EventStream(server.url, "bucket", ping=1):
             assert watch_rows(server) == 1
         until(lambda: watch_rows(server) == 0, "the end of the watch of a client that has left")
         with EventStream(server.url, "bucket"), EventStream(server.url, "bucket") as idle:

@@ -26,7 +26,7 @@ Format: TypeAlias = Literal["aws", "minio"]
 
 TEST_EVENT = "s3:TestEvent"
 """The name of the event that tests a target."""
-_WITHOUT_DATA = ("s3:ObjectRemoved:", "s3:LifecycleExpiration:")
+_WITHOUT_DATA = ("s3:ObjectRemoved:", "s3:LifecycleExpiration:", "s3:Bucket")
 """Events of these families contain neither size nor ETag."""
 
 

@@ -18,13 +18,13 @@ class Watch(Protocol):
     """The later events of a bucket, in order and without gaps, from all workers and nodes."""
 
     bucket: BucketRecord
-    """The bucket, as of the last :meth:`read`."""
+    """The bucket of the events that the last :meth:`read` returned."""
 
     async def read(self, seconds: float) -> Sequence[Event] | None:
-        """The next events; empty if none happened within ``seconds``. ``None``: end the reply.
+        """The next events, all of one bucket; empty if none happened in time. ``None``: end the reply.
 
-        The request is authorized again before each result. An event has ``headers`` only if the caller may
-        read the object, and names its writer only if the caller may configure notifications.
+        The request is authorized again after the events happened. An event has ``headers`` only if the
+        caller may read the object, and names its writer only if the caller may configure notifications.
 
         The watch ends if the caller has lost the right, the bucket was deleted, the client is gone or too
         slow, events were lost, or the server stops.
@@ -38,6 +38,9 @@ async def watch_bucket(
     x: Exchange, *, prefix: str = "", wants: Callable[[Event], bool] | None = None
 ) -> Watch:
     """Begin to watch ``x.bucket``. The ``prefix`` of keys and ``wants`` select events.
+
+    If the operation loads no bucket, all buckets are watched, which only the first account and its users may
+    do. Then ``s3:BucketCreated:*`` and ``s3:BucketRemoved:*`` are events too, with an empty key.
 
     Raises S3Error AccessDenied if a policy denies the listing of ``prefix``, NotImplemented if the engine or
     a node of the cluster cannot do it, and SlowDown for too many listeners. Raises errors of the engine.

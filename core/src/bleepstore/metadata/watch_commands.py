@@ -20,6 +20,10 @@ from bleepstore.values import dataclass
 
 WATCHED = "watched"
 """Name of an empty bucket document that exists while the bucket has a watch."""
+ALL_BUCKETS = 0
+"""In place of a bucket's id: the events of all buckets, with numbers of their own. It has no document."""
+BUCKET_CREATED, BUCKET_REMOVED = "s3:BucketCreated:*", "s3:BucketRemoved:*"
+"""Names of the events without a key that are stored only for :data:`ALL_BUCKETS`."""
 MAX_WATCHED_EVENTS = 50_000
 """Maximum number of stored events of a bucket. ``apply`` deletes older ones, also if they are unread."""
 

@@ -11,10 +11,8 @@ from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.watch_tables import LAST_NUMBER
 
 _EVENTS = """
-    SELECT e.number, e.seq, e.name, b.name, e.key, e.size, e.etag, e.at, e.version, e.origin,
-        e.storage_class, e.replication
-    FROM watched_events e JOIN buckets b ON b.id = e.bucket_id
-    WHERE e.bucket_id = ? AND e.number > ? ORDER BY e.number LIMIT ?"""
+    SELECT number, seq, name, bucket, key, size, etag, at, version, origin, storage_class, replication
+    FROM watched_events WHERE bucket_id = ? AND number > ? ORDER BY number LIMIT ?"""
 
 
 class SqliteWatchReads(WatchReads):

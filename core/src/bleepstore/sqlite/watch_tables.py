@@ -12,6 +12,7 @@ CREATE TABLE IF NOT EXISTS watched_events (
     number         INTEGER NOT NULL,
     seq            INTEGER NOT NULL,
     name           TEXT NOT NULL,
+    bucket         TEXT NOT NULL,
     key            BLOB NOT NULL,
     size           INTEGER NOT NULL,
     etag           TEXT NOT NULL,

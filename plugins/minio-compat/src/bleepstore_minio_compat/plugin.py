@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from bleepstore.access import AclRight, Permission, Scope
-from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Handler, Load, Operation, Reply, Services
 from bleepstore.plugin import ApiSpec, CommandSpec, ListingSpec, ObjectDetails, hookimpl
 
@@ -28,11 +27,6 @@ async def _listen(x: Exchange) -> Reply:
     return await listen(x)
 
 
-async def _listen_to_all_buckets(x: Exchange) -> Reply:
-    message = "Listening for the events of all buckets is not implemented. Name a bucket: ALIAS/BUCKET."
-    raise S3Error("NotImplemented", message)
-
-
 _LISTENING = (
     Operation(
         name="ListenBucketNotification",
@@ -49,7 +43,7 @@ _LISTENING = (
         query=("events",),
         permission=Permission(action="s3:ListenNotification", right=AclRight.SIGNED, on=Scope.SERVICE),
         loads=Load.NOTHING,
-        handler=_listen_to_all_buckets,
+        handler=_listen,
     ),
 )
 

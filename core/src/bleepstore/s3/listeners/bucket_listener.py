@@ -4,23 +4,25 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections import deque
 from collections.abc import Callable, Sequence
 from copy import copy
 from time import monotonic
 
+from bleepstore.auth.refusal_reasons import access_denied
 from bleepstore.errors import S3Error
 from bleepstore.events import Event
 from bleepstore.exchange import Exchange
 from bleepstore.http.cycle import RequestCycle
 from bleepstore.http.request_body import RequestBody
 from bleepstore.metadata import BucketRecord, MetadataBusy
-from bleepstore.metadata.watch_commands import WatchReads
+from bleepstore.metadata.watch_commands import ALL_BUCKETS, WatchReads
 from bleepstore.s3.authorization import authorize_again, denied
 from bleepstore.s3.error_replies import FAULTS
 from bleepstore.s3.listeners.event_feed import EventFeed
 from bleepstore.s3.listeners.listener_limit import ListenerLimit
-from bleepstore.s3.listeners.visible_events import is_hidden, may_know_writers, visible_event
-from bleepstore.turns import in_turns, is_set_within, next_turn
+from bleepstore.s3.listeners.visible_events import WatchedEvent, is_hidden, visible_events
+from bleepstore.turns import is_set_within, next_turn
 
 READ_TIMEOUT = 30.0
 """Seconds after which a client that does not read its reply is dropped."""
@@ -44,6 +46,8 @@ class _Listeners:
 class BucketListener:
     """A :class:`bleepstore.watching.Watch` for its operation, and a ``Listener`` for the feed."""
 
+    bucket: BucketRecord
+
     def __init__(self, x: Exchange, prefix: str, wants: Callable[[Event], bool] | None) -> None:
         self._x = copy(x)  # its time and identity change
         self._prefix = prefix
@@ -56,8 +60,9 @@ class BucketListener:
         self._sender: asyncio.Task[object] | None = None
         """The task that sends the reply through another ASGI server."""
         self._disconnect: asyncio.Task[None] | None = None
-        self.bucket: BucketRecord = x.loaded_bucket
-        """The watched bucket, as of the last authorization."""
+        self._batch = deque[WatchedEvent]()
+        """Authorized events that :meth:`read` has not returned yet."""
+        self._bucket_id = ALL_BUCKETS if x.bucket is None else x.bucket.id
         self.cursor = 0
 
     async def start(self) -> None:
@@ -66,11 +71,11 @@ class BucketListener:
         reads = metadata.watch_reads
         if reads is None:
             raise S3Error("NotImplemented", "The metadata engine of this server cannot store watched events.")
-        if await is_hidden(x, self._prefix):
-            raise denied(x)
+        await self._check_scope()
         self._listeners.limit.add(self, x.identity)
         try:
             await self._join(reads)
+            self._sending_since = monotonic()
         except BaseException as error:
             self.end()
             is_unagreed = metadata.replicated and not metadata.is_cut_off
@@ -79,7 +84,7 @@ class BucketListener:
             raise
 
     async def _join(self, reads: WatchReads) -> None:
-        feeds, bucket = self._listeners.feeds, self.bucket.id
+        feeds, bucket = self._listeners.feeds, self._bucket_id
         for ended in [key for key, feed in feeds.items() if feed.has_ended]:
             del feeds[ended]
         while self._feed is None:
@@ -92,12 +97,11 @@ class BucketListener:
             self._feed.leave(self)
 
     async def read(self, seconds: float) -> Sequence[Event] | None:
-        self._sending_since, deadline = None, monotonic() + seconds
+        self._sending_since, deadline, batch = None, monotonic() + seconds, self._batch
         self._notice_disconnect()
-        events: Sequence[Event] = ()
         try:
-            while not (events or self._has_ended) and (left := deadline - monotonic()) > 0:
-                events = await self._next_batch(min(left, CHECK_INTERVAL))
+            while not (batch or self._has_ended) and (left := deadline - monotonic()) > 0:
+                batch += await self._next_batch(min(left, CHECK_INTERVAL))
         except S3Error as error:
             self.end(f"its request is now refused with {error.code}")
         except FAULTS as fault:
@@ -105,9 +109,13 @@ class BucketListener:
         if self._has_ended:
             return None
         self._sending_since = monotonic()
+        events: list[Event] = []
+        while batch and not (events and batch[0][0] is not self.bucket):
+            self.bucket, event = batch.popleft()
+            events.append(event)
         return events
 
-    async def _next_batch(self, seconds: float) -> Sequence[Event]:
+    async def _next_batch(self, seconds: float) -> Sequence[WatchedEvent]:
         feed, x = self._feed, self._x
         assert feed is not None, "call start first"
         if self.cursor >= feed.last:
@@ -120,12 +128,8 @@ class BucketListener:
             self.end("events were deleted before it read them")
             return ()
         self.cursor += len(events)
-        with_writer, visible = bool(events) and await may_know_writers(x), []
-        async for event in in_turns(events):
-            is_wanted = event.key.startswith(self._prefix) and (self._wants is None or self._wants(event))
-            if is_wanted and (shown := await visible_event(x, event, with_writer=with_writer)):
-                visible.append(shown)
-        return visible
+        in_prefix = [event for event in events if event.key.startswith(self._prefix)]
+        return await visible_events(x, list(filter(self._wants, in_prefix)))
 
     async def _authorize(self) -> None:
         """Raises S3Error."""
@@ -134,11 +138,18 @@ class BucketListener:
             raise S3Error("ServiceUnavailable")
         x.now = x.services.clock()
         await authorize_again(x)
-        if x.loaded_bucket.id != self.bucket.id:
+        await self._check_scope()
+
+    async def _check_scope(self) -> None:
+        """Raises S3Error."""
+        x, account = self._x, self._x.identity.account
+        if x.bucket is None:
+            if account is None or not account.is_administrator:  # the writes of all accounts pay for it
+                raise access_denied("only the first account and its users can listen to all buckets")
+        elif x.bucket.id != self._bucket_id:
             raise S3Error("NoSuchBucket")
-        if await is_hidden(x, self._prefix):
+        elif await is_hidden(x, self._prefix):
             raise denied(x)
-        self.bucket = x.loaded_bucket
 
     async def aclose(self) -> None:
         """End the watch. Idempotent."""
@@ -173,7 +184,8 @@ class BucketListener:
             return
         self._has_ended, x = True, self._x
         if cause:
-            log.info("dropped a listener of bucket %s, request %s: %s", self.bucket.name, x.request_id, cause)
+            place = f"bucket {x.bucket_name}" if x.bucket_name else "all buckets"
+            log.info("dropped a listener of %s, request %s: %s", place, x.request_id, cause)
         self._listeners.limit.remove(self)
         if self._feed is not None:
             self._feed.leave(self)

@@ -6,23 +6,32 @@ before this right existed include it through ``s3:*`` and ``s3:List*``, so their
 - An explicit deny of ``s3:ListBucket`` for a key hides its events.
 - The headers of an object need the right to read it.
 - Access key and address of the writer need the right to configure notifications, which contain them.
+- A listener of all buckets gets the events of those to which its right applies.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from copy import copy
 from dataclasses import replace
+from typing import TypeAlias
 
 from bleepstore.access import AclRight, Decision, Permission, Scope
+from bleepstore.auth.actions import LISTEN
 from bleepstore.auth.decision import decide, refusal
 from bleepstore.events import Event, Origin
 from bleepstore.exchange import Access, Exchange
+from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.encryption import SSE_C
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
 from bleepstore.s3.authorization import MAY_LIST, may
+from bleepstore.turns import in_turns
+
+WatchedEvent: TypeAlias = tuple[BucketRecord, Event]
 
 _READ = Permission(action="s3:GetObject", right=AclRight.READ, on=Scope.OBJECT)
 _NOTIFY = Permission(action="s3:PutBucketNotification", right=AclRight.OWNER, on=Scope.BUCKET)
-_REMOVALS = ("s3:ObjectRemoved:", "s3:LifecycleExpiration:")
+_WITHOUT_OBJECT = ("s3:ObjectRemoved:", "s3:LifecycleExpiration:", "s3:Bucket")
 
 
 async def is_hidden(x: Exchange, prefix: str) -> bool:
@@ -35,20 +44,55 @@ async def is_hidden(x: Exchange, prefix: str) -> bool:
     return True
 
 
-async def may_know_writers(x: Exchange) -> bool:
-    access = Access(identity=x.identity, permission=_NOTIFY, bucket=x.bucket, exchange=x)
-    return await decide(access) is Decision.ALLOW
+async def visible_events(x: Exchange, events: Sequence[Event]) -> Sequence[WatchedEvent]:
+    """The events as the caller of ``x`` may see them. Without ``x.bucket``, they are of any bucket."""
+    visible, of_bucket, with_writer = [], copy(x), False
+    is_allowed: bool | None = None
+    async for event in in_turns(events):
+        bucket = x.bucket or await _bucket_of(x, event)
+        if bucket is None:
+            continue
+        if is_allowed is None or bucket is not of_bucket.bucket:
+            of_bucket.bucket, of_bucket.bucket_name = bucket, bucket.name
+            is_allowed = x.bucket is not None or await _applies_to_bucket(of_bucket)
+            with_writer = await _decide(of_bucket, _NOTIFY) is Decision.ALLOW
+        if is_allowed and not (event.key and await is_hidden(of_bucket, event.key)):
+            visible.append((bucket, await _reduced(of_bucket, event, with_writer=with_writer)))
+    return visible
 
 
-async def visible_event(x: Exchange, event: Event, *, with_writer: bool) -> Event | None:
-    """The event as the caller of ``x`` may see it. ``None`` if it is hidden."""
-    if await is_hidden(x, event.key):
+async def _bucket_of(x: Exchange, event: Event) -> BucketRecord | None:
+    """``None`` for an object of a deleted bucket, whose policy is not known any more."""
+    bucket = await x.services.metadata.bucket(event.bucket)
+    if bucket is not None and bucket.id <= event.seq:  # the id is the seq of its creation
+        return bucket
+    if event.key:
         return None
+    owner = x.services.accounts.first.id
+    return BucketRecord(
+        id=0, name=event.bucket, owner=owner, region="", created=event.at, acl=None, documents=frozenset()
+    )
+
+
+async def _applies_to_bucket(x: Exchange) -> bool:
+    """Whether the right to listen to all buckets includes ``x.bucket``."""
+    decisions = [
+        await _decide(x, Permission(action=action, right=AclRight.OWNER, on=Scope.BUCKET))
+        for action in (x.operation.permission.action, LISTEN)
+    ]
+    return Decision.ALLOW in decisions and Decision.DENY not in decisions
+
+
+async def _decide(x: Exchange, permission: Permission) -> Decision:
+    return await decide(Access(identity=x.identity, permission=permission, bucket=x.bucket, exchange=x))
+
+
+async def _reduced(x: Exchange, event: Event, *, with_writer: bool) -> Event:
     origin = event.origin
     if origin is not None and not with_writer:
         request_id, agent = origin.request_id, origin.user_agent
         origin = Origin(requester="", address="", request_id=request_id, access_key="", user_agent=agent)
-    headers = None if event.name.startswith(_REMOVALS) else await _readable_headers(x, event)
+    headers = None if event.name.startswith(_WITHOUT_OBJECT) else await _readable_headers(x, event)
     return replace(event, origin=origin, headers=headers)
 
 

@@ -7,6 +7,7 @@ from bleepstore.metadata import BucketRecord, Reason, Refused
 from bleepstore.metadata import commands as c
 from bleepstore.metadata.replication import REPLICATION
 from bleepstore.metadata.version_ids import VERSIONING
+from bleepstore.metadata.watch_commands import BUCKET_CREATED, BUCKET_REMOVED
 from bleepstore.sqlite.apply import replication_progress, upload_parts, version_locks
 from bleepstore.sqlite.apply.transaction import Facts, Transaction
 from bleepstore.sqlite.rows import BUCKET_COLUMNS, bucket_record
@@ -31,6 +32,7 @@ def create_bucket(transaction: Transaction, command: c.CreateBucket) -> BucketRe
         "INSERT INTO bucket_documents (bucket_id, name, body) VALUES (?, ?, ?)",
         [(bucket, name, body) for name, body in command.documents.items()],
     )
+    transaction.bucket_event(BUCKET_CREATED, command.name, command.at)
     return bucket_record(
         db.execute(f"SELECT {BUCKET_COLUMNS} FROM buckets b WHERE id = ?", (bucket,)).fetchone()
     )
@@ -49,6 +51,7 @@ def delete_bucket(transaction: Transaction, command: c.DeleteBucket) -> None:
     upload_parts.drop_bucket(db, seq, bucket, facts.name)
     if facts.followed:
         _keep_rules(transaction, bucket, facts.name)
+    transaction.bucket_event(BUCKET_REMOVED, facts.name, command.at)
     if facts.watched:
         db.execute("DELETE FROM watches WHERE bucket_id = ?", (bucket,))
         db.execute("DELETE FROM watched_events WHERE bucket_id = ?", (bucket,))

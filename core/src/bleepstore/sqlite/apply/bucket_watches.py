@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bleepstore.metadata.commands import EVENT_LEVEL
-from bleepstore.metadata.watch_commands import WATCHED, ExpireWatches, WatchBucket
+from bleepstore.metadata.watch_commands import ALL_BUCKETS, WATCHED, ExpireWatches, WatchBucket
 from bleepstore.sqlite.apply.transaction import Transaction
 from bleepstore.sqlite.watch_tables import LAST_NUMBER
 
@@ -13,7 +13,8 @@ _WATCH = "watches WHERE bucket_id = ? AND watcher = ?"
 def watch_bucket(transaction: Transaction, command: WatchBucket) -> int | None:
     """Raises Refused NO_SUCH_BUCKET."""
     db, bucket = transaction.connection, command.bucket
-    facts, watch = transaction.facts(bucket), (bucket, command.watcher)
+    needs_document = bucket != ALL_BUCKETS and not transaction.facts(bucket).watched
+    watch = bucket, command.watcher
     if command.cursor is not None and not db.execute(f"SELECT 1 FROM {_WATCH}", watch).fetchone():
         return None
     transaction.next()
@@ -27,7 +28,7 @@ def watch_bucket(transaction: Transaction, command: WatchBucket) -> int | None:
             "DO UPDATE SET until = excluded.until, cursor = max(cursor, excluded.cursor)",
             (*watch, command.until, last if command.cursor is None else min(command.cursor, last)),
         )
-        if not facts.watched:
+        if needs_document:
             transaction.put_document(bucket, WATCHED, b"")
         if transaction.level < EVENT_LEVEL:  # below it, changes of tags are not events
             transaction.set_level(EVENT_LEVEL)
@@ -48,6 +49,7 @@ def expire_watches(transaction: Transaction, command: ExpireWatches) -> None:
 def _trim(transaction: Transaction, bucket: int) -> None:
     """Delete the events that all watchers have read. An older release may have deleted the bucket."""
     db = transaction.connection
+    transaction.load_watches()
     (cursor,) = db.execute("SELECT min(cursor) FROM watches WHERE bucket_id = ?", (bucket,)).fetchone()
     if cursor is not None:
         db.execute("DELETE FROM watched_events WHERE bucket_id = ? AND number <= ?", (bucket, cursor))

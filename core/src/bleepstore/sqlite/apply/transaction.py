@@ -12,7 +12,7 @@ from bleepstore.metadata import Reason, Refused
 from bleepstore.metadata.object_annotations import ANNOTATED
 from bleepstore.metadata.replication import REPLICATION, TRACKED
 from bleepstore.metadata.replication_rules import Rules, read_rules
-from bleepstore.metadata.watch_commands import MAX_WATCHED_EVENTS, WATCHED
+from bleepstore.metadata.watch_commands import ALL_BUCKETS, MAX_WATCHED_EVENTS, WATCHED
 from bleepstore.sqlite.apply.event_headers import event_headers
 from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow
 from bleepstore.sqlite.apply.usage_counters import UsageCounters
@@ -73,6 +73,8 @@ class Transaction:
         """Whether any sink exists, so that events of buckets with a document ``notification`` are stored."""
         self.wants_all = False
         """Whether a sink wants the events of all buckets."""
+        self.watches_all = False
+        """Whether clients listen for the events of all buckets."""
         self.usage = UsageCounters(connection)
         self._facts: dict[int, Facts] = {}
         """Facts about buckets by id. Cached, because every command needs them."""
@@ -89,6 +91,12 @@ class Transaction:
         ).fetchone()
         self.usage.load(gains, self.level)
         self.load_sinks()
+        self.load_watches()
+
+    def load_watches(self) -> None:
+        """Read whether all buckets are watched."""
+        query = "SELECT 1 FROM watches WHERE bucket_id = ? LIMIT 1"
+        self.watches_all = self.connection.execute(query, (ALL_BUCKETS,)).fetchone() is not None
 
     def load_sinks(self) -> None:
         """Read which events must be stored."""
@@ -199,13 +207,15 @@ class Transaction:
         same command get numbers of their own.
         """
         bucket = self.facts(write.bucket)
-        if not (bucket.watched or self.has_sinks):
+        if not (bucket.watched or self.has_sinks or self.watches_all):
             return
         request = getattr(write, "origin", None)
         failure = None if replication is None else replication.dump()
+        values = (name, bucket.name, write.key.encode(), size, etag, write.at, version)
+        if self.watches_all:
+            self._watched_event(ALL_BUCKETS, (*values, request, storage_class, failure))
         if bucket.watched:
-            values = name, write.key.encode(), size, etag, write.at, version, request, storage_class, failure
-            self._watched_event(write.bucket, values)
+            self._watched_event(write.bucket, (*values, request, storage_class, failure))
             request = request if bucket.followed else None  # it was recorded only for the watchers
         if not (self.wants_all or (self.has_sinks and bucket.followed)):
             return
@@ -233,6 +243,11 @@ class Transaction:
             ),
         )
 
+    def bucket_event(self, name: str, bucket: str, at: int) -> None:
+        """Store a bucket's creation or deletion, if all buckets are watched. Call it after :meth:`next`."""
+        if self.watches_all:
+            self._watched_event(ALL_BUCKETS, (name, bucket, b"", 0, "", at, None, None, None, None))
+
     def _watched_event(self, bucket: int, values: tuple[object, ...]) -> None:
         """It takes no sequence number: a release that ignores watches must assign the same ones."""
         db = self.connection
@@ -240,8 +255,8 @@ class Transaction:
         if last is None:  # a salvage keeps the document, but no watches
             return
         db.execute(
-            "INSERT INTO watched_events (bucket_id, number, seq, name, key, size, etag, at, version, origin, "
-            "storage_class, replication) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+            "INSERT INTO watched_events (bucket_id, number, seq, name, bucket, key, size, etag, at, version, "
+            "origin, storage_class, replication) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
             (bucket, last + 1, self.seq, *values),
         )
         if (surplus := last + 1 - MAX_WATCHED_EVENTS) > 0:

@@ -12,6 +12,7 @@ from bleepstore.metadata.encryption import ENCRYPTION
 from bleepstore.metadata.object_annotations import ANNOTATED
 from bleepstore.metadata.replication import REPLICATION, TRACKED
 from bleepstore.metadata.version_ids import VERSIONING
+from bleepstore.metadata.watch_commands import WATCHED
 from bleepstore.sqlite.salvaging.findings import CHANGED, DAMAGE, LOST, OLDER, Finding
 from bleepstore.sqlite.salvaging.page_trees import PageTrees
 from bleepstore.sqlite.salvaging.readable_rows import TableRows
@@ -20,7 +21,7 @@ from bleepstore.sqlite.salvaging.table_shapes import BUCKET_NAMES, BUCKET_OWNERS
 
 HARMLESS = (OBJECT_LOCK, ENCRYPTION, "tagging")
 """Documents whose older state gives no rights, deletes nothing and sends nothing."""
-MARKS = (TRACKED, ANNOTATED, NEEDS_OWNER)
+MARKS = (TRACKED, ANNOTATED, NEEDS_OWNER, WATCHED)
 """Empty documents."""
 NO_ACLS = f"its ACLs are turned off ({ENFORCED})"
 

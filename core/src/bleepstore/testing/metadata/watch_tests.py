@@ -8,7 +8,7 @@ import pytest
 
 from bleepstore.metadata import BucketRecord, Reason
 from bleepstore.metadata import commands as c
-from bleepstore.metadata.watch_commands import WATCHED, ExpireWatches, WatchBucket, WatchReads
+from bleepstore.metadata.watch_commands import ALL_BUCKETS, WATCHED, ExpireWatches, WatchBucket, WatchReads
 from bleepstore.testing.metadata.kit_store import KitBase, Store, refused
 
 NEVER = 1 << 60
@@ -86,6 +86,23 @@ class WatchTests(KitBase):
         assert await store.engine.events("kit", 10) == []
         await store.apply(c.MoveCursor, sink="kit", seq=NEVER)
         assert await stored(store, bucket) == [(1, "a")]
+
+    async def test_watch_of_all_buckets_includes_their_creation_and_deletion(self, store: Store) -> None:
+        """It also holds after a restart."""
+        reads_of(store)
+        await store.apply(WatchBucket, bucket=ALL_BUCKETS, watcher="watcher", until=NEVER)
+        await store.reopen()
+        bucket = await store.make_bucket()
+        await store.put(bucket, "a")
+        await store.delete(bucket, "a")
+        await store.apply(c.DeleteBucket, bucket=bucket.id)
+        events = await reads_of(store).events(ALL_BUCKETS, 0, 100)
+        assert [(number, event.name, event.bucket) for number, event in events] == [
+            (1, "s3:BucketCreated:*", "bucket"),
+            (2, "s3:ObjectCreated:Put", "bucket"),
+            (3, "s3:ObjectRemoved:Delete", "bucket"),
+            (4, "s3:BucketRemoved:*", "bucket"),
+        ]
 
     async def test_watch_ends_with_its_bucket(self, store: Store) -> None:
         """A new bucket with the same name is not watched."""

@@ -1,4 +1,4 @@
-"""ListenBucketNotification: a reply without end that has one line of JSON for each event.
+"""ListenBucketNotification and ListenNotification: a reply without end, with a line of JSON for each event.
 
 Authority: ``listen_bucket_notification`` in minio-py, and the replies of MinIO's server. Unlike the messages
 for targets, a line has only ``Records``, and its key is not URL-encoded.
@@ -13,6 +13,7 @@ from dataclasses import replace
 from bleepstore.event_messages import record
 from bleepstore.events import Event
 from bleepstore.exchange import Exchange, Reply
+from bleepstore.metadata import BucketRecord
 from bleepstore.turns import in_turns
 from bleepstore.watching import Watch, watch_bucket
 
@@ -42,13 +43,14 @@ class _EventLines:
     async def __aiter__(self) -> AsyncIterator[bytes]:
         yield self._keep_alive  # the status is sent with the first piece
         while (events := await self._watch.read(self._interval)) is not None:
-            yield b"".join([self._line(event) async for event in in_turns(events)]) or self._keep_alive
-
-    def _line(self, event: Event) -> bytes:
-        bucket = self._watch.bucket
-        fields = record(replace(event, name=minio_name(event)), RULE_ID, bucket, bucket.region, "minio")
-        fields["s3"]["object"]["key"] = event.key
-        return json.dumps({"Records": [fields]}, separators=(",", ":")).encode() + b"\n"
+            lines = [_line(self._watch.bucket, event) async for event in in_turns(events)]
+            yield b"".join(lines) or self._keep_alive
 
     async def aclose(self) -> None:
         await self._watch.aclose()
+
+
+def _line(bucket: BucketRecord, event: Event) -> bytes:
+    fields = record(replace(event, name=minio_name(event)), RULE_ID, bucket, bucket.region, "minio")
+    fields["s3"]["object"]["key"] = event.key
+    return json.dumps({"Records": [fields]}, separators=(",", ":")).encode() + b"\n"
