@@ -12,6 +12,7 @@ import asyncio
 import logging
 from collections import Counter
 from collections.abc import Iterable
+from dataclasses import replace
 from itertools import combinations
 
 from bleepstore.auth.refusal_reasons import refuse_session
@@ -59,6 +60,11 @@ EVENTS = frozenset(
 MAX_RULES = 100
 MAX_ID_LENGTH = 255
 MAX_FILTER_BYTES = 1024
+_REPEATED_RULE = (
+    "An object key name filtering rule defined with overlapping prefixes, overlapping suffixes, or "
+    "overlapping combinations of prefixes and suffixes for the same event types."
+)
+"""``mc event add --ignore-existing`` succeeds if the error has this text, so only a repeated rule gets it."""
 
 log = logging.getLogger("bleepstore.s3")
 
@@ -208,4 +214,6 @@ def _overlap(rule: NotificationRule, other: NotificationRule) -> S3Error:
             "Configuration is ambiguously defined. Cannot have overlapping suffixes in two rules if the "
             "prefixes are overlapping for the same event type."
         )
+    if rule.arn.startswith("arn:minio:") and replace(rule, id=other.id) == other:
+        message += f" {_REPEATED_RULE}"
     return invalid_argument(message, "Event", ", ".join(sorted(rule.events | other.events)))
