@@ -1,16 +1,18 @@
 """Policies through MinIO's admin API."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import count
 from pathlib import Path
 from typing import Any
 
+import httpx
 import pytest
 from admin_clients import admin_error, minio_admin
+from bleepstore_minio_compat.admin.entities import ROOT_HOLDER
 from minio import MinioAdmin
-from query_calls import KeyPair, connect, outcome, request_session
-from server_process import FIRST, SECOND, ServerProcess
+from query_calls import KeyPair, add_access_key, connect, outcome, request_session
+from server_process import FIRST, PATIENCE, SECOND, ServerProcess
 from warm_server import WarmServer
 
 BUILT_IN = {"consoleAdmin", "diagnostics", "readonly", "readwrite", "writeonly"}
@@ -197,3 +199,58 @@ def test_deny_of_admin_action_also_applies_to_iam(server: ServerProcess) -> None
     inline = {"UserName": user.user, "PolicyName": "more", "PolicyDocument": json.dumps(writing("a"))}
     assert outcome(iam.list_users) == ""
     assert outcome(iam.put_user_policy, **inline) == "403 AccessDenied"
+
+
+def test_each_admin_action_allows_its_call_and_its_deny_refuses_it(server: ServerProcess) -> None:
+    user, other = new_user(server, {"Action": "kms:*"}), new_user(server).user
+    admin, caller = minio_admin(server.url), minio_admin(server.url, user)
+    calls: list[tuple[str, Callable[[], Any]]] = [
+        ("CreateUser", lambda: caller.user_add("delegated", "secret-of-delegated")),
+        ("CreateUser", lambda: caller.user_add("delegated", "another-secret")),
+        ("GetUser", lambda: caller.user_info("delegated")),
+        ("ListUsers", caller.user_list),
+        ("DisableUser", lambda: caller.user_disable("delegated")),
+        ("EnableUser", lambda: caller.user_enable("delegated")),
+        ("ListServiceAccounts", lambda: caller.list_service_account("delegated")),
+        ("AddUserToGroup", lambda: caller.group_add("delegates", [other])),
+        ("GetGroup", lambda: caller.group_info("delegates")),
+        ("ListGroups", caller.group_list),
+        ("DisableGroup", lambda: caller.group_disable("delegates")),
+        ("EnableGroup", lambda: caller.group_enable("delegates")),
+        ("RemoveUserFromGroup", lambda: caller.group_remove("delegates", [other])),
+        ("CreatePolicy", lambda: caller.policy_add("delegated", policy=writing("a"))),
+        ("CreatePolicy", lambda: caller.policy_add("delegated", policy=writing("b"))),
+        ("GetPolicy", lambda: caller.policy_info("delegated")),
+        ("ListUserPolicies", caller.policy_list),
+        ("AttachUserOrGroupPolicy", lambda: caller.policy_set("delegated", user=other)),
+        ("UpdatePolicyAssociation", lambda: caller.detach_policy(["delegated"], user=other)),
+        ("DeletePolicy", lambda: caller.policy_remove("delegated")),
+        ("DeleteUser", lambda: caller.user_remove("delegated")),
+        ("ServerInfo", caller.info),
+    ]
+    for name, call in calls:
+        action = {"Action": f"admin:{name}"}
+        admin.policy_add(user.user, policy=document({"Action": "admin:*"}, action | {"Effect": "Deny"}))
+        assert admin_error(call).startswith("403 AccessDenied"), name
+        admin.policy_add(user.user, policy=document(action))
+        assert admin_error(call) == "", name
+
+
+def test_single_admin_action_gives_no_key_of_the_root_user(server: ServerProcess, admin: MinioAdmin) -> None:
+    admin.add_service_account(access_key="of-root", secret_key="secret-of-root")
+    user = new_user(server, {"Action": ["admin:CreateUser", "admin:CreateServiceAccount"]})
+    assert outcome(add_access_key, server.url, user, UserName=ROOT_HOLDER) == "403 AccessDenied"
+    assert outcome(add_access_key, server.url, user, UserName=new_user(server).user) == ""
+
+
+@pytest.mark.parametrize(("policy", "status"), [("consoleAdmin", 200), ("readwrite", 403)])
+def test_console_has_administration_for_console_admin(
+    server: ServerProcess, policy: str, status: int
+) -> None:
+    user, other, url = new_user(server), new_user(server).user, server.console
+    minio_admin(server.url).policy_set(policy, user=user.user)
+    with httpx.Client(base_url=url, headers={"Origin": url}, timeout=PATIENCE, trust_env=False) as console:
+        console.post("/sign-in", data={"access_key": user.access_key, "secret_key": user.secret_key})
+        assert console.get("/", follow_redirects=True).status_code == 200
+        assert {console.get(page).status_code for page in ("/server", "/activity")} == {status}
+        assert (other in console.get("/users").text) is (status == 200)

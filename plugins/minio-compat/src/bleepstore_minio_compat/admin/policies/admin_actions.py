@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-ALL = ("iam:*", "bleepstore:*")
-"""What ``admin:*`` stands for."""
+ALL = ("iam:*", "bleepstore:*", "s3:*Job*")
+"""What ``admin:*`` stands for. Batch jobs are administration at MinIO."""
 _READ_USER = "iam:GetUser iam:ListAccessKeys iam:ListAttachedUserPolicies iam:ListGroupsForUser"
 _READ_POLICY = "iam:GetPolicy iam:GetPolicyVersion iam:ListPolicyVersions"
 _ADD_KEY = "iam:AddAccessKey iam:CreateAccessKey"
@@ -24,11 +24,11 @@ _ACTIONS: dict[str, tuple[str, str]] = {
         f"iam:CreateUser iam:GetUser iam:ListAccessKeys {_ADD_KEY} iam:ChangeAccessKey iam:EnableUser",
         f"iam:CreateUser iam:UpdateUser {_ADD_KEY}",
     ),
-    "DeleteUser": ("iam:DeleteUser iam:PurgeUser", "iam:DeleteUser iam:DeleteAccessKey"),
+    "DeleteUser": ("iam:DeleteUser iam:PurgeUser", "iam:DeleteUser"),
     "ListUsers": (f"iam:ListUsers {_READ_USER}", f"iam:ListUsers iam:GetCredentialReport {_DETAILS}"),
     "GetUser": (_READ_USER, f"iam:GetUser {_DETAILS}"),
-    "EnableUser": ("iam:EnableUser", "iam:UpdateAccessKey"),
-    "DisableUser": ("iam:DisableUser", "iam:UpdateAccessKey"),
+    "EnableUser": ("iam:EnableUser", "iam:EnableUser iam:UpdateAccessKey"),
+    "DisableUser": ("iam:DisableUser", "iam:DisableUser iam:UpdateAccessKey"),
     "AddUserToGroup": ("iam:AddUserToGroup iam:CreateGroup", "iam:AddUserToGroup iam:CreateGroup"),
     "RemoveUserFromGroup": (
         "iam:RemoveUserFromGroup iam:DeleteGroup iam:PurgeGroup",
@@ -57,6 +57,7 @@ _ACTIONS: dict[str, tuple[str, str]] = {
         "iam:Attach* iam:Detach* iam:Put* iam:DeleteUserP* iam:DeleteGroupPolicy",
     ),
     "CreateServiceAccount": (_ADD_KEY, _ADD_KEY),
+    # IAM's actions on keys would include the key that is the user's password.
     "UpdateServiceAccount": ("", "iam:UpdateAccessKey"),
     "RemoveServiceAccount": ("", "iam:DeleteAccessKey"),
     "ListServiceAccounts": ("iam:ListAccessKeys iam:GetAccessKeyLastUsed", "iam:ListAccessKeys"),

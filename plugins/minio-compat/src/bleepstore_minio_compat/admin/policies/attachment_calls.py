@@ -90,7 +90,8 @@ async def entities(request: Request, iam: Iam) -> Json:
                 item["GroupName"] for item in await iam.items("ListGroupsForUser", "Groups", UserName=user)
             ]
             inherited = await _group_mappings(iam, member_of)
-            result["userMappings"].append({"user": user, "policies": own, "memberOfMappings": inherited})
+            if own or inherited:
+                result["userMappings"].append({"user": user, "policies": own, "memberOfMappings": inherited})
     result["groupMappings"] = await _group_mappings(iam, groups)
     if policies or not (users or groups):
         result["policyMappings"] = await _policy_mappings(iam, policies)

@@ -2,23 +2,17 @@
 
 from __future__ import annotations
 
-import re
-
 from bleepstore.errors import S3Error
 from bleepstore.signed_apis import Iam
 
 from bleepstore_minio_compat.admin.admin_call import Request
+from bleepstore_minio_compat.admin.entities import check_name
 from bleepstore_minio_compat.admin.minio_errors import MinioError, ignored
-
-_NAME = re.compile(r"[A-Za-z0-9_+=.@-]{1,128}")
-"""The names of IAM, without the comma that separates policies in MinIO's calls."""
 
 
 def plain_arn(request: Request, name: str) -> str:
     """The ARN of a policy without a path. Raises MinioError for an invalid name."""
-    if not _NAME.fullmatch(name):
-        text = f"The policy name {name[:128]!r} must have 1 to 128 letters, digits or characters of _+=.@-."
-        raise MinioError("XMinioAdminInvalidArgument", text)
+    check_name(name, "policy", "XMinioAdminInvalidArgument")
     return f"arn:aws:iam::{request.x.services.accounts.first.number}:policy/{name}"
 
 

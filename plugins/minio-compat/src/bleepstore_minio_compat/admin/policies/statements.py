@@ -1,6 +1,6 @@
 """Translates one statement of MinIO's dialect into statements of IAM.
 
-The rules come from running MinIO (``tests/from_minio/test_policy_dialect_at_minio.py``). Where the two read a
+The rules come from running MinIO (``tests/from_minio/test_setup_scripts.py``). Where the two read a
 statement differently, an allow follows AWS, and a deny covers what it covers at either of them.
 """
 
@@ -13,13 +13,18 @@ from typing import Any
 
 from bleepstore.errors import S3Error
 
+from bleepstore_minio_compat.admin.entities import ROOT_HOLDER
 from bleepstore_minio_compat.admin.policies.admin_actions import ALL, equivalents
 
 S3 = "arn:aws:s3:::"
+_ROOT_KEYS = f"arn:aws:iam::*:user/{ROOT_HOLDER}"
+"""A key of this user has all rights, so only ``admin:*`` may manage it."""
 _ELEMENTS = ("Sid", "Effect", "Action", "NotAction", "Resource", "NotResource", "Condition", "Principal")
 _EMPTY: tuple[Any, ...] = (None, "", [], {})
 _ALSO_GOVERNS = {
     "s3:GetObject": ("s3:GetObjectVersion",),
+    "s3:GetObjectVersion": ("s3:GetObject",),
+    "s3:GetObjectAttributes": ("s3:GetObjectVersionAttributes",),
     "s3:DeleteObject": ("s3:DeleteObjectVersion",),
     "s3:GetObjectTagging": ("s3:GetObjectVersionTagging",),
     "s3:PutObjectTagging": ("s3:PutObjectVersionTagging",),
@@ -84,7 +89,8 @@ def _named_actions(actions: list[str], elements: Mapping[str, Any], *, allow: bo
             {"Action": of_s3 if allow else _with_governed(of_s3), **_resources(elements, allow=allow)}
         )
     if others:  # MinIO ignores the resources of admin: actions, and kms: actions have no effect here
-        parts.append({"Action": _unique([*others, *equivalents(others, allow=allow)]), "Resource": ["*"]})
+        where = {"NotResource": [_ROOT_KEYS]} if allow and "admin:*" not in others else {"Resource": ["*"]}
+        parts.append({"Action": _unique([*others, *equivalents(others, allow=allow)]), **where})
     return parts
 
 
