@@ -169,4 +169,11 @@ def test_mc_shows_the_server_and_our_command_for_other_calls(scene, tmp_path):
     assert "1 drive online" in text
     assert "`bleepstore admin quota`" in mc.attempt("quota", "info", "s3/lake").stderr
     assert "`bleepstore admin requests`" in mc.attempt("--debug", "admin", "trace", "s3").stderr
-    assert "lake" in mc("stat", "s3/lake")
+    assert "Total size: 4 B" in mc("stat", "s3/lake")
+
+
+@pytest.mark.system
+def test_mc_lists_own_keys_of_user_who_may_not_list_users(scene, tmp_path):
+    user = scene.user()
+    key, mc = scene.service_account(user), Mc(tmp_path, scene.url, user.access_key, user.secret_key)
+    assert key.access_key in mc("admin", "accesskey", "ls", "s3")

@@ -227,7 +227,9 @@ def test_add_user_without_usable_key_file_names_the_setting(tmp_path):
     (tmp_path / "file").write_text("")
     server = WarmServer(tmp_path, settings={"auth": {"key_file": "file"}}).start()
     try:
-        assert "auth.key_file" in admin_error(minio_admin(server.url).user_add, "ann", "long-enough")
+        assert "BLEEPSTORE_AUTH_KEY_FILE" in admin_error(
+            minio_admin(server.url).user_add, "ann", "long-enough"
+        )
         assert "ann" not in json.loads(minio_admin(server.url).user_list())
     finally:
         server.kill()

@@ -18,9 +18,9 @@ from bleepstore.auth.signers import find_signer
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Operation, Reply
 from bleepstore.http.entrance import Service
+from bleepstore.iam.call_transaction import Transaction
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.iam.query_service import MAX_ATTEMPTS
-from bleepstore.iam.transaction import Transaction
 from bleepstore.metadata import Reason, Refused
 from bleepstore.secret import Secret
 

@@ -8,6 +8,7 @@ import uuid
 import boto3
 import httpx
 import pytest
+from admin_clients import minio_admin
 from bleepstore_console.connection_lines import connection_lines
 from botocore.exceptions import ClientError
 from server_process import Account
@@ -44,6 +45,14 @@ def test_new_user_has_its_rights_in_one_bucket_only(console, server, s3, bucket,
     with pytest.raises(ClientError, match="AccessDenied"):
         user.list_objects_v2(Bucket="small")
     assert f"read-only in {bucket}" in console.get("/users").text
+
+
+def test_disabled_user_is_marked(console, server, name):
+    add(console, name, "read-only")
+    minio_admin(server.url).user_disable(name)
+    page = console.get("/users", params={"user": name}).text
+    assert f"{name}</a> (disabled)" in page
+    assert "none of its keys works" in page
 
 
 def test_new_secret_key_is_shown_once_with_lines_for_programs(console, server, name):

@@ -71,6 +71,7 @@ class User:
     name: str
     created: datetime | None
     is_configured: bool = False
+    is_disabled: bool = False
     rights: tuple[Right, ...] = ()
     boundary: str = ""
     """Name of the policy that limits the rights."""
@@ -91,6 +92,7 @@ async def all_users(client: Client) -> list[User]:
             name=name,
             created=_time(_text(detail, "CreateDate")),
             is_configured=_text(detail, "Path") == CONFIGURED,
+            is_disabled=_text(detail, "Disabled") == "true",
             rights=tuple(_rights(detail)),
             boundary=_text(detail, "PermissionsBoundary/{*}PermissionsBoundaryArn").rpartition("/")[2],
             active_keys=active,

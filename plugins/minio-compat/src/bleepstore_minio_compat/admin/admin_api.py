@@ -10,7 +10,7 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Load, Operation, Reply
 from bleepstore.signed_apis import SignedApi, with_iam
 
-from bleepstore_minio_compat.admin import group_calls, info_call, service_account_calls, user_calls
+from bleepstore_minio_compat.admin import group_calls, info_calls, service_account_calls, user_calls
 from bleepstore_minio_compat.admin.admin_call import AdminCall, Request
 from bleepstore_minio_compat.admin.body_encryption import KeyDerivation
 from bleepstore_minio_compat.admin.minio_errors import MinioError, with_document
@@ -26,7 +26,7 @@ CALLS: tuple[AdminCall, ...] = (
     *user_calls.CALLS,
     *group_calls.CALLS,
     *service_account_calls.CALLS,
-    *info_call.CALLS,
+    *info_calls.CALLS,
     *policy_calls.CALLS,
     *attachment_calls.CALLS,
 )

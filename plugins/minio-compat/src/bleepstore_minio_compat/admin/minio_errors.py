@@ -40,6 +40,10 @@ _FROM_IAM = {
     "ValidationError": "XMinioAdminInvalidArgument",
 }
 """MinIO's codes for errors of IAM that no handler has translated."""
+_KEY_FILE = (
+    "Users need this file. Create it with `openssl rand -hex 32`, set BLEEPSTORE_AUTH_KEY_FILE to its "
+    "path, and give each node of a cluster the same file"
+)
 
 
 @contextmanager
@@ -74,7 +78,8 @@ def no_such_service_account(access_key: str) -> MinioError:
 def with_document(error: S3Error, x: Exchange) -> S3Error:
     """The error as the client gets it."""
     if error.code in _FROM_IAM:
-        error = MinioError(_FROM_IAM[error.code], error.message)
+        remedy = f". {_KEY_FILE}" if error.message.startswith("auth.key_file") else ""
+        error = MinioError(_FROM_IAM[error.code], error.message + remedy)
     document = {
         "Code": error.code,
         "Message": error.message,

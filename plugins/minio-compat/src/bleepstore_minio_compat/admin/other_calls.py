@@ -10,7 +10,7 @@ _REMEDIES = {
     "trace|top/": "Use `bleepstore admin requests`.",
     "log": "Read the server's standard error, and set its level with `bleepstore admin log-level`.",
     ".*-bucket-quota": "Use `bleepstore admin quota`.",
-    "accountinfo|datausageinfo|storageinfo": "Use `bleepstore admin usage`.",
+    "accountinfo|storageinfo": "Use `bleepstore admin usage`.",
     "(.*-)?config": "Edit the configuration file. `bleepstore admin configuration` shows the settings.",
     "service": "Restart or stop the process with the program that started it, such as Docker or systemd.",
     "update": "Install the new release, and restart the server.",

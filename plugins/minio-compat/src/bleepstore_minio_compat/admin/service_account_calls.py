@@ -156,7 +156,7 @@ async def list_access_keys(request: Request, iam: Iam) -> Json:
     query, iam = request.x.query, await with_own_rights(request, iam)
     names = parse_qs(request.x.raw_query).get("users", [""])
     if query.get("all") == "true":
-        names = [ROOT_HOLDER, *(user["UserName"] for user in await iam.items("ListUsers", "Users"))]
+        names = [ROOT_HOLDER, *await _all_users(iam)]
     kind, users = query.get("listType", "all"), {}
     async for holder in in_turns(dict.fromkeys(holder_of(request, name) for name in names)):
         accounts = await _accounts(request, iam, holder)
@@ -165,6 +165,15 @@ async def list_access_keys(request: Request, iam: Iam) -> Json:
             shown = None if kind == "users-only" else accounts
             users[parent_of(request, holder)] = {"serviceAccounts": shown, "stsKeys": None}
     return users
+
+
+async def _all_users(iam: Iam) -> list[str]:
+    """``mc`` asks for all users first. Only after this exact message does it ask for the caller's keys."""
+    with ignored("AccessDenied"):
+        return [user["UserName"] for user in await iam.items("ListUsers", "Users")]
+    error = MinioError("AccessDenied", "Access Denied.")
+    error.add_note("the caller may not call iam:ListUsers")
+    raise error
 
 
 async def _accounts(request: Request, iam: Iam, holder: str) -> list[Json] | None:

@@ -1,8 +1,8 @@
-"""``mc admin info``, from BleepStore's admin API. Each node is a server with one drive."""
+"""``mc admin info`` and the usage in ``mc stat``. Each node is a server with one drive."""
 
 from __future__ import annotations
 
-from bleepstore.admin_calls import Json
+from bleepstore.admin_calls import Json, iso
 from bleepstore.exchange import Exchange
 from bleepstore.signed_apis import Iam, admin_call
 
@@ -13,12 +13,15 @@ from bleepstore_minio_compat.admin.minio_errors import ignored
 async def server_info(request: Request, iam: Iam) -> Json:
     x = request.x
     server, status = await admin_call(x, "/server"), await admin_call(x, "/status")
+    buckets = []
+    with ignored("AccessDenied"):
+        buckets = await _buckets(x)
     network = {node["name"] or x.host: "online" if node["answers"] else "offline" for node in status["nodes"]}
     online = sum(node["answers"] for node in status["nodes"])
     return {
         "mode": "online",
         "deploymentID": server["metadata"]["store"],
-        "buckets": {"count": await _count_buckets(x)},
+        "buckets": {"count": len(buckets)},
         "objects": {"count": status["objects"] or 0},
         "usage": {"size": status["bytes"] or 0},
         "backend": {
@@ -54,14 +57,32 @@ def _server(node: Json, name: str, server: Json, network: Json) -> Json:
     }
 
 
-async def _count_buckets(x: Exchange) -> int:
-    """0 if the caller may not list the buckets of all accounts."""
-    count, after = 0, ""
-    with ignored("AccessDenied"):
-        while after is not None:
-            page = await admin_call(x, "/buckets", after=after)
-            count, after = count + len(page["buckets"]), page["after"]
-    return count
+async def data_usage(request: Request, iam: Iam) -> Json:
+    """The usage that ``mc stat`` shows for a bucket."""
+    buckets = await _buckets(request.x)
+    return {
+        "lastUpdate": iso(request.x.now),
+        "bucketsCount": len(buckets),
+        "objectsCount": sum(bucket["objects"] for bucket in buckets),
+        "objectsTotalSize": sum(bucket["bytes"] for bucket in buckets),
+        "bucketsUsageInfo": {
+            bucket["name"]: {"size": bucket["bytes"], "objectsCount": bucket["objects"]} for bucket in buckets
+        },
+    }
 
 
-CALLS = (AdminCall("ServerInfo", "GET", "info", server_info),)
+async def _buckets(x: Exchange) -> list[Json]:
+    """The buckets of all accounts. Raises S3Error AccessDenied."""
+    buckets: list[Json] = []
+    after = ""
+    while after is not None:
+        page = await admin_call(x, "/buckets", after=after)
+        buckets += page["buckets"]
+        after = page["after"]
+    return buckets
+
+
+CALLS = (
+    AdminCall("ServerInfo", "GET", "info", server_info),
+    AdminCall("DataUsageInfo", "GET", "datausageinfo", data_usage),
+)
