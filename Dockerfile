@@ -16,8 +16,10 @@ RUN pip install --no-cache-dir "/source${EXTRAS:+[$EXTRAS]}" \
     && chmod 711 /root \
     && install -d -o 10001 -g 10001 /data /keys
 USER 10001:10001
+# Under `server`, health checks and other commands read the port from this file. A read-only container can write it.
+ENV BLEEPSTORE_RUN_FILE=/dev/shm/bleepstore.json
 VOLUME /data
 EXPOSE 9000 9001
-HEALTHCHECK --interval=5s CMD ["/usr/bin/bleepstore-healthcheck"]
+HEALTHCHECK --interval=5s CMD ["bleepstore", "health"]
 ENTRYPOINT ["/usr/bin/docker-entrypoint.sh"]
 CMD ["bleepstore", "serve", "/data", "--host", "0.0.0.0"]

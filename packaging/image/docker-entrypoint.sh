@@ -4,6 +4,5 @@ set -eu
 
 case ${1-} in
     server | gateway | -*) set -- minio "$@" ;;
-    bleepstore) if [ "${2-}" = server ]; then shift && set -- minio "$@"; fi ;;
 esac
 exec "$@"

@@ -25,7 +25,7 @@ from server_process import PATIENCE, POLL_INTERVAL
 
 ROOT = Path(__file__).parents[2]
 DOCKERFILE = (ROOT / "Dockerfile").read_text()
-_PATH = re.compile(r"(?<![^\s=])/(?=(?:data|minio|certs|usr/bin)\b)")
+_PATH = re.compile(r"(?<![^\s=])/(?=(?:data|minio|certs|usr/bin|dev/shm)\b)")
 _ADDRESS = re.compile(r"(?<![^\s=\"]):900[01]\b")
 _ENDPOINT = re.compile(r"(?:endpoint +|API: )(https?)://\S+:(\d+)\n")
 _FREE_PORTS = {"BLEEPSTORE_SERVER_PORT": "0", "MINIO_ADDRESS": ":9000", "MINIO_CONSOLE_ADDRESS": ":9001"}
@@ -48,12 +48,14 @@ class Container:
         ((scripts, target),) = re.findall(r"install -m 755 /source/(\S+) /(\S+)", DOCKERFILE)
         for script in ROOT.glob(scripts):
             Path(shutil.copyfile(script, self.root / target / script.name)).chmod(0o755)
+        of_image = dict(re.findall(r"^ENV (\w+)=(\S+)$", DOCKERFILE, re.MULTILINE))
+        variables = {**of_image, **_FREE_PORTS, **(environment or {})}
         self.environ = {
             "PATH": f"{self.root / target}:{Path(sys.executable).parent}:{os.environ['PATH']}",
             "HOME": str(self.root),
             "TMPDIR": str(self.root / "tmp"),
             "XDG_RUNTIME_DIR": str(self.root / "dev/shm"),
-            **{name: self._local(value) for name, value in {**_FREE_PORTS, **(environment or {})}.items()},
+            **{name: self._local(value) for name, value in variables.items()},
         }
 
     def _local(self, word: str) -> str:

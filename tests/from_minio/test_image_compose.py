@@ -72,5 +72,4 @@ def test_file_works_on_an_empty_volume_and_after_a_restart(tmp_path):
     with container.serving(COMMAND):
         assert_shop_works(container)
         start_services(container, tmp_path)
-        port = container.url.rpartition(":")[2]
-        assert "shop" in container.execute("bleepstore", "user", "list", BLEEPSTORE_SERVER_PORT=port).stdout
+        assert "shop" in container.execute("bleepstore", "user", "list").stdout

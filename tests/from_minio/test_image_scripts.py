@@ -35,21 +35,14 @@ def requested(container: Container) -> list[str]:
         ("minio server /srv", "/srv"),
         ("/usr/bin/minio server /srv", "/srv"),
         ("/usr/bin/docker-entrypoint.sh server /srv", "/srv"),
-        ("bleepstore server /srv", "/srv"),
         ("--quiet --certs-dir /tls server /srv", "--quiet --certs-dir /tls /srv"),
         ("server server", "server"),
         ("server '/a b/*' ''", "'/a b/*' ''"),
     ],
 )
 def test_command_line_of_minio_runs_bleepstore_server(container, command, arguments):
-    endpoint_file = ["--endpoint-file", str(container.root / "dev/shm/bleepstore-endpoint")]
     words = container.run(*shlex.split(command)).stdout.splitlines()
-    assert words == ["server", *endpoint_file, *shlex.split(arguments)]
-
-
-def test_server_starts_without_a_runtime_directory(container):
-    (container.root / "dev/shm").rmdir()
-    assert container.run("server", "/srv").stdout.split() == ["server", "/srv"]
+    assert words == ["server", *shlex.split(arguments)]
 
 
 @pytest.mark.parametrize(
@@ -76,10 +69,6 @@ def test_minio_without_server_is_refused(container, command):
     done = container.run(*command.split())
     assert (done.returncode, done.stdout) == (2, "")
     assert "docs/minio-server.md" in done.stderr
-
-
-def test_health_check_without_minio_runs_bleepstore_health(container):
-    assert container.execute("bleepstore-healthcheck").stdout == "health\n"
 
 
 def test_mc_ready_waits_until_the_server_is_ready(container):

@@ -72,7 +72,8 @@ def test_health_checks_follow_the_server(tmp_path):
         for script in (f"curl -f {url}/minio/health/live", f"{alias} && mc ready s3"):
             assert container.execute("sh", "-c", script).returncode == 0
         assert stop(process) == 0
-    assert container.execute(*instruction("HEALTHCHECK")).returncode == 1
+    port = container.url.rpartition(":")[2]
+    assert container.execute(*instruction("HEALTHCHECK"), BLEEPSTORE_SERVER_PORT=port).returncode == 1
     assert container.execute(*alias.split()).returncode == 1
 
 

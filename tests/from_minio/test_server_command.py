@@ -99,7 +99,7 @@ def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[MinioServer]:
     (directory / "data/kept/.gitkeep").touch()
     with running(
         directory,
-        *("--ftp", "hidden-option", "--anonymous", f"--endpoint-file={directory / 'endpoint'}"),
+        *("--ftp", "hidden-option", "--anonymous"),
         BLEEPSTORE_SERVER_WORKERS="2",
         MINIO_IDENTITY_OPENID_CLIENT_SECRET="hidden-variable",
         MINIO_API_CORS_ALLOW_ORIGIN=f"{SHOP}, https://*.test?.example",
@@ -131,7 +131,6 @@ def test_sighup_reports_no_changes(shared: MinioServer) -> None:
 
 
 def test_commands_find_port_and_keys_in_the_run_file(shared: MinioServer) -> None:
-    assert (shared.directory / "endpoint").read_text() == f"{shared.url}\n"
     assert stat.S_IMODE((shared.directory / "run.json").stat().st_mode) == 0o600
     assert command(shared.directory, "health") == (0, f"{shared.url}: ready\n")
     code, output = command(shared.directory, "admin", "usage", MINIO_ROOT_USER_FILE="absent")

@@ -1151,7 +1151,6 @@ _shtab_bleepstore_server_options=(
   "--certs-dir[directory with public.crt and private.key for HTTPS (default\: \~\/.minio\/certs)]:DIR:_files -/"
   "--config-dir[the same as --certs-dir DIR\/certs]:DIR:_files -/"
   "--config[configuration file of BleepStore]:FILE:_files"
-  "--endpoint-file[when ready, write the URL of the server to this file]:FILE:_files"
   "--quiet[print no banner]"
   "--json[write the log as JSON, one object per line]"
   "(*)::data directory (one):_files -/"

@@ -21,7 +21,6 @@ OPTIONS = {
     "certs-dir": ("DIR", "directory with public.crt and private.key for HTTPS (default: ~/.minio/certs)"),
     "config-dir": ("DIR", "the same as --certs-dir DIR/certs"),
     "config": ("FILE", "configuration file of BleepStore"),
-    "endpoint-file": ("FILE", "when ready, write the URL of the server to this file"),
 }
 """Options with a value: its form, and the help."""
 SWITCHES = {"quiet": "print no banner", "json": "write the log as JSON, one object per line"}

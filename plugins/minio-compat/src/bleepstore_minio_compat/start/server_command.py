@@ -146,11 +146,6 @@ class Server(Launcher):
     def ready(self, settings: Settings, banner: Sequence[str]) -> None:
         self._folders.ready()
         url = settings.server.url
-        if named := self._options.get("endpoint-file"):
-            try:
-                Path(named).write_text(f"{url}\n")
-            except OSError as error:
-                log.warning("--endpoint-file: %s: %s", named, error.strerror)
         # Testcontainers for Rust waits for "API:", in some versions on standard output.
         log.info("API: %s", url)
         if not (self.json_logs or self._command_line.switches.get("quiet")):
