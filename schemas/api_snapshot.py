@@ -33,7 +33,7 @@ PUBLISHED = (
     *("storage.cloud_backend", "storage.piece_memory", "certificate_expiry", "admin_calls", "metrics"),
     *("backups.due_rules", "backups.found_damage", "backups.needed_files"),
     *("storage.names", "metadata.records", "metadata.errors", "metadata.engine", "metadata.commands"),
-    *("signed_apis", "objects.store", "objects.body"),
+    *("signed_apis", "objects.store", "objects.body", "imports"),
     *("event_messages", "watching"),
     *("client.signed_client", "client.s3", "client.transport", "client.asgi_transport"),
     *("client.http_transport", "client.hosts", "client.rights"),

@@ -148,6 +148,16 @@ async def test_commands_are_subcommands(monkeypatch, capsys, plugins, tmp_path):
     assert re.search(r"^ +greet +say hello$", capsys.readouterr().out, re.MULTILINE)
 
 
+def test_import_sources_read_their_directories(monkeypatch, capsys, plugins, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("bleepstore.cli.options.discover", lambda *_, **__: plugins)
+    (tmp_path / "old").mkdir()
+    (tmp_path / "old/diary.txt").write_text("first\nsecond\n")
+    for outcome in ("2 imported", "2 here already"):
+        assert main(["import", "store", "old"]) == 0
+        assert f"{outcome}: clean" in capsys.readouterr().out
+
+
 async def test_authenticators_of_a_plugin_identify_the_account(serve):
     async with serve() as (_, client):
         assert (await client.get("/")).status_code == 200
@@ -421,7 +431,7 @@ def test_the_example_imports_what_is_published_and_nothing_else():
             "exchange",
         ),
         *("errors", "events", "notifications", "sqlite", "terminal", "testing", "client", "kms"),
-        *("problems", "admin_calls", "signed_apis", "metrics"),
+        *("imports", "problems", "admin_calls", "signed_apis", "metrics"),
     }
     for source in SOURCES[:-1]:
         for node in ast.walk(ast.parse(source)):

@@ -139,8 +139,9 @@ def test_everything_moves_in_from_another_server_and_out_again(name: str, tmp_pa
         there.close()
 
 
-def test_minio_is_imported_with_its_settings_but_not_from_its_directory(tmp_path: Path) -> None:
-    server = WarmServer(tmp_path / "server", settings={"plugins": {"disabled": ["aws", "gcp", "azure"]}})
+def test_minio_is_imported_with_its_settings_but_its_directory_needs_the_plugin(tmp_path: Path) -> None:
+    disabled = ["aws", "gcp", "azure", "minio_compat"]
+    server = WarmServer(tmp_path / "server", settings={"plugins": {"disabled": disabled}})
     server.configure()
     config = ("--config", "bleepstore.yaml")
     rule = {"ID": "old", "Status": "Enabled", "Filter": {"Prefix": "tmp/"}, "Expiration": {"Days": 7}}

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
         ReplyObserver,
         Services,
     )
+    from bleepstore.imports import ImportSpec
     from bleepstore.metrics import MetricSource
     from bleepstore.notifications import TargetSpec
     from bleepstore.plugin import (
@@ -183,6 +184,12 @@ def bleepstore_event_sinks(context: Context) -> Iterable[EventSink]:
 @hookspec
 def bleepstore_notification_targets() -> Iterable[TargetSpec]:
     """Return kinds of notification targets, which ``notifications.targets.NAME.type`` selects by name."""
+    return ()
+
+
+@hookspec
+def bleepstore_import_sources() -> Iterable[ImportSpec]:
+    """Return formats of directories that ``bleepstore import`` reads, with versions and settings."""
     return ()
 
 

@@ -69,7 +69,7 @@ class Place:
         self._plugins = self._discover()
 
     def _discover(self) -> Plugins:
-        plugins = discover(("aws", "azure", "gcp"))
+        plugins = discover(("aws", "azure", "gcp", "minio_compat"))
         plugins.manager.register(Cloud(self.upstream), "cloud")
         return plugins
 
@@ -80,7 +80,7 @@ class Place:
         parser.set_defaults(directory=None)
         command.configure(parser)
         arguments = parser.parse_args([str(option) for option in options])
-        arguments.settings = self.settings
+        arguments.settings, arguments.plugins = self.settings, self._plugins
         arguments.open_store = partial(open_store, self.settings, self._plugins)
         out, err = io.StringIO(), io.StringIO()
         err.isatty = lambda: terminal  # type: ignore[method-assign]

@@ -180,6 +180,7 @@ def on_store(run: Callable[[Any], int]) -> Callable[[Namespace], int]:
         for warning in loaded.warnings:
             print_error(warning)
         options.settings, options.configuration_file = loaded.settings, loaded.path
+        options.plugins = plugins
         options.open_store = partial(open_store, settings=loaded.settings, plugins=plugins)
         return run(options)
 

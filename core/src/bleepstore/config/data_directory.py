@@ -189,6 +189,12 @@ def local_objects(settings: Settings) -> Path | None:
     return _value(settings, ROOT_DIR) if settings.storage.backend == "local" else None
 
 
+def store_paths(settings: Settings) -> list[Path]:
+    """The paths in the settings of the selected metadata engine and storage backend."""
+    names = (f"metadata.{settings.metadata.engine}", f"storage.{settings.storage.backend}")
+    return [path for name in names for _, path in _paths("", settings.sections.get(name))]
+
+
 def configured_files(settings: Settings, configuration: Path | None) -> dict[str, str]:
     """The files that the settings come from or name, by setting or variable, except those of the store.
 

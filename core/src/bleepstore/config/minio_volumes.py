@@ -1,6 +1,6 @@
 """Recognises the data directory of MinIO, which is neither a store nor a directory of objects.
 
-It has a folder ``.minio.sys``. Each object is a folder with a file ``xl.meta``, which only MinIO can read.
+It has a folder ``.minio.sys``. Each object is a folder with a file ``xl.meta``, which the core cannot read.
 Older volumes have the format ``fs``: their objects are plain files.
 """
 
@@ -52,9 +52,16 @@ def is_volume(folder: Path) -> bool:
     return False
 
 
-def how_to_import(volume: Path, store: Path | str = "DIR") -> str:
-    """The command that copies the objects of a volume to the data directory ``store``."""
+def how_to_import(volume: Path, store: Path | str = "DIR", *, directly: bool = True) -> str:
+    """The command that copies the objects of a volume to the data directory ``store``.
+
+    ``directly``: false if it is known that no plugin reads the volume.
+    """
     command = f"bleepstore import {shlex.quote(str(store))}"
+    from_files = f"run `{command} {shlex.quote(str(volume))}`"
     if has_plain_files(volume):
-        return f"run `{command} {shlex.quote(str(volume))}`"
-    return f"start MinIO on it, and run `{command} s3:// --endpoint http://MINIO:9000 --settings`"
+        return from_files
+    from_server = f"start MinIO on it, and run `{command} s3:// --endpoint http://MINIO:9000 --settings`"
+    if directly and os.path.isdir(volume / ".minio.sys"):  # noqa: PTH112 - Path.is_dir raises PermissionError
+        return f"stop MinIO and {from_files} (without the plugin minio_compat: {from_server})"
+    return from_server

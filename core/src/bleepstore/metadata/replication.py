@@ -48,7 +48,7 @@ class Replica:
     """
 
     version: str
-    """The version id: 32 hex digits."""
+    """The version id: 32 hex digits, or the id that an import keeps (:mod:`bleepstore.imports`)."""
     modified: int
     """Last-Modified, in milliseconds since 1970."""
 

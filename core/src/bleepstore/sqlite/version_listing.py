@@ -47,8 +47,8 @@ _NEXT = (
     + "), x'ffffffff')"
 )
 _ROLLED = rolled_query(_NEXT)
-_NULL_SEQ = " UNION ALL ".join(
-    f"SELECT seq FROM {table} WHERE bucket_id = ?1 AND key = ?2 AND version IS NULL"
+_SEQ = " UNION ALL ".join(
+    f"SELECT seq FROM {table} WHERE bucket_id = ?1 AND key = ?2 AND version IS ?3"
     for table in ("current", "history")
 )
 _loads = json.JSONDecoder().decode
@@ -99,7 +99,8 @@ def _block(db: sqlite3.Connection, values: tuple[int, bytes, int, bytes, int]) -
 
 def _place(db: sqlite3.Connection, bucket: int, key: bytes, version: str) -> int:
     """The seq of a version, even if it was deleted. If the version ``null`` was, the key begins again."""
-    if version != NULL_VERSION:
-        return version_seq(version)
-    row = db.execute(_NULL_SEQ, (bucket, key)).fetchone()
-    return _FIRST if row is None else int(row[0])
+    if (seq := version_seq(version)) >= 0:
+        return seq
+    is_null = version == NULL_VERSION  # otherwise it may be an id that an import has kept
+    row = db.execute(_SEQ, (bucket, key, None if is_null else version)).fetchone()
+    return int(row[0]) if row is not None else _FIRST if is_null else seq

@@ -4,5 +4,5 @@ They can be interrupted at any time: an object is stored completely or not at al
 with the missing objects. ``import`` and ``export`` also work while a server uses the store.
 
 ``console`` runs a command and prints its findings. The modules ``tree_*`` read and write local directories,
-and ``endpoint_*`` other S3 servers.
+and ``endpoint_*`` other S3 servers. ``plugin_sources`` imports the formats that plugins read.
 """

@@ -89,7 +89,13 @@ def attributes_of(
     )
 
 
-class Source(ABC):
+class ItemReader(ABC):
+    @abstractmethod
+    async def open(self, item: Item) -> tuple[Opened, AsyncGenerator[bytes, None]]:
+        """Return the properties of an item and its bytes. Reading the bytes may raise ObjectFault, too."""
+
+
+class Source(ItemReader):
     at_once: int
     """How many objects are copied in parallel. For large objects it is ``s3_endpoint.AT_ONCE``."""
 
@@ -103,7 +109,3 @@ class Source(ABC):
 
         Items that cannot be objects are reported and skipped. Raises CommandFailed.
         """
-
-    @abstractmethod
-    async def open(self, item: Item) -> tuple[Opened, AsyncGenerator[bytes, None]]:
-        """Return the properties of an item and its bytes. Reading the bytes may raise ObjectFault, too."""

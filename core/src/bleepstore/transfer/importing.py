@@ -17,21 +17,25 @@ from pathlib import Path
 from bleepstore.config import minio_volumes
 from bleepstore.config.data_directory import missing_database
 from bleepstore.exchange import Services
+from bleepstore.imports import ImportSource, Unreadable
 from bleepstore.metadata import BucketRecord
 from bleepstore.objects.gateway.writes import Gateway
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.storage.native import UpstreamObject
-from bleepstore.terminal import CommandFailed, print_error
+from bleepstore.terminal import CommandFailed, Line, print_error
 from bleepstore.transfer import s3_endpoint
 from bleepstore.transfer.command_runner import add_options, counting, for_each, run_on_store
 from bleepstore.transfer.import_sources import Item, Source
 from bleepstore.transfer.naming import is_data_directory
 from bleepstore.transfer.object_import import Importer
+from bleepstore.transfer.plugin_sources.source_choice import is_plugin_source, open_source
 from bleepstore.transfer.run_report import Report
 from bleepstore.transfer.tree_source import TreeSource, has_only_objects
 from bleepstore.transfer.upstream import Upstream, gateway_of, is_same
 from bleepstore.transfer.verifying import verify_stored
 from bleepstore.upkeep.missing_buckets import find_bucket
+
+NO_SETTINGS = "--settings needs whole buckets of another S3 server as SOURCE: s3://[BUCKET]"
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -60,13 +64,25 @@ def _arrange(options: Namespace) -> None:
 
 def run(options: Namespace) -> int:
     _check(options)
+    work, preview = partial(_import, options), partial(_preview, options)
+    if options.source is not None and not _is_from_server(options):
+        try:
+            source = open_source(options)
+        except Unreadable as error:
+            report = Report(Line(), options.json)
+            report.add_finding("unreadable", options.source, "", str(error))
+            return report.finish()
+        if source is None:
+            _check_tree_source(options)
+        else:
+            work = preview = partial(_import_from_plugin, options, source)
     database = missing_database(options.settings)
     if database is not None and options.dry_run and options.source is not None:
         print_error(f"{database.parent} has no store yet: the import would create one")
-        return asyncio.run(run_on_store(options, nullcontext, partial(_preview, options)))
+        return asyncio.run(run_on_store(options, nullcontext, preview))
     claim: bool = options.claim
     store = partial(options.open_store, create=not options.dry_run, claim=claim, shared=not claim)
-    return asyncio.run(run_on_store(options, store, partial(_import, options)))
+    return asyncio.run(run_on_store(options, store, work))
 
 
 def _check(options: Namespace) -> None:
@@ -81,10 +97,17 @@ def _check(options: Namespace) -> None:
         raise CommandFailed(f"--into {options.into}: this is not a valid bucket name")
     if options.replica and not _is_from_server(options):
         raise CommandFailed("--replica needs another S3 server as SOURCE: s3://[BUCKET[/PREFIX]]")
-    if options.settings_too and not (_is_from_server(options) and not _place(options).prefix):
-        raise CommandFailed("--settings needs whole buckets of another S3 server as SOURCE: s3://[BUCKET]")
-    if options.source is not None and not _is_from_server(options):
-        _check_tree(Path(options.source), options.directory or "DIR")
+    if options.settings_too and (
+        options.source is None or (_is_from_server(options) and _place(options).prefix)
+    ):
+        raise CommandFailed(NO_SETTINGS)
+
+
+def _check_tree_source(options: Namespace) -> None:
+    """Raises CommandFailed."""
+    if options.settings_too:
+        raise CommandFailed(NO_SETTINGS)
+    _check_tree(Path(options.source), options.directory or "DIR")
 
 
 def _is_from_server(options: Namespace) -> bool:
@@ -98,7 +121,7 @@ def _check_tree(root: Path, store: str) -> None:
         raise CommandFailed(f"{root} {text}")
     if not has_only_objects(root) and minio_volumes.is_volume(root):
         text = "has the files of MinIO, which are not objects"
-        raise CommandFailed(f"{root} {text}: {minio_volumes.how_to_import(root, store)}")
+        raise CommandFailed(f"{root} {text}: {minio_volumes.how_to_import(root, store, directly=False)}")
 
 
 def _check_directory(options: Namespace) -> None:
@@ -107,7 +130,8 @@ def _check_directory(options: Namespace) -> None:
     if options.directory.startswith(s3_endpoint.SCHEME):
         raise CommandFailed("the data directory must come first: bleepstore import DIR s3://...")
     if _is_no_store(folder):
-        _check_tree(folder, "DIR")
+        if not is_plugin_source(options, folder):
+            _check_tree(folder, "DIR")
         text = "is not a data directory: to import from it, put the data directory first"
         raise CommandFailed(f"{folder} {text}: bleepstore import DIR {folder}")
 
@@ -119,14 +143,28 @@ def _is_no_store(folder: Path) -> bool:
     return not (folder / "metadata.db").exists() and any(folder.iterdir())
 
 
-async def _import(options: Namespace, services: Services, report: Report) -> None:
-    gateway = gateway_of(services)
+async def _prepare(options: Namespace, services: Services) -> None:
     if not options.dry_run:
         if services.metadata.read_only:
             raise CommandFailed("the store is a backup or is mounted read-only, so nothing can be imported")
         if services.objects.keyring is not None:
             await services.objects.keyring.check()  # one message, instead of one for each object
         await services.objects.recover()
+
+
+async def _import_from_plugin(
+    options: Namespace, source: ImportSource, services: Services | None, report: Report
+) -> None:
+    from bleepstore.transfer.plugin_sources.source_import import import_source
+
+    if services is not None:
+        await _prepare(options, services)
+    await import_source(options, source, services, report)
+
+
+async def _import(options: Namespace, services: Services, report: Report) -> None:
+    gateway = gateway_of(services)
+    await _prepare(options, services)
     if options.replica:
         from bleepstore.transfer.replica_import import check_store, import_replicas
 

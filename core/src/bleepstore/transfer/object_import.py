@@ -32,7 +32,7 @@ from bleepstore.objects.store import DEFAULT_ALGORITHM, NewObject
 from bleepstore.s3.replica_protocol import MULTIPART_ETAG
 from bleepstore.storage import OutOfSpace, StorageFault, Unavailable, Unsupported
 from bleepstore.transfer.command_runner import CircuitBreaker
-from bleepstore.transfer.import_sources import SMALL, Item, Opened, Source
+from bleepstore.transfer.import_sources import SMALL, Item, ItemReader, Opened
 from bleepstore.transfer.progress import Progress
 from bleepstore.transfer.run_report import ObjectFault, Report
 from bleepstore.transfer.s3_endpoint import AT_ONCE
@@ -62,7 +62,7 @@ class ItemBody(ServerBody):
 
 
 class Importer:
-    def __init__(self, services: Services, source: Source, report: Report, options: Namespace) -> None:
+    def __init__(self, services: Services, source: ItemReader, report: Report, options: Namespace) -> None:
         self._services = services
         self._source = source
         self._report = report
@@ -158,6 +158,9 @@ class Importer:
         """Only replicas keep the lock that they have at the source."""
         return None
 
+    def _condition(self, bucket: BucketRecord, replica: Replica | None) -> Condition:
+        return Condition(if_none_match=not self._overwrite and replica is None)
+
     async def _store(
         self,
         bucket: BucketRecord,
@@ -191,7 +194,7 @@ class Importer:
                     attributes=replace(opened.attributes, checksum=received.checksum),
                     lock=self._kept_lock(bucket, item, opened.lock),
                 ),
-                condition=Condition(if_none_match=not self._overwrite and replica is None),
+                condition=self._condition(bucket, replica),
                 modified=modified if versioned else None,
                 replica=replica,
             )

@@ -39,6 +39,7 @@ LOCK_ALONE = (
     b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>"
 )
 """Set before the objects, so that replicas keep their locks. A default retention would lock all of them."""
+SET_AGAIN = "set them again, with the accounts and targets of this server"
 
 
 class SettingsImport:
@@ -48,7 +49,7 @@ class SettingsImport:
         self._services = services
         self._report = report
         self._source = SettingsSource(Endpoint(options))
-        self._client = None if services is None else _own_client(services)
+        self._store = StoreSettings(services, report)
         self._later: list[tuple[str, Setting, bytes]] = []
 
     async def begin(self, buckets: Mapping[str, str]) -> None:
@@ -63,7 +64,7 @@ class SettingsImport:
     async def finish(self) -> None:
         """Set lifecycle rules, policies and the others, which must not act on an unfinished import."""
         for bucket, setting, document in self._later:
-            await self._copy(bucket, setting, document)
+            await self._store.copy(bucket, setting, document)
 
     async def _bucket(self, there: str, bucket: str) -> None:
         options, documents = self._options, await self._read(there, bucket)
@@ -104,11 +105,11 @@ class SettingsImport:
 
     async def _import(self, bucket: str, setting: Setting, document: bytes) -> str | None:
         """Copy a setting now or later. Returns why it is left behind."""
-        options, existing = self._options, await self._existing(bucket, setting)
+        options, existing = self._options, await self._store.existing(bucket, setting)
         if existing == meaning(setting, document):
             return None
         if not setting.is_portable:
-            return None if existing else "set them again, with the accounts and targets of this server"
+            return None if existing else SET_AGAIN
         if setting is OBJECT_LOCK and existing == meaning(setting, LOCK_ALONE):
             existing = None
         if existing is not None and not (options.settings_too and options.overwrite):
@@ -118,14 +119,25 @@ class SettingsImport:
         if options.dry_run:
             self._report.add_note("to set", bucket, "", setting.name)
         elif setting.is_early:
-            await self._copy(bucket, setting, document)
+            await self._store.copy(bucket, setting, document)
         elif (
-            setting is not OBJECT_LOCK or existing is not None or await self._put(bucket, setting, LOCK_ALONE)
+            setting is not OBJECT_LOCK
+            or existing is not None
+            or await self._store.put(bucket, setting, LOCK_ALONE)
         ):
             self._later.append((bucket, setting, document))
         return None
 
-    async def _existing(self, bucket: str, setting: Setting) -> object:
+
+class StoreSettings:
+    """Reads and sets the settings of the buckets of the open store."""
+
+    def __init__(self, services: Services | None, report: Report) -> None:
+        """``services``: ``None`` for a dry run without a store."""
+        self._report = report
+        self._client = None if services is None else _own_client(services)
+
+    async def existing(self, bucket: str, setting: Setting) -> object:
         """The :func:`meaning` of the setting in this store."""
         if self._client is None:
             return None
@@ -135,16 +147,20 @@ class SettingsImport:
             return None if error.status in (404, 501) else error.code  # unreadable, but not missing
         return meaning(setting, await reply.read())
 
-    async def _copy(self, bucket: str, setting: Setting, document: bytes) -> None:
-        if await self._put(bucket, setting, document):
+    async def copy(self, bucket: str, setting: Setting, document: bytes) -> None:
+        if await self.put(bucket, setting, document):
             self._report.add_note("set", bucket, "", setting.name)
 
-    async def _put(self, bucket: str, setting: Setting, document: bytes) -> bool:
+    async def put(self, bucket: str, setting: Setting, document: bytes) -> bool:
+        """Returns whether the store accepted it. If not, that is reported."""
         assert self._client is not None
         try:
             await self._client.document("PUT", f"/{bucket}", {setting.query: ""}, document)
         except ClientError as error:
-            self._report.add_finding("refused", bucket, "", f"{setting.name}: {error}")
+            if setting.is_portable:
+                self._report.add_finding("refused", bucket, "", f"{setting.name}: {error}")
+            else:
+                self._report.add_omission(bucket, [setting.name], f"{SET_AGAIN} ({error})")
             return False
         return True
 

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING
 
 from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.exchange import Exchange, Handler, Load, Operation, Reply, Services
 from bleepstore.plugin import ApiSpec, CommandSpec, ListingSpec, ObjectDetails, hookimpl
+
+if TYPE_CHECKING:
+    from bleepstore.imports import ImportSpec
 
 
 def _metadata_elements(details: ObjectDetails) -> Mapping[str, str | Mapping[str, str]]:
@@ -75,6 +79,14 @@ class MinioCompatPlugin:
     @hookimpl
     def bleepstore_signed_apis(self) -> Iterable[ApiSpec]:
         return (ApiSpec(prefix="/minio/admin/", build=_admin_api),)
+
+    @hookimpl
+    def bleepstore_import_sources(self) -> Iterable[ImportSpec]:
+        from bleepstore.imports import ImportSpec
+
+        from bleepstore_minio_compat.volume.volume_source import open_volume
+
+        return (ImportSpec(name="minio", open=open_volume),)
 
 
 plugin = MinioCompatPlugin()

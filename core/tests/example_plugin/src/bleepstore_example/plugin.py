@@ -17,6 +17,7 @@ from bleepstore.exchange import (
     ReplyObserver,
     Services,
 )
+from bleepstore.imports import ImportSpec
 from bleepstore.notifications import NotificationTarget, TargetSpec
 from bleepstore.plugin import (
     ApiSpec,
@@ -251,6 +252,12 @@ class ExamplePlugin:
     @hookimpl
     def bleepstore_notification_targets(self) -> Iterable[TargetSpec]:
         return [TargetSpec(name="outbox", section=OutboxSettings, build=build_outbox)]
+
+    @hookimpl
+    def bleepstore_import_sources(self) -> Iterable[ImportSpec]:
+        from bleepstore_example.diary import open_diary
+
+        return [ImportSpec(name="diary", open=open_diary)]
 
     @hookimpl
     def bleepstore_start(self, services: Services) -> None:

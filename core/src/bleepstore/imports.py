@@ -1,0 +1,114 @@
+"""Sources for ``bleepstore import``: directories in the format of another program. Since API 2.5.
+
+A plugin returns an :class:`ImportSpec` from the hook ``bleepstore_import_sources``. Its source only reads.
+The command verifies the ETags, keeps the ids, order and dates of versions, skips the versions that the store
+already has, and sets the settings of buckets.
+
+The methods of a source may block: they run in threads, and several versions are read at the same time.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import field
+from pathlib import Path
+
+from bleepstore.metadata import Checksum, Lock
+from bleepstore.values import dataclass
+
+
+class Unreadable(Exception):
+    """A part of a source cannot be read. The message has the reason and the remedy."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SourceVersion:
+    """A version of an object, or a delete marker."""
+
+    modified: int
+    """Milliseconds since 1970."""
+    version: str | None = None
+    """The version id, of URL-safe characters. ``None`` is the version ``null``."""
+    marker: bool = False
+    """Whether it is a delete marker, which has none of the following fields."""
+    size: int = 0
+    """Bytes."""
+    etag: str = ""
+    """Without quotes: the MD5, or the ETag of an upload with ``parts``. It is compared with the bytes before
+    the version becomes visible. ``""``: the source has none."""
+    parts: Sequence[int] = ()
+    """The sizes of the parts, if it was a multipart upload."""
+    headers: Mapping[str, str] = field(default_factory=dict)
+    """As in a PutObject request, with lower-case names: ``content-type`` and the other stored headers,
+    ``x-amz-meta-*`` and ``x-amz-storage-class``. Others are ignored."""
+    tags: Mapping[str, str] = field(default_factory=dict)
+    lock: Lock | None = None
+    checksum: Checksum | None = None
+    """Of all bytes, if it has no ``parts``. It is compared, and kept."""
+    read: Callable[[], Iterable[bytes]] = tuple
+    """Returns the bytes in pieces of at most a few MiB. Raises :class:`Unreadable` or OSError."""
+    problem: str = ""
+    """Why the version cannot be read, with the remedy. It is reported and not imported."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SourceKey:
+    """A key with all its versions."""
+
+    key: str
+    versions: Sequence[SourceVersion] = ()
+    """The oldest first."""
+    problem: str = ""
+    """Why the versions cannot be read, with the remedy."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SourceBucket:
+    """A bucket and its settings."""
+
+    name: str
+    created: int | None = None
+    """Milliseconds since 1970."""
+    settings: Mapping[str, bytes] = field(default_factory=dict)
+    """The bodies of the S3 requests that set them, by the name in the query: ``versioning``, ``object-lock``,
+    ``policy``, ``lifecycle``, ``tagging``, ``encryption``, ``cors``, ``notification`` ..."""
+    max_bytes: int | None = None
+    """The quota."""
+    problem: str = ""
+    """Why settings are missing, with the remedy. The objects are imported."""
+
+
+class ImportSource(ABC):
+    """The buckets in a directory."""
+
+    omitted: Mapping[str, str] = {}
+    """What the directory may have and no import copies, such as ``users``, each with the remedy."""
+
+    @abstractmethod
+    def buckets(self) -> Iterable[SourceBucket]:
+        """All buckets, also empty ones. Raises :class:`Unreadable` or OSError, which ends the import."""
+
+    @abstractmethod
+    def keys(self, bucket: str, prefix: str) -> Iterable[SourceKey]:
+        """The keys that begin with ``prefix``, in any order, without keeping all of them in memory.
+
+        It may be called several times for a bucket. Raises :class:`Unreadable` or OSError.
+        """
+
+    def activity(self) -> str:
+        """Evidence that another program uses the directory, with the remedy; otherwise ``""``.
+
+        It is called before and after the import.
+        """
+        return ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ImportSpec:
+    """A format of directories that ``bleepstore import`` reads."""
+
+    name: str
+    open: Callable[[Path], ImportSource | None]
+    """Returns the source for a directory, or ``None`` if it has another format. Raises :class:`Unreadable` or
+    OSError if it has this format and cannot be read: the exit code is then 1."""

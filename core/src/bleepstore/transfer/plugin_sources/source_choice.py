@@ -1,0 +1,51 @@
+"""Finds the plugin that reads a directory."""
+
+from __future__ import annotations
+
+import os
+from argparse import Namespace
+from pathlib import Path
+
+from bleepstore.config.data_directory import store_paths
+from bleepstore.imports import ImportSource, Unreadable
+from bleepstore.terminal import CommandFailed
+
+
+def open_source(options: Namespace) -> ImportSource | None:
+    """The source for the directory SOURCE, if a plugin knows its format. Raises Unreadable, CommandFailed."""
+    root = Path(options.source)
+    source = _open(options, root)
+    if source is None:
+        return None
+    for path in store_paths(options.settings):
+        if _is_inside(path, root):
+            text = "an import never writes to its source: choose a data directory outside it"
+            raise CommandFailed(f"{path} would be inside {root}, and {text}")
+    if options.into is not None and len(set(options.bucket)) != 1:
+        raise CommandFailed(f"--into needs a single bucket of {root}: name it with --bucket")
+    return source
+
+
+def is_plugin_source(options: Namespace, root: Path) -> bool:
+    try:
+        return _open(options, root) is not None
+    except Unreadable:
+        return True
+
+
+def _open(options: Namespace, root: Path) -> ImportSource | None:
+    for specs in options.plugins.manager.hook.bleepstore_import_sources():
+        for spec in specs:
+            try:
+                source: ImportSource | None = spec.open(root)
+            except OSError as error:
+                raise Unreadable(str(error)) from error
+            if source is not None:
+                return source
+    return None
+
+
+def _is_inside(path: Path, folder: Path) -> bool:
+    """Also through symbolic links, and if the folder is mounted twice."""
+    real = Path(os.path.realpath(path))
+    return any(os.path.exists(one) and one.samefile(folder) for one in (real, *real.parents))  # noqa: PTH110 - Path.exists raises PermissionError
