@@ -7,7 +7,7 @@ import httpx
 import pytest
 from admin_clients import admin_error, minio_admin
 from admin_scene import ALLOWED, CONFIGURED, DENIED, READ, UNKNOWN_KEY, running_scene
-from encrypting_server import EncryptingServer, run
+from encrypting_server import EncryptingServer, run, wait_for
 from iam_policies import allow, deny, policy
 from minio.minioadmin import _COMMAND
 from query_calls import KeyPair, add_access_key, connect, outcome, request_session
@@ -252,7 +252,7 @@ def test_restored_backup_has_disabled_user_and_the_log_has_the_calls(tmp_path):
         root.user_disable("ann")
         assert feature_level_of(old.directory / "data" / "metadata.db") == 13
         assert "ann (disabled)" in command(old, "user", "list")
-        assert "AddUser" in command(old, "admin", "requests")
+        wait_for(lambda: "AddUser" in command(old, "admin", "requests"))
         old.run("backup", then=[tmp_path / "backup"])
         new.run("restore", then=[tmp_path / "backup"])
         shutil.copy(old.directory / "data.key", new.directory)
