@@ -65,14 +65,17 @@ def test_server_without_keys_names_the_variables(tmp_path):
 
 
 def test_health_checks_follow_the_server(tmp_path):
-    container = Container(tmp_path, KEYS)
+    """Tools that create a container again copy the variables of MinIO's image, which name missing files."""
+    container = Container(tmp_path, {**KEYS, "MINIO_KMS_SECRET_KEY_FILE": "kms_master_key"})
     with container.serving(["--quiet", "server", "/data"]) as process:
+        assert_healthy(container)
         url = container.url.replace("127.0.0.1", "localhost")
         alias = f"mc alias set s3 {url} {KEY} {KEY}"
         for script in (f"curl -f {url}/minio/health/live", f"{alias} && mc ready s3"):
             assert container.execute("sh", "-c", script).returncode == 0
         assert stop(process) == 0
     port = container.url.rpartition(":")[2]
+    del container.environ["MINIO_KMS_SECRET_KEY_FILE"]
     assert container.execute(*instruction("HEALTHCHECK"), BLEEPSTORE_SERVER_PORT=port).returncode == 1
     assert container.execute(*alias.split()).returncode == 1
 

@@ -9,13 +9,16 @@ import os
 import ssl
 from argparse import ArgumentParser, Namespace
 from http.client import HTTPException
+from pathlib import Path
 from urllib.error import HTTPError, URLError
 from urllib.parse import urlsplit
 from urllib.request import HTTPSHandler, ProxyHandler, build_opener
 
 from bleepstore.cli.options import add_config_option, configuration, local_endpoint
+from bleepstore.config.run_file import read_run_file
 from bleepstore.http.outgoing_tls import connection_fault
 from bleepstore.secret import SecretUrl
+from bleepstore.settings import ServerSettings, TlsSettings
 from bleepstore.terminal import DONE, FOUND, CommandFailed, print_error, print_result
 
 TIMEOUT = 10.0
@@ -55,7 +58,7 @@ def run(options: Namespace) -> int:
 
 def _own_server(options: Namespace) -> str:
     """The address in the configuration. In a gateway's container, ``AWS_ENDPOINT_URL`` names the upstream."""
-    url = local_endpoint(configuration(options.config, store=False)[0].settings.server)
+    url = local_endpoint(_server_settings(options))
     other = os.environ.get("AWS_ENDPOINT_URL")
     if other and _origin(other) != _origin(url):
         shown = f" ({SecretUrl(other)})" if _origin(other) else ""
@@ -63,6 +66,17 @@ def _own_server(options: Namespace) -> str:
             f"asking {url} from the configuration, not AWS_ENDPOINT_URL{shown}; --endpoint selects a server"
         )
     return url
+
+
+def _server_settings(options: Namespace) -> ServerSettings:
+    """A run file is sufficient. The variables can name missing files, which its server has skipped."""
+    address, _ = read_run_file(os.environ)
+    if options.config is not None or not address:
+        return configuration(options.config, store=False)[0].settings.server
+    tls = TlsSettings()
+    if certificate := address.get("server.tls.certificate"):
+        tls = TlsSettings(certificate=Path(certificate), key=Path(address["server.tls.key"]))
+    return ServerSettings(host=address["server.host"], port=address["server.port"], tls=tls)
 
 
 def _origin(url: str) -> tuple[str, str | None, int] | None:
