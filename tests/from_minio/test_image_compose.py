@@ -1,16 +1,19 @@
 """The file "Before" of ``docs/from-minio-compose.md`` with the changes of the page, and the real ``mc``."""
 
+import re
 import shlex
 import subprocess
 from pathlib import Path
 from typing import Any
 
+import aws
 import httpx
 import pytest
 import yaml
-from code_blocks import changed, files
+from code_blocks import changed, files, section_of
 from image_process import Container, stop
 from mc_program import Mc
+from server_process import FIRST
 
 pytestmark = pytest.mark.system
 PAGE = "from-minio-compose.md"
@@ -73,3 +76,24 @@ def test_file_works_on_an_empty_volume_and_after_a_restart(tmp_path):
         assert_shop_works(container)
         start_services(container, tmp_path)
         assert "shop" in container.execute("bleepstore", "user", "list").stdout
+
+
+def test_volume_of_minio_is_refused_and_then_imported(tmp_path):
+    (tmp_path / "old").mkdir()
+    with aws.minio(tmp_path / "old") as minio:
+        run_setup_job(minio.url, tmp_path / "old job", (FIRST.access_key, FIRST.secret_key))
+        (tmp_path / "cat.jpg").write_text("cat")
+        Mc(tmp_path / "upload", minio.url, *SHOP_KEYS)("cp", str(tmp_path / "cat.jpg"), "s3/images")
+    container = Container(tmp_path, SERVER["environment"])
+    (tmp_path / "old/data").rename(container.root / "minio")
+    refused = container.run("server", "/minio")
+    assert (refused.returncode != 0, "bleepstore import" in refused.stderr) == (True, True)
+
+    volumes = services("Change one line", "Keep the data")["minio"]["volumes"]
+    assert volumes == ["bleepstore:/data", "minio:/minio:ro"]
+    (command,) = re.findall(r"^docker compose run --rm minio (.+)$", section_of(PAGE, "Keep the data"), re.M)
+    done = container.run(*command.split())
+    assert done.returncode == 0, done.stdout + done.stderr
+    with container.serving(COMMAND):
+        start_services(container, tmp_path)
+        assert_shop_works(container)
