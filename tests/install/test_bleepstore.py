@@ -90,8 +90,13 @@ def test_no_test_and_no_cloud_sdk_comes_along(environment, our_wheels):
 
 def test_the_installed_command_lists_its_plugins(environment, tmp_path):
     plugins = json.loads(run(str(environment / "bleepstore"), "plugins", "--json", cwd=tmp_path))
-    assert {plugin["name"] for plugin in plugins} >= {"s3", "sqlite", "local", "console"}
+    assert {plugin["name"] for plugin in plugins} >= {"s3", "sqlite", "local", "console", "minio_compat"}
     assert all(plugin["active"] for plugin in plugins)
+
+
+def test_command_server_is_installed_without_the_scripts_of_the_image(environment, tmp_path):
+    assert "--console-address" in run(str(environment / "bleepstore"), "server", "--help", cwd=tmp_path)
+    assert {path.name for path in environment.iterdir()}.isdisjoint({"minio", "mc", "docker-entrypoint.sh"})
 
 
 def test_the_installed_command_serves(environment, tmp_path):
