@@ -26,6 +26,8 @@ from bleepstore.iam.call import Call
 from bleepstore.iam.fixed_rules import ALSO_DENIED_BY, ALSO_NEEDS, fixed_refusal
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.iam.iam_tags import requested_tags
+from bleepstore.iam.purged_parts import PURGES, removals
+from bleepstore.turns import in_turns
 
 ON_CALLER = frozenset(
     {"GetUser", "GetLoginProfile", "DeleteLoginProfile", *unsupported_actions.USER_LISTS}
@@ -75,6 +77,19 @@ async def authorize(call: Call) -> None:
         access = Access(identity=identity, permission=permission, exchange=call.x, facts=facts)
         decision = await decide_by_policies(access, resource)
         if decision is Decision.DENY or (decision is not Decision.ALLOW and action not in similar):
+            raise _denied(call, action, resource, access.rule)
+    if operation.name in PURGES:
+        await _authorize_removals(call, facts)
+
+
+async def _authorize_removals(call: Call, facts: dict[str, str | None]) -> None:
+    """They need no allow. An explicit deny of one refuses the call."""
+    x = call.x
+    async for action, resource, policy in in_turns(await removals(call)):
+        permission = replace(x.operation.permission, action=action)
+        known = {} if action == "iam:RemoveUserFromGroup" else {**facts, POLICY: policy}
+        access = Access(identity=x.identity, permission=permission, exchange=x, facts=known)
+        if await decide_by_policies(access, resource) is Decision.DENY:
             raise _denied(call, action, resource, access.rule)
 
 
