@@ -114,6 +114,9 @@ class Identity:
     of the two allows it, whatever the authorizers vote. Since API 2.5."""
     expires: int | None = None
     """When the access key or the session ends, in milliseconds since 1970. Since API 2.5."""
+    key_hash: int | None = field(default=None, repr=False, compare=False)
+    """Set by the server for the key of a user. Within one process, it changes if the access key gets another
+    secret key or another user. Since API 2.5."""
 
     @property
     def anonymous(self) -> bool:

@@ -40,5 +40,6 @@ async def find_permanent_key(x: Exchange, accounts: Accounts, access_key: str, s
         iam_seq=iam_seq,
         limits=() if key.policy is None else ((key.policy,),),
         expires=key.expires,
+        key_hash=hash((key.user.id, key.secret)),
     )
     return PermanentKey(identity, key.secret, key.seq)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bleepstore.access import Accounts, Identity
 from bleepstore.auth.permanent_keys import find_permanent_key
+from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.secret import Secret
 
@@ -31,12 +32,20 @@ def is_current(identity: Identity, x: Exchange) -> bool:
 
 
 async def renewed_identity(x: Exchange) -> Identity:
-    """The identity of the request, with the current policies. Raises S3Error as :func:`find_signer` does."""
+    """The identity of the request, with the current policies.
+
+    Raises S3Error as :func:`find_signer` does, also if the access key has another secret key or user now.
+    """
     identity, session = x.identity, x.identity.session
     if is_current(identity, x):
         return identity
     access_key, token = (session.access_key, session.token.reveal()) if session else (identity.access_key, "")
-    return (await find_signer(x, x.services.accounts, access_key, identity.signature, token))[0]
+    renewed, _ = await find_signer(x, x.services.accounts, access_key, identity.signature, token)
+    if identity.key_hash not in (None, renewed.key_hash):
+        error = S3Error("InvalidAccessKeyId", AWSAccessKeyId=access_key)
+        error.add_note("the access key got another secret key or another user during the request")
+        raise error
+    return renewed
 
 
 def signing_access_key(identity: Identity) -> str:
