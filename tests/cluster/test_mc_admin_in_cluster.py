@@ -19,6 +19,10 @@ def signs(node, pair):
     return outcome(connect(node.url, "sts", pair).get_caller_identity) == ""
 
 
+def may_list(node, pair):
+    return outcome(connect(node.url, "s3", pair).list_buckets) == ""
+
+
 def test_users_are_disabled_on_all_nodes_after_the_last_node_is_upgraded(tmp_path):
     settings = {"console": {"enabled": False}, "auth": {"key_file": "users.key"}}
     with running(tmp_path, None, **settings, codes=[environment_of("d012972", tmp_path / "code")]) as nodes:
@@ -43,6 +47,8 @@ def test_users_are_disabled_on_all_nodes_after_the_last_node_is_upgraded(tmp_pat
         wait_until_green(new)
         root.user_add("ann", ANN.secret_key)
         until(lambda: all(signs(node, ANN) for node in nodes), "the user on all nodes")
+        minio_admin(other.url).attach_policy(["readwrite"], user="ann")
+        until(lambda: all(may_list(node, ANN) for node in nodes), "the policy on all nodes")
         minio_admin(other.url).user_disable("ann")
         until(lambda: not any(signs(node, ANN) for node in nodes), "the disabled user on all nodes")
         assert [server["state"] for server in json.loads(root.info())["servers"]] == ["online"] * 3

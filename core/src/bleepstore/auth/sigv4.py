@@ -233,6 +233,14 @@ class SignatureV4(Authenticator):
         )
 
 
+def has_url_expired(x: Exchange) -> bool:
+    """Whether an authenticated request is a presigned URL of Version 4 that has expired at ``x.now``."""
+    if x.identity.signature != ALGORITHM or not x.query.keys() >= _REQUIRED:
+        return False
+    signed = _parse_date(x.query["X-Amz-Date"])
+    return signed is not None and x.now >= signed + 1000 * _expires(x.query["X-Amz-Expires"])
+
+
 def _read_authorization(authorization: str) -> tuple[str, str, str]:
     """Credential, signed headers and signature, in any order and with any white space."""
     fields = {}

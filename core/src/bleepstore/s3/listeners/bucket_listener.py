@@ -10,6 +10,7 @@ from copy import copy
 from time import monotonic
 
 from bleepstore.auth.refusal_reasons import access_denied
+from bleepstore.auth.sigv4 import has_url_expired
 from bleepstore.errors import S3Error
 from bleepstore.events import Event
 from bleepstore.exchange import Exchange
@@ -21,7 +22,7 @@ from bleepstore.s3.authorization import authorize_again, denied
 from bleepstore.s3.error_replies import FAULTS
 from bleepstore.s3.listeners.event_feed import EventFeed
 from bleepstore.s3.listeners.listener_limit import ListenerLimit
-from bleepstore.s3.listeners.visible_events import WatchedEvent, is_hidden, visible_events
+from bleepstore.s3.listeners.visible_events import WatchedEvent, are_buckets_hidden, is_hidden, visible_events
 from bleepstore.turns import is_set_within, next_turn
 
 READ_TIMEOUT = 30.0
@@ -137,6 +138,8 @@ class BucketListener:
         if x.services.metadata.is_cut_off:
             raise S3Error("ServiceUnavailable")
         x.now = x.services.clock()
+        if has_url_expired(x):  # other replies continue, but this one would never end
+            raise access_denied("the presigned URL has expired")
         await authorize_again(x)
         await self._check_scope()
 
@@ -146,6 +149,8 @@ class BucketListener:
         if x.bucket is None:
             if account is None or not account.is_administrator:  # the writes of all accounts pay for it
                 raise access_denied("only the first account and its users can listen to all buckets")
+            if await are_buckets_hidden(x):
+                raise denied(x)
         elif x.bucket.id != self._bucket_id:
             raise S3Error("NoSuchBucket")
         elif await is_hidden(x, self._prefix):

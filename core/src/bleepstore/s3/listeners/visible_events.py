@@ -6,7 +6,8 @@ before this right existed include it through ``s3:*`` and ``s3:List*``, so their
 - An explicit deny of ``s3:ListBucket`` for a key hides its events.
 - The headers of an object need the right to read it.
 - Access key and address of the writer need the right to configure notifications, which contain them.
-- A listener of all buckets gets the events of those to which its right applies.
+- A listener of all buckets gets the events of those to which its right applies. An explicit deny of
+  ``s3:ListAllMyBuckets`` refuses it, because the events name the buckets.
 """
 
 from __future__ import annotations
@@ -31,6 +32,7 @@ WatchedEvent: TypeAlias = tuple[BucketRecord, Event]
 
 _READ = Permission(action="s3:GetObject", right=AclRight.READ, on=Scope.OBJECT)
 _NOTIFY = Permission(action="s3:PutBucketNotification", right=AclRight.OWNER, on=Scope.BUCKET)
+_LIST_BUCKETS = Permission(action="s3:ListAllMyBuckets", right=AclRight.SIGNED, on=Scope.SERVICE)
 _WITHOUT_OBJECT = ("s3:ObjectRemoved:", "s3:LifecycleExpiration:", "s3:Bucket")
 
 
@@ -38,9 +40,18 @@ async def is_hidden(x: Exchange, prefix: str) -> bool:
     """Whether a policy denies the listing of this prefix. ``x.refusal`` then has the reason."""
     access = Access(identity=x.identity, permission=MAY_LIST, bucket=x.bucket, exchange=x)
     access.facts = {"s3:prefix": prefix}
+    return await _is_denied(access)
+
+
+async def are_buckets_hidden(x: Exchange) -> bool:
+    """Whether a policy denies the list of buckets. ``x.refusal`` then has the reason."""
+    return await _is_denied(Access(identity=x.identity, permission=_LIST_BUCKETS, exchange=x))
+
+
+async def _is_denied(access: Access) -> bool:
     if await decide(access) is not Decision.DENY:
         return False
-    x.refusal = refusal(access)
+    access.exchange.refusal = refusal(access)
     return True
 
 
