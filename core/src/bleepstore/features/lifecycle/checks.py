@@ -19,6 +19,10 @@ MAX_DAYS = (1 << 31) - 1
 MAX_NEWER_VERSIONS = 100
 """Maximum of NewerNoncurrentVersions."""
 TARGETS = frozenset(CLASSES) - {"STANDARD", "REDUCED_REDUNDANCY"}
+NO_SUCH_CLASS = (
+    "'{}' is not a storage class that a transition can name. This server has no remote tiers, such as those "
+    "of MinIO: remove the transition, or name a storage class of S3."
+)
 MIN_DAYS = {"STANDARD_IA": 30, "ONEZONE_IA": 30}
 """Minimum age of an object in days for a transition to this class."""
 
@@ -108,8 +112,10 @@ def _check_transitions(rule: LifecycleRule, *, classes: bool, archives: bool) ->
     changes = [(t.storage_class, t.days, t.date) for t in rule.transitions]
     changes += [(t.storage_class, t.noncurrent_days, None) for t in rule.noncurrent_version_transitions]
     for storage_class, days, moment in changes:
-        if (days is None) == (moment is None) or storage_class not in TARGETS:
+        if (days is None) == (moment is None) or storage_class is None:
             raise S3Error("MalformedXML")
+        if storage_class not in TARGETS:
+            raise S3Error("MalformedXML", NO_SUCH_CLASS.format(storage_class[:100]))
         if storage_class in ARCHIVE_CLASSES and not archives:
             raise S3Error("NotImplemented", f"Transition to {storage_class}: {COLD_CLASSES}")
         if not classes:
