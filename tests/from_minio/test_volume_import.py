@@ -174,6 +174,7 @@ def test_server_command_owns_the_buckets_of_an_import_without_keys(volume, tmp_p
     assert f"bleepstore import DIR {volume.path}" in refused.stderr
     assert run_command("import", tmp_path / "data", volume.path, cwd=tmp_path).returncode == 0
     server = WarmServer(tmp_path, environ=ROOT_KEYS)
+    server.log.touch()  # the child may open it after the first read
     server.process = fork(
         server.log, ["server", str(tmp_path / "data"), "--address", "127.0.0.1:0"], ROOT_KEYS, ""
     )

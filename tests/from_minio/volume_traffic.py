@@ -58,6 +58,7 @@ SETTINGS = {
     "</ObjectLockConfiguration>",
 }
 _COMPARED = {*map(str.lower, DESCRIPTION), *LOCKS[-1], "etag", "last-modified", "x-amz-tagging-count"}
+_COMPARED.add("x-amz-replication-status")
 
 
 class Clients:

@@ -41,7 +41,7 @@ WORKING, DOWN, REFUSING = "working", "down", "refusing"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Replica:
-    """Makes a write the copy of a version in another bucket.
+    """Makes a write the copy of a version in another bucket, or with ``imported`` in another store.
 
     Versions of a key are ordered by these two values. So a replica that arrives after a newer version becomes
     an older version, and two buckets that replicate to each other agree on the latest one.
@@ -51,6 +51,11 @@ class Replica:
     """The version id: 32 hex digits, or the id that an import keeps (:mod:`bleepstore.imports`)."""
     modified: int
     """Last-Modified, in milliseconds since 1970."""
+    imported: bool = False
+    """The version keeps its id and date, but is not a replica: it has no status REPLICA, and is queued."""
+    follows: int | None = None
+    """The date of the version that this one replaced at its source. If the version below has that date, it
+    counts as noncurrent since ``modified``, and not since the write."""
 
 
 class QueuedVersion(NamedTuple):

@@ -27,7 +27,10 @@ EXISTS = "ReplicaExists"
 """Code of the error if the bucket has the version already."""
 MULTIPART_ETAG = re.compile(r"[0-9a-f]{32}-[1-9][0-9]{0,4}")
 """The only ETags that a sender may set: the target cannot compute them if the parts are not known."""
-_VALUE = re.compile(rf"([0-9a-f]{{32}}) ([0-9]{{1,14}})(?: ({MULTIPART_ETAG.pattern}))?")
+UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+"""The second form of VERSION, for imported versions. Releases before 0.4 accept only 32 hex digits."""
+_VERSION = re.compile(rf"[0-9a-f]{{32}}|{UUID.pattern}")
+_VALUE = re.compile(rf"({_VERSION.pattern}) ([0-9]{{1,14}})(?: ({MULTIPART_ETAG.pattern}))?")
 
 
 def identity(store_id: str, bucket: int) -> str:
@@ -36,8 +39,8 @@ def identity(store_id: str, bucket: int) -> str:
 
 
 def replica_id(store_id: str, bucket: int, seq: int, version: str | None) -> str:
-    """The version id of a replica: that of its source. The version ``null`` gets an id."""
-    return version or version_id(seq, identity(store_id, bucket))
+    """The version id of a replica: that of its source. ``null`` and ids of other forms get a new one."""
+    return version if version and _VERSION.fullmatch(version) else version_id(seq, identity(store_id, bucket))
 
 
 def dump(replica: Replica, etag: str = "") -> str:

@@ -36,6 +36,7 @@ from bleepstore.sqlite.rows import (
     BUCKET_COLUMNS,
     GARBAGE_COLUMNS,
     INTENT_COLUMNS,
+    KEPT_SEQ,
     LOCK,
     OBJECT_COLUMNS,
     REPLICA_SEQ,
@@ -215,15 +216,15 @@ class Reader:
     def _by_id(self, query: str, bucket: int, key: str, version: str) -> Any:
         """The row of a query with the parameters bucket, key, seq and version id."""
         row = self._one(query, (bucket, key.encode(), version_seq(version), version))
-        if row is None and (seq := self.replica_seq(bucket, key, version)) is not None:
+        if row is None and (seq := self.kept_seq(bucket, key, version)) is not None:
             return self._one(query, (bucket, key.encode(), seq, version))
         return row
 
-    def replica_seq(self, bucket: int, key: str, version: str) -> int | None:
-        """The seq of a replica, which its version id does not contain. ``None``: there is no such replica."""
+    def kept_seq(self, bucket: int, key: str, version: str, *, imported: bool = True) -> int | None:
+        """The seq of a replica or an ``imported`` version, whose ids do not contain it; else ``None``."""
         if self.feature_level() < REPLICATION_LEVEL:  # a backup of an older store lacks the table
             return None
-        row = self._one(REPLICA_SEQ, (bucket, key.encode(), version))
+        row = self._one(KEPT_SEQ if imported else REPLICA_SEQ, (bucket, key.encode(), version))
         return None if row is None else int(row[0])
 
     def delete_marker(self, bucket: int, key: str, version: str | None) -> DeleteMarker | None:

@@ -202,7 +202,7 @@ class SqliteReads(MetadataEngine):
     async def list_versions(
         self, bucket: int, *, prefix: str, delimiter: str, after: tuple[str, str], limit: int
     ) -> Listing[VersionEntry]:
-        if after[1] and (seq := self._reader.replica_seq(bucket, *after)) is not None:
+        if after[1] and (seq := self._reader.kept_seq(bucket, *after)) is not None:
             after = after[0], place_id(seq)
         return await self._reader.long(lambda db: versions_page(db, bucket, prefix, delimiter, after, limit))
 

@@ -13,7 +13,7 @@ from typing import Any
 
 from bleepstore.metadata.replication import Copy, Standing
 from bleepstore.metadata.version_ids import version_seq
-from bleepstore.sqlite.rows import load_properties
+from bleepstore.sqlite.rows import IMPORTED_VERSION, load_properties
 
 _STANDINGS = """
     WITH v (number, key, seq) AS (VALUES {})
@@ -30,11 +30,12 @@ _STANDINGS = """
     LEFT JOIN replication_queue q ON q.bucket_id = ?1 AND q.key = v.key AND q.seq = v.seq AND q.target = ?2
     WHERE coalesce(c.seq, h.seq) IS NOT NULL"""
 # The ledger has no index of the target's ids. The entries of each key are read once, not once for each id.
-_ORIGINALS = """
-    WITH v (key, version, seq) AS (VALUES {})
+_ORIGINALS = f"""
+    WITH v (key, version, seq) AS (VALUES {{}})
     SELECT json_group_array(json_array(hex(key), version, seq)) FROM (
         SELECT v.key, v.version, coalesce(c.seq, h.seq) AS seq FROM v
-        LEFT JOIN replicas r ON r.bucket_id = ?1 AND r.key = v.key AND r.version = v.version
+        LEFT JOIN replicas r ON r.bucket_id = ?1 AND r.key = v.key
+            AND r.version IN (v.version, '{IMPORTED_VERSION}' || v.version)
         LEFT JOIN current c ON c.bucket_id = ?1 AND c.key = v.key AND c.version = v.version
         LEFT JOIN history h ON h.bucket_id = ?1 AND h.key = v.key AND h.seq = coalesce(r.seq, v.seq)
             AND h.version = v.version

@@ -131,7 +131,7 @@ class SqliteReplicationReads(ReplicationReads):
         return any(is_unwalked or state is not None for _, _, is_unwalked, _, state, _ in rows)
 
     async def is_replica(self, bucket: int, key: str, version: str | None) -> bool:
-        return version is not None and self._reader.replica_seq(bucket, key, version) is not None
+        return version is not None and self._reader.kept_seq(bucket, key, version, imported=False) is not None
 
     async def targets(self, bucket: int | None = None) -> Sequence[TargetState]:
         if self._reader.feature_level() < REPLICATION_LEVEL:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from bleepstore.metadata.replication import COMPLETED, FAILED, PENDING, REFUSING, REPLICA, TRACKED
 from bleepstore.metadata.version_copy import CREATE, CREATE_STATUSES
 from bleepstore.sqlite.key_listing import successor
+from bleepstore.sqlite.rows import IMPORTED_VERSION
 
 if TYPE_CHECKING:
     import aiosqlite
@@ -29,7 +30,8 @@ _OF_TARGETS = (
 _STATUSES = (
     f"'{FAILED}' FROM replication_queue {_OF_TARGETS} AND (x.state != '{PENDING}' OR t.state = '{REFUSING}')",
     f"'{PENDING}' FROM replication_queue {_OF_TARGETS}",
-    f"'{REPLICA}' FROM replicas x WHERE x.bucket_id = :bucket AND x.key >= :first AND x.key < :end",
+    f"'{REPLICA}' FROM replicas x WHERE x.bucket_id = :bucket AND x.key >= :first AND x.key < :end "
+    f"AND x.version NOT GLOB '{IMPORTED_VERSION}*'",
     f"'{COMPLETED}' FROM replication_ledger {_OF_TARGETS} AND x.version IS NOT NULL",
 )
 """A version has the first status that applies."""

@@ -6,7 +6,9 @@ import gzip
 import hashlib
 import io
 import json
+import sqlite3
 from base64 import b64decode
+from contextlib import closing
 from urllib.parse import unquote, unquote_plus
 
 import duckdb
@@ -27,6 +29,7 @@ from bleepstore.metadata import Attributes, Checksum, Lock, MetadataEngine, Obje
 from bleepstore.metadata.commands import PutBucketDocument, SetQuota
 from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.metadata.lifecycle_rules import LIFECYCLE
+from bleepstore.metadata.replication import Replica
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.storage import Unavailable
 from bleepstore.testing.metadata.kit_store import OWNER
@@ -459,3 +462,16 @@ async def test_cancelled_report_kills_its_program(services, store, bucket, repor
     assert running.cancelled()
     assert processes[0].returncode is not None
     assert [key async for key in keys_of("reports")] == []
+
+
+async def test_imported_version_has_no_status_of_a_replica(tmp_path, store, bucket):
+    await store.apply(PutBucketDocument, bucket=bucket.id, name=VERSIONING, body=b"Enabled")
+    for key in ("imported", "replica"):
+        await store.put(
+            bucket, key, replica=Replica(version="1" * 32, modified=1, imported=key == "imported")
+        )
+    await store.engine.copy_versions(bucket.id, tmp_path / "versions.db")
+    with closing(sqlite3.connect(tmp_path / "versions.db")) as copy:
+        assert [(row[0], row[-1]) for row in copy.execute("SELECT * FROM statuses")] == [
+            (b"replica", "REPLICA")
+        ]

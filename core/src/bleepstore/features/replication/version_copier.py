@@ -48,6 +48,11 @@ from bleepstore.metadata.version_ids import NULL_VERSION
 from bleepstore.s3 import replica_protocol
 from bleepstore.s3.replica_protocol import SOURCE_VERSION
 
+ONLY_HEX_IDS = "a version id of 32 hex digits and a time"
+"""Part of the error message with which releases before 0.4 refuse a UUID."""
+NEEDS_UPGRADE = (
+    "The release of the target cannot store the id of an imported version: upgrade the target to 0.4."
+)
 NEEDS_CUSTOMER_KEY = (
     "The object is encrypted with SSE-C, so the server cannot read it without the client's key."
 )
@@ -153,6 +158,8 @@ class VersionCopier:
                     destination, rule, queued, record, {replica_protocol.REPLICA: value}
                 )
             except ClientError as error:
+                if replica_protocol.UUID.fullmatch(version) and ONLY_HEX_IDS in error.message:
+                    raise ClientError(error.status, error.code, NEEDS_UPGRADE) from error
                 if error.code != replica_protocol.EXISTS:
                     raise
                 etag = ""

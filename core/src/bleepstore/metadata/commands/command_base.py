@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import Any, ClassVar
 
 from bleepstore.metadata.encryption import ENCRYPTION
-from bleepstore.metadata.replication import REPLICATION
+from bleepstore.metadata.replication import REPLICATION, Replica
+from bleepstore.metadata.version_ids import version_seq
 from bleepstore.values import dataclass
 
 EVENT_LEVEL = 6
@@ -15,6 +16,8 @@ ENCRYPTION_LEVEL = 8
 """Feature level of encrypted objects and data keys."""
 REPLICATION_LEVEL = 9
 """Feature level of replication configurations and replicas."""
+IMPORT_LEVEL = 13
+"""Feature level of imported versions that keep their ids, and of replicas with such ids."""
 JOB_LEVEL = RENAME_LEVEL = ANNOTATION_LEVEL = 10
 """Feature level of batch jobs, renames and annotations."""
 LEVELS = {
@@ -57,10 +60,18 @@ class Command:
     """The time of the command, in milliseconds since 1970."""
 
 
+def _level_of_replica(replica: Replica | bool) -> int:
+    """Older releases know only the first two fields, and only ids of 32 hex digits."""
+    if not isinstance(replica, Replica):  # a change of a replica
+        return REPLICATION_LEVEL
+    is_known = not replica.imported and replica.follows is None and version_seq(replica.version) >= 0
+    return REPLICATION_LEVEL if is_known else IMPORT_LEVEL
+
+
 def _level_of_origin(command: Any) -> int:
     """Older releases do not know ``origin`` and ``replica``."""
     if command.replica:
-        return REPLICATION_LEVEL
+        return _level_of_replica(command.replica)
     return 1 if command.origin is None else EVENT_LEVEL
 
 
@@ -69,7 +80,7 @@ def _level_of_write(command: Any) -> int:
     if getattr(command, "annotations_of", None) is not None:
         return ANNOTATION_LEVEL
     if getattr(command, "replica", None) is not None:
-        return REPLICATION_LEVEL
+        return _level_of_replica(command.replica)
     if command.properties.attributes.encryption is not None:
         return ENCRYPTION_LEVEL
     return 1 if getattr(command, "origin", None) is None else EVENT_LEVEL

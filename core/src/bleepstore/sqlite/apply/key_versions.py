@@ -31,8 +31,8 @@ from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow, drop
 from bleepstore.sqlite.apply.replication_queue import Version
 from bleepstore.sqlite.apply.transaction import Transaction, Write
 from bleepstore.sqlite.rows import (
+    KEPT_SEQ,
     PROPERTY_COLUMNS,
-    REPLICA_SEQ,
     dump_attributes,
     dump_properties,
     load_properties,
@@ -77,7 +77,7 @@ def find(transaction: Transaction, bucket: int, key: bytes, version: str) -> Fou
         return _older(transaction, bucket, key, "version IS NULL")
     seq = version_seq(version)
     if transaction.facts(bucket).tracked:
-        (seq,) = transaction.connection.execute(REPLICA_SEQ, (bucket, key, version)).fetchone() or (seq,)
+        (seq,) = transaction.connection.execute(KEPT_SEQ, (bucket, key, version)).fetchone() or (seq,)
     return _older(transaction, bucket, key, "seq = ? AND version = ?", seq, version)
 
 
@@ -223,7 +223,7 @@ def put_latest(
 ) -> str | None:
     """Add a new latest version, which replaces or follows ``old``. Returns its version id, if it has one.
 
-    Only the ``row`` of a replica has a version id already.
+    Only the ``row`` of a replica or of an imported version has a version id already.
     """
     bucket, key, facts = write.bucket, write.key.encode(), transaction.facts(write.bucket)
     versioning, is_queued = facts.versioning, facts.tracked and row.version is None

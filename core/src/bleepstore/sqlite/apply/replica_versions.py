@@ -3,6 +3,9 @@
 A replica becomes the latest version only if no version of its key is newer. Otherwise it gets an unused
 ``seq`` between those of its neighbours, for which writes in tracked buckets leave gaps. The id of a replica
 does not contain its ``seq``, so the table ``replicas`` has it.
+
+An imported version (:attr:`Replica.imported`) is added in the same way. Its id has a prefix in that table, so
+only lookups by id find it there. For all other purposes it is an ordinary version.
 """
 
 from __future__ import annotations
@@ -12,10 +15,11 @@ from contextlib import closing
 from bleepstore.metadata import Deleted, ObjectProperties, Reason, Refused
 from bleepstore.metadata import commands as c
 from bleepstore.metadata.replication import Replica
-from bleepstore.sqlite.apply import key_versions
+from bleepstore.sqlite.apply import key_versions, replication_queue
 from bleepstore.sqlite.apply.key_versions import GAP
 from bleepstore.sqlite.apply.references import CurrentRow
 from bleepstore.sqlite.apply.transaction import Transaction, Write
+from bleepstore.sqlite.rows import IMPORTED_VERSION
 
 STEP = 16
 """Distance of a replica from the version below it. Further replicas fit on both sides."""
@@ -27,6 +31,9 @@ _NEWEST_FIRST = (
     )
     + " ORDER BY seq DESC"
 )
+_DATE_REPLACED = """
+    UPDATE history SET since = min(since, ?4) WHERE bucket_id = ?1 AND key = ?2 AND modified = ?5
+    AND seq = (SELECT max(seq) FROM history WHERE bucket_id = ?1 AND key = ?2 AND seq < ?3)"""
 
 
 def check(transaction: Transaction, write: Write, replica: Replica) -> None:
@@ -53,6 +60,7 @@ def put_object(
         key_versions.put_latest(transaction, write, row, properties, old, parts)
     else:
         key_versions.put_older(transaction, write, row, properties, parts)
+    _finish(transaction, write, replica, row.seq, properties)
     return row
 
 
@@ -63,7 +71,20 @@ def put_marker(transaction: Transaction, command: c.DeleteObject, replica: Repli
     seq, _ = key_versions.next_version(transaction, command, old)
     row, is_latest = _register(transaction, command, replica, CurrentRow(seq, "", 0, replica.modified))
     key_versions.put_marker(transaction, command, row, old, command.event, is_latest=is_latest)
+    _finish(transaction, command, replica, row.seq, None)
     return Deleted(version=replica.version, marker=True, was_there=old is not None)
+
+
+def _finish(
+    transaction: Transaction, write: Write, replica: Replica, seq: int, properties: ObjectProperties | None
+) -> None:
+    """Date the version below an imported one, and queue the imported one."""
+    if replica.follows is not None:
+        values = write.bucket, write.key.encode(), seq, replica.modified, replica.follows
+        transaction.connection.execute(_DATE_REPLACED, values)
+    if replica.imported:
+        version = replication_queue.Version(write.key, seq, replica.modified, properties)
+        replication_queue.version_written(transaction, write, version)
 
 
 def _register(
@@ -76,7 +97,7 @@ def _register(
     row = row._replace(seq=lower or row.seq, version=replica.version, modified=replica.modified)
     transaction.connection.execute(
         "INSERT INTO replicas (bucket_id, key, version, seq) VALUES (?, ?, ?, ?)",
-        (bucket, key, replica.version, row.seq),
+        (bucket, key, IMPORTED_VERSION + replica.version if replica.imported else replica.version, row.seq),
     )
     return row, lower is None
 

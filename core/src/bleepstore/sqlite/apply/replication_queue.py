@@ -12,7 +12,7 @@ from bleepstore.metadata import ObjectProperties
 from bleepstore.metadata.replication import ACL, ANNOTATIONS, DATA, PENDING, TAGS, UNSUPPORTED
 from bleepstore.metadata.replication_rules import ParsedReplicationRule
 from bleepstore.sqlite.apply.transaction import Transaction, Write
-from bleepstore.sqlite.rows import PROPERTY_COLUMNS, load_properties
+from bleepstore.sqlite.rows import OF_KEPT_ID, PROPERTY_COLUMNS, load_properties
 
 VERSION = "bucket_id = ? AND key = ? AND seq = ?"
 _ADD = f"""
@@ -75,7 +75,7 @@ def add(
 
 
 def version_written(transaction: Transaction, write: Write, version: Version) -> None:
-    """Queue a new latest version or delete marker."""
+    """Queue a new version or delete marker."""
     rules = transaction.facts(write.bucket).rules
     if rules is None:
         return
@@ -119,4 +119,4 @@ def version_removed(transaction: Transaction, bucket: int, key: bytes, seq: int,
     db = transaction.connection
     db.execute(f"DELETE FROM replication_queue WHERE {VERSION}", (bucket, key, seq))
     db.execute(f"DELETE FROM replication_ledger WHERE {VERSION}", (bucket, key, seq))
-    db.execute("DELETE FROM replicas WHERE bucket_id = ? AND key = ? AND version = ?", (bucket, key, version))
+    db.execute(f"DELETE FROM replicas WHERE {OF_KEPT_ID}", (bucket, key, version))

@@ -126,10 +126,23 @@ class BucketImport:
                 self._finished.add(key.key)
             return
         is_plain = self._is_plain(items)
+        items = self._with_predecessors(items, decisions)
         for item, decision, own_pass in zip(items, decisions, passes, strict=True):
             is_done = own_pass != number or await self._import_version(item, decision, is_plain=is_plain)
             if not is_done and item is items[-1] and len(items) > 1:
                 report.add_finding("outdated", name, key.key, OUTDATED)
+
+    def _with_predecessors(
+        self, items: list[VersionItem], decisions: Sequence[Decision]
+    ) -> list[VersionItem]:
+        """Let versions count as noncurrent from the date of the next one.
+
+        A version of an earlier run is excluded. It was current here until now, and undo must know that.
+        """
+        dates = [
+            item.modified if one.kind == NEW else None for item, one in zip(items, decisions, strict=True)
+        ]
+        return [replace(item, follows=date) for item, date in zip(items, [None, *dates], strict=False)]
 
     def _storable(self, items: list[VersionItem]) -> list[VersionItem]:
         """A store without versioning gets the current version, as the version ``null``."""

@@ -28,6 +28,8 @@ class VersionItem(Item):
     """Its ``version`` is ``None`` for the version ``null``."""
 
     original: SourceVersion
+    follows: int | None = None
+    """See :attr:`bleepstore.metadata.replication.Replica.follows`."""
 
 
 class VersionReader(ItemReader):

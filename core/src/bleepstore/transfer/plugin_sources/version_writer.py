@@ -1,7 +1,7 @@
 """Stores one version of a plugin's source.
 
-A version with an id is stored as a replica, because only replicas keep an id and a date that were assigned
-elsewhere.
+A version with an id is written like a replica, so that it keeps its id and its date. :attr:`Replica.imported`
+makes it an ordinary version in all other respects.
 """
 
 from __future__ import annotations
@@ -55,7 +55,11 @@ class VersionWriter(Importer):
     async def write(self, bucket: BucketRecord, item: VersionItem) -> bool:
         """Returns whether it was stored. Raises the errors of :meth:`Importer.import_item`."""
         services = self._services
-        replica = None if item.version is None else Replica(version=item.version, modified=item.modified)
+        replica = None
+        if item.version is not None:
+            replica = Replica(
+                version=item.version, modified=item.modified, imported=True, follows=item.follows
+            )
         if item.marker or (item.original.parts and VERSIONING in bucket.documents):
             await self._record_write_times()
         if not item.marker:
