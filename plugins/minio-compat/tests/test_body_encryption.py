@@ -76,3 +76,12 @@ async def test_keys_are_derived_one_at_a_time_and_the_queue_is_bounded(monkeypat
         release.set()
     assert await asyncio.gather(*waiting) == [KEY] * MAX_WAITING
     assert overlaps == [False] * (MAX_WAITING + 1)
+
+
+async def test_user_with_a_full_queue_does_not_delay_another(monkeypatch):
+    order = []
+    monkeypatch.setattr(body_encryption, "derive", lambda secret, *_: order.append(secret.reveal()))
+    derivation = KeyDerivation()
+    users = ["greedy"] * (MAX_WAITING + 1) + ["other"]
+    await asyncio.gather(*(derivation.new_key(Secret(user), user) for user in users))
+    assert order.index("other") == 1

@@ -36,6 +36,7 @@ class Request:
     def __init__(self, x: Exchange, derivation: KeyDerivation) -> None:
         self.x = x
         self._derivation = derivation
+        self._user = x.identity.user.id if x.identity.user else ""
         self._body: bytes | None = None
         self._key: BodyKey | None = None
 
@@ -58,12 +59,12 @@ class Request:
     async def decrypted(self) -> Json:
         """The JSON object in an encrypted body. Authorize the caller first. Raises S3Error."""
         body = await self.body()
-        self._key = self._key or await self._derivation.key_of(body, await secret_key(self.x))
+        self._key = self._key or await self._derivation.key_of(body, await secret_key(self.x), self._user)
         return _json_object(self._key.decrypt(body))
 
     async def encrypt(self, reply: bytes) -> bytes:
         """Uses the key of the request if there is one. So it cannot fail after a change was written."""
-        key = self._key or await self._derivation.new_key(await secret_key(self.x))
+        key = self._key or await self._derivation.new_key(await secret_key(self.x), self._user)
         return key.encrypt(reply)
 
 

@@ -18,6 +18,7 @@ import os
 from dataclasses import dataclass, field
 
 from bleepstore.secret import Secret
+from bleepstore.shares import Slots
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM, ChaCha20Poly1305
 from cryptography.hazmat.primitives.kdf.argon2 import Argon2id
@@ -30,7 +31,7 @@ SALT, NONCE, TAG, PIECE = 32, 8, 16, 16 * 1024
 """Lengths in bytes."""
 HEADER = SALT + 1 + NONCE
 MAX_WAITING = 32
-"""Maximum number of requests in a process that wait for a key."""
+"""If so many requests of a process wait for a key, only users without one of them can add another."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,34 +76,38 @@ class BodyKey:
 
 
 class KeyDerivation:
-    """Derives keys in a thread, one at a time, because each takes 64 MiB."""
+    """Derives keys in a thread, one at a time, because each takes 64 MiB. Users take turns."""
 
     def __init__(self) -> None:
-        self._turn = asyncio.Lock()
-        self._tasks: set[asyncio.Task[BodyKey]] = set()
+        self._turn = Slots(1)
+        self._tasks: dict[asyncio.Task[BodyKey], str] = {}
+        """With their users."""
 
-    async def key_of(self, body: bytes, secret: Secret) -> BodyKey:
+    async def key_of(self, body: bytes, secret: Secret, user: str = "") -> BodyKey:
         """The key of an encrypted body. Raises MinioError."""
         if len(body) < HEADER + TAG or body[SALT] > PBKDF2_AES:
             raise _not_encrypted()
-        return await self._key(secret, body[:SALT], body[SALT])
+        return await self._key(secret, body[:SALT], body[SALT], user)
 
-    async def new_key(self, secret: Secret) -> BodyKey:
+    async def new_key(self, secret: Secret, user: str = "") -> BodyKey:
         """A key with a new salt. Raises MinioError SlowDown."""
-        return await self._key(secret, os.urandom(SALT), ARGON2_AES)
+        return await self._key(secret, os.urandom(SALT), ARGON2_AES, user)
 
-    async def _key(self, secret: Secret, salt: bytes, algorithm: int) -> BodyKey:
-        if len(self._tasks) > MAX_WAITING:
+    async def _key(self, secret: Secret, salt: bytes, algorithm: int, user: str) -> BodyKey:
+        if len(self._tasks) > MAX_WAITING and user in self._tasks.values():
             raise MinioError("SlowDown", "Too many encrypted admin calls are waiting. Try again.")
-        task = asyncio.create_task(self._in_turn(secret, salt, algorithm))
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        task = asyncio.create_task(self._in_turn(secret, salt, algorithm, user))
+        self._tasks[task] = user
+        task.add_done_callback(self._tasks.pop)
         # The thread continues if the request is cancelled, so its turn must not end.
         return await asyncio.shield(task)
 
-    async def _in_turn(self, secret: Secret, salt: bytes, algorithm: int) -> BodyKey:
-        async with self._turn:
+    async def _in_turn(self, secret: Secret, salt: bytes, algorithm: int, user: str) -> BodyKey:
+        await self._turn.acquire(user)
+        try:
             return await asyncio.to_thread(derive, secret, salt, algorithm)
+        finally:
+            self._turn.release(user)
 
 
 def derive(secret: Secret, salt: bytes, algorithm: int) -> BodyKey:
