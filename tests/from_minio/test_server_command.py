@@ -51,6 +51,7 @@ def running(directory: Path, *arguments: str, settings: Any = None, **more: str)
         server.wait_for_log("bleepstore: API: " if "--json" not in arguments else '"API: ')
         yield server
         assert server.stop() == 0
+        assert not (directory / "run.json").exists()
     finally:
         server.kill()
 

@@ -7,6 +7,7 @@ import logging
 import shlex
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import field, replace
 from pathlib import Path
 from typing import Any
@@ -24,7 +25,7 @@ from bleepstore.config.data_directory import (
     note_configured_files,
 )
 from bleepstore.config.loader import Configuration
-from bleepstore.config.run_file import write_run_file
+from bleepstore.config.run_file import run_file
 from bleepstore.server import logs, startup
 from bleepstore.server.heap_trimmer import use_one_heap
 from bleepstore.server.sockets import bind_with_retries
@@ -107,18 +108,20 @@ def run_server(launcher: Launcher) -> int:
         console=replace(settings.console, url=console.url),
     )
     launcher.starting(settings)
+    while_serving = ExitStack()
 
     def ready() -> None:
         note_configured_files(settings, loaded.path)
         if launcher.writes_run_file:
-            write_run_file(settings, port)
+            while_serving.enter_context(run_file(settings, port))
         launcher.ready(settings, _banner(loaded, port, console))
 
     def read_again() -> Settings:
         return _read(launcher)[0].settings
 
     try:
-        return startup.run(settings, plugins, sockets, ready, read_again, console.sockets)
+        with while_serving:
+            return startup.run(settings, plugins, sockets, ready, read_again, console.sockets)
     except CommandFailed:
         # A worker that is refused cannot remove the store while another worker has it open.
         if new_database is not None and (objects := local_objects(settings)) is not None:

@@ -2,15 +2,19 @@
 
 In a container, ``docker exec`` and health checks get the variables of the server, but not its command line.
 The image sets the variable to a file in memory. The file has a secret key, so only its owner can read it.
+
+The server holds a lock on the file, so the file of a killed server is ignored. A process id would not show
+this, because the next process in a container can get the same one.
 """
 
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import json
 import logging
 import os
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -21,38 +25,69 @@ VARIABLE = "BLEEPSTORE_RUN_FILE"
 log = logging.getLogger("bleepstore")
 
 
-def write_run_file(settings: Settings, port: int) -> None:
-    """Write the file if the variable is set. A failure is logged: the server works without the file."""
+@contextlib.contextmanager
+def run_file(settings: Settings, port: int) -> Iterator[None]:
+    """Write the file if the variable is set, and remove it at the end. A failure is only logged."""
     if not (named := os.environ.get(VARIABLE)):
+        yield
         return
     import tempfile
 
-    path, server, auth = Path(named), settings.server, settings.auth
+    path, writer = Path(named), os.getpid()
+    with contextlib.ExitStack() as stack:
+        written = None
+        try:
+            descriptor, draft = tempfile.mkstemp(dir=path.parent, prefix=path.name)
+            stack.callback(os.close, descriptor)
+            try:
+                fcntl.flock(descriptor, fcntl.LOCK_EX)
+                with os.fdopen(descriptor, "w", encoding="utf-8", closefd=False) as stream:
+                    json.dump(_document(settings, port), stream)
+                Path(draft).replace(path)
+                written = os.fstat(descriptor)
+            finally:
+                Path(draft).unlink(missing_ok=True)
+        except OSError as error:
+            log.warning(
+                "%s: %s: %s; other commands may need --endpoint and keys", VARIABLE, path, error.strerror
+            )
+        try:
+            yield
+        finally:
+            # A forked worker also ends here, and a later server can have replaced the file.
+            with contextlib.suppress(OSError):
+                if written and os.getpid() == writer and os.path.samestat(written, path.lstat()):
+                    path.unlink()
+
+
+def _document(settings: Settings, port: int) -> dict[str, dict[str, Any]]:
+    server, auth = settings.server, settings.auth
     address: dict[str, Any] = {"server.host": server.host, "server.port": port}
     if server.tls.certificate and server.tls.key:
         address["server.tls.certificate"] = str(server.tls.certificate.absolute())
         address["server.tls.key"] = str(server.tls.key.absolute())
     keys = {"auth.access_key": auth.access_key, "auth.secret_key": auth.secret_key.reveal()}
-    document = {"pid": os.getpid(), "address": address, "signing": {**keys, "server.region": server.region}}
-    try:
-        descriptor, draft = tempfile.mkstemp(dir=path.parent, prefix=path.name)
-        try:
-            with os.fdopen(descriptor, "w", encoding="utf-8") as stream:
-                json.dump(document, stream)
-            Path(draft).replace(path)
-        finally:
-            Path(draft).unlink(missing_ok=True)
-    except OSError as error:
-        log.warning("%s: %s: %s; other commands may need --endpoint and keys", VARIABLE, path, error.strerror)
+    return {"address": address, "signing": {**keys, "server.region": server.region}}
 
 
 def read_run_file(environ: Mapping[str, str]) -> tuple[dict[str, Any], dict[str, tuple[Any, str]]]:
     """Overrides with the address, and defaults with keys and region. Both are empty if no server runs."""
     if named := environ.get(VARIABLE):
-        with contextlib.suppress(OSError, ValueError, KeyError, TypeError, AttributeError):
-            document = json.loads(Path(named).read_bytes())
-            with contextlib.suppress(PermissionError):  # the process exists
-                os.kill(document["pid"], 0)
-            signing = {name: (value, named) for name, value in document["signing"].items()}
-            return dict(document["address"]), signing
+        with (
+            contextlib.suppress(OSError, ValueError, KeyError, TypeError, AttributeError),
+            os.fdopen(os.open(named, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb") as stream,
+        ):
+            # All users can create files in /dev/shm. Root is the caller of ``docker exec --user 0``.
+            if os.geteuid() in (0, os.fstat(stream.fileno()).st_uid) and _is_locked(stream.fileno()):
+                document = json.load(stream)
+                signing = {name: (value, named) for name, value in document["signing"].items()}
+                return dict(document["address"]), signing
     return {}, {}
+
+
+def _is_locked(descriptor: int) -> bool:
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return True
+    return False
