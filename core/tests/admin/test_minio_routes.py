@@ -30,7 +30,7 @@ async def serving(data: Path, *buckets: str) -> AsyncIterator[httpx.AsyncClient]
 
 async def test_minio_health_paths_work_without_a_bucket_named_minio(tmp_path):
     async with serving(tmp_path) as client:
-        for name in ("live", "ready", "cluster"):
+        for name in ("live", "ready", "cluster", "cluster/read"):
             assert (await client.get(f"/minio/health/{name}")).status_code == 200
             assert (await client.head(f"/minio/health/{name}")).status_code == 200
         assert "NoSuchBucket" in (await client.get("/minio/other")).text

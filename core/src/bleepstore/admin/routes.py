@@ -70,6 +70,7 @@ ALIASES = {
     "/minio/health/live": "/_bleepstore/health/live",
     "/minio/health/ready": "/_bleepstore/health/ready",
     "/minio/health/cluster": "/_bleepstore/health/ready",
+    "/minio/health/cluster/read": "/_bleepstore/health/ready",
 }
 NO_ADMIN_API = (
     "BleepStore does not have MinIO's admin API. Manage users and access keys with AWS's IAM API at this "
