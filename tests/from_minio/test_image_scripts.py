@@ -60,6 +60,13 @@ def test_other_commands_run_unchanged(container, command, output):
     assert (done.returncode, done.stdout.split()) == (0, output.split())
 
 
+@pytest.mark.parametrize("buckets", ["", "uploads"])
+def test_variables_of_bitnami_get_a_warning(container, buckets):
+    done = container.execute("docker-entrypoint.sh", "bleepstore", "serve", MINIO_DEFAULT_BUCKETS=buckets)
+    assert (done.returncode, done.stdout) == (0, "serve\n")
+    assert ("#bitnamis-image" in done.stderr) == bool(buckets)
+
+
 def test_exit_code_of_other_command_is_kept(container):
     assert container.run("sh", "-c", "exit 7").returncode == 7
 
