@@ -59,5 +59,12 @@ def test_idle_server_imports_no_heavy_module(started):
     assert imported & HEAVY == set()
 
 
+def test_idle_server_imports_only_the_hooks_of_minio_compat(started):
+    imported = {
+        name for name in json.loads(started.stdout) if name.startswith(("bleepstore_minio", "msgpack"))
+    }
+    assert imported == {"bleepstore_minio_compat", "bleepstore_minio_compat.plugin"}
+
+
 def test_threads_of_the_server_use_no_second_heap(started):
     assert "Arena 1:" not in started.stderr  # only glibc prints its heaps
