@@ -102,6 +102,7 @@ def test_no_handler_asks_the_authorizers_itself():
         "s3/authorization.py",
         "s3/bucket/author_rights.py",  # rights that authors need in addition to those of the row
         "s3/bucket/resource_tags.py",  # chooses one of two permissions, which is then checked as usual
+        "s3/listeners/visible_events.py",  # hides events from a listener that the row has allowed
     }
 
 
