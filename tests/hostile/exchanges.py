@@ -64,6 +64,6 @@ def exchange(
     x.services = SimpleNamespace(  # type: ignore[assignment]
         accounts=ACCOUNTS, settings=Settings(), metadata=SimpleNamespace(iam_seq=None), users=None
     )
-    x.operation = SimpleNamespace(name=operation, query=(), service="s3")  # type: ignore[assignment]
+    x.operation = SimpleNamespace(name=operation, query=(), service="s3", any_region=False)  # type: ignore[assignment]
     x.bucket_name = x.key = x.bucket = x.object = x.upload = x.source = None
     return x

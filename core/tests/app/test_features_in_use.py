@@ -16,11 +16,13 @@ from bleepstore.metadata import MetadataBusy
 from bleepstore.s3.router import OperationTable
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.testing import Server
+from bleepstore_minio_compat.plugin import plugin as minio_compat
 from built_in_operations import ROWS
 
 STATELESS = {
     *("GetBucketAbac", "PutBucketAbac", "PutBucketAccelerateConfiguration", "GetBucketMetadataConfiguration"),
     *("RenameObject", "SelectObjectContent", "UpdateObjectEncryption"),
+    *("ListenBucketNotification", "ListenNotification"),
 }
 NEWER = {name for kinds in ADDED.values() for name in kinds.get("operation", "").split()}
 
@@ -114,7 +116,9 @@ def test_earlier_plugin_gets_every_newer_operation_by_name_or_by_request(prefix)
     manager = Manager()
     manager.register(type("Old", (), {"requires_api": (1, 0)})(), "old")
     manager.built_ins.add("s3")
-    own = [replace(row, name=prefix + row.name) for row in ROWS if row.name in NEWER and row.handler]
-    rows, replacements = choose_operations(manager, [*(("s3", r) for r in ROWS), *(("old", r) for r in own)])
+    built_in = (*ROWS, *minio_compat.bleepstore_operations())
+    own = [replace(row, name=prefix + row.name) for row in built_in if row.name in NEWER and row.handler]
+    offered = [*(("s3", row) for row in built_in), *(("old", row) for row in own)]
+    rows, replacements = choose_operations(manager, offered)
     assert {one.name for one in replacements} == NEWER - {"SelectObjectContent"}
     assert {id(row) for row in own} <= {id(row) for row in OperationTable(rows).rows}

@@ -74,7 +74,7 @@ def request(
         metadata=SimpleNamespace(iam_seq=None),
         users=None,
     )
-    x.operation = SimpleNamespace(name=operation, service="s3")  # type: ignore[assignment]
+    x.operation = SimpleNamespace(name=operation, service="s3", any_region=False)  # type: ignore[assignment]
     return x
 
 
