@@ -63,5 +63,5 @@ def how_to_import(volume: Path, store: Path | str = "DIR", *, directly: bool = T
         return from_files
     from_server = f"start MinIO on it, and run `{command} s3:// --endpoint http://MINIO:9000 --settings`"
     if directly and os.path.isdir(volume / ".minio.sys"):  # noqa: PTH112 - Path.is_dir raises PermissionError
-        return f"stop MinIO and {from_files} (without the plugin minio_compat: {from_server})"
+        return f"stop MinIO and {from_files}; or {from_server}"
     return from_server
