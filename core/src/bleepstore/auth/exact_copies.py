@@ -12,11 +12,16 @@ from bleepstore.auth.condition_keys import COPY_SOURCE
 from bleepstore.auth.controls import ENFORCED, ownership, public_access
 from bleepstore.auth.decision import is_allowed, refusal
 from bleepstore.auth.object_facts import acl_facts, upload_facts
-from bleepstore.auth.object_permissions import READ_ANNOTATIONS, READ_TAGS, SET_NEW_ANNOTATIONS, SET_NEW_TAGS
+from bleepstore.auth.object_permissions import (
+    READ_ANNOTATIONS,
+    READ_OBJECT,
+    READ_TAGS,
+    SET_NEW_ANNOTATIONS,
+    SET_NEW_TAGS,
+)
 from bleepstore.exchange import Access, Exchange
 from bleepstore.metadata import BucketRecord, ObjectRecord
 
-READ_SOURCE = Permission(action="s3:GetObject", right=AclRight.READ, on=Scope.OBJECT)
 WRITE = Permission(action="s3:PutObject", right=AclRight.WRITE, on=Scope.BUCKET)
 READ_ACL = Permission(action="s3:GetObjectAcl", right=AclRight.READ_ACP, on=Scope.OBJECT)
 SET_NEW_ACL = Permission(action="s3:PutObjectAcl", right=AclRight.WRITE, on=Scope.BUCKET)
@@ -34,7 +39,7 @@ async def copy_refusal(
     facts = upload_facts(properties.attributes, properties.tags) | {
         COPY_SOURCE: f"{bucket.name}/{source.key}"
     }
-    reads, writes = [READ_SOURCE], [WRITE]
+    reads, writes = [READ_OBJECT], [WRITE]
     if properties.tags is not None:
         reads.append(READ_TAGS)
         writes.append(SET_NEW_TAGS)

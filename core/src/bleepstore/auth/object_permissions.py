@@ -1,9 +1,10 @@
-"""The permissions for the tags and annotations of an object, which copies need in addition to their own."""
+"""Permissions for an object, its tags and its annotations, which some operations need besides their own."""
 
 from __future__ import annotations
 
 from bleepstore.access import AclRight, Permission, Scope
 
+READ_OBJECT = Permission(action="s3:GetObject", right=AclRight.READ, on=Scope.OBJECT)
 READ_TAGS = Permission(action="s3:GetObjectTagging", right=AclRight.OWNER, on=Scope.OBJECT)
 """The permission of GetObjectTagging. Also needed to see the number of tags in a reply."""
 READ_ANNOTATIONS = Permission(action="s3:GetObjectAnnotation", right=AclRight.OWNER, on=Scope.OBJECT)

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, TypeVar
 from bleepstore.access import AclRight, Decision, Permission, Scope, account_number
 from bleepstore.auth.actions import NO_LISTING, POLICY_ACTIONS
 from bleepstore.auth.decision import decide, refusal
-from bleepstore.auth.object_permissions import READ_TAGS
+from bleepstore.auth.object_permissions import READ_OBJECT, READ_TAGS
 from bleepstore.auth.refusal_reasons import access_denied, refusal_message
 from bleepstore.auth.regions import region_of
 from bleepstore.auth.signers import renewed_identity
@@ -26,6 +26,7 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, CopySource, Exchange, Load
 from bleepstore.http.address import parse_copy_source
 from bleepstore.metadata import BucketRecord, ObjectRecord, UploadRecord
+from bleepstore.metadata.encryption import SSE_C
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
 from bleepstore.s3.requested_version import check_version_id, version_id
 from bleepstore.s3.version_headers import latest_marker, named_marker
@@ -299,6 +300,14 @@ async def _may_probe(x: Exchange, bucket: BucketRecord, key: str | None) -> bool
         return False
     x.refusal = ""
     return True
+
+
+async def may_read_headers(x: Exchange, record: ObjectRecord, version: str | None) -> bool:
+    """Whether a HeadObject without a customer's key would return the headers of an object in ``x.bucket``."""
+    encryption = record.attributes.encryption
+    if encryption is not None and encryption.algorithm == SSE_C:
+        return False
+    return await _allowed(x, READ_OBJECT, x.bucket, record, None, record.key, version)
 
 
 async def may_read_tags(

@@ -5,13 +5,12 @@ Point reads are methods of :class:`Reader`. Other queries run in its thread, and
 
 from __future__ import annotations
 
-import json
 import sqlite3
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
 
-from bleepstore.events import CLIENT_SEPARATOR, Event, Origin, ReplicationFailure
+from bleepstore.events import CLIENT_SEPARATOR, Event
 from bleepstore.metadata import (
     AgedVersion,
     BucketRecord,
@@ -61,6 +60,7 @@ from bleepstore.sqlite.rows import (
     USAGE,
     bucket_record,
     data_key_record,
+    event_record,
     intent_record,
     part_record,
     usage_record,
@@ -325,23 +325,7 @@ class SqliteReads(MetadataEngine):
             "FROM events WHERE seq > (SELECT max(cursor, ?) FROM sinks WHERE name = ?) ORDER BY seq LIMIT ?",
             (CLIENT_SEPARATOR, after, sink, limit),
         )
-        return [
-            Event(
-                seq=seq,
-                name=name,
-                bucket=bucket,
-                key=key.decode(),
-                size=size,
-                etag=etag,
-                at=at,
-                version=version,
-                origin=None if origin is None else Origin.load(origin),
-                storage_class=new_class,
-                replication=None if failure is None else ReplicationFailure.load(failure),
-                headers=None if headers is None else tuple(json.loads(headers).items()),
-            )
-            for seq, name, bucket, key, size, etag, at, version, origin, new_class, failure, headers in rows
-        ]
+        return [event_record(row) for row in rows]
 
     async def notified_bucket(self, name: str, seq: int) -> tuple[BucketRecord, bytes] | None:
         return await self._reader.notified_bucket(name, seq)

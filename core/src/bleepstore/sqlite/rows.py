@@ -8,6 +8,7 @@ from dataclasses import fields, replace
 from operator import attrgetter
 from typing import Any
 
+from bleepstore.events import Event, Origin, ReplicationFailure
 from bleepstore.metadata import (
     Attributes,
     BucketRecord,
@@ -178,6 +179,25 @@ def intent_record(row: Sequence[Any]) -> Intent:
         seq=seq,
         at=at,
         command=decode(command),
+    )
+
+
+def event_record(row: Sequence[Any]) -> Event:
+    """A row of ``events`` or ``watched_events``."""
+    seq, name, bucket, key, size, etag, at, version, origin, storage_class, failure, headers = row
+    return Event(
+        seq=seq,
+        name=name,
+        bucket=bucket,
+        key=key.decode(),
+        size=size,
+        etag=etag,
+        at=at,
+        version=version,
+        origin=None if origin is None else Origin.load(origin),
+        storage_class=storage_class,
+        replication=None if failure is None else ReplicationFailure.load(failure),
+        headers=None if headers is None else tuple(json.loads(headers).items()),
     )
 
 

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from bleepstore.events import Event, Origin, ReplicationFailure
+from bleepstore.events import Event
 from bleepstore.metadata.commands.store_commands import WATCH_LEVEL
 from bleepstore.metadata.watch_commands import WatchReads
 from bleepstore.sqlite.reader import Reader
+from bleepstore.sqlite.rows import event_record
 from bleepstore.sqlite.watch_tables import LAST_NUMBER
 
 _EVENTS = """
-    SELECT number, seq, name, bucket, key, size, etag, at, version, origin, storage_class, replication
+    SELECT number, seq, name, bucket, key, size, etag, at, version, origin, storage_class, replication, NULL
     FROM watched_events WHERE bucket_id = ? AND number > ? ORDER BY number LIMIT ?"""
 
 
@@ -29,23 +30,7 @@ class SqliteWatchReads(WatchReads):
 
     async def events(self, bucket: int, after: int, limit: int) -> Sequence[tuple[int, Event]]:
         rows = await self._reader.rows(_EVENTS, (bucket, after, limit))
-        events = []
-        for number, seq, name, bucket_name, key, size, etag, at, version, origin, new_class, failure in rows:
-            event = Event(
-                seq=seq,
-                name=name,
-                bucket=bucket_name,
-                key=key.decode(),
-                size=size,
-                etag=etag,
-                at=at,
-                version=version,
-                origin=None if origin is None else Origin.load(origin),
-                storage_class=new_class,
-                replication=None if failure is None else ReplicationFailure.load(failure),
-            )
-            events.append((number, event))
-        return events
+        return [(row[0], event_record(row[1:])) for row in rows]
 
     async def has_expired(self, now: int) -> bool:
         return bool(self._reader.few_rows("SELECT 1 FROM watches WHERE until < ? LIMIT 1", (now,)))

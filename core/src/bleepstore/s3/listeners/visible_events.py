@@ -23,14 +23,12 @@ from bleepstore.auth.decision import decide, refusal
 from bleepstore.events import Event, Origin
 from bleepstore.exchange import Access, Exchange
 from bleepstore.metadata import BucketRecord
-from bleepstore.metadata.encryption import SSE_C
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
-from bleepstore.s3.authorization import MAY_LIST, may
+from bleepstore.s3.authorization import MAY_LIST, may_read_headers
 from bleepstore.turns import in_turns
 
 WatchedEvent: TypeAlias = tuple[BucketRecord, Event]
 
-_READ = Permission(action="s3:GetObject", right=AclRight.READ, on=Scope.OBJECT)
 _NOTIFY = Permission(action="s3:PutBucketNotification", right=AclRight.OWNER, on=Scope.BUCKET)
 _LIST_BUCKETS = Permission(action="s3:ListAllMyBuckets", right=AclRight.SIGNED, on=Scope.SERVICE)
 _WITHOUT_OBJECT = ("s3:ObjectRemoved:", "s3:LifecycleExpiration:", "s3:Bucket")
@@ -118,10 +116,8 @@ async def _readable_headers(x: Exchange, event: Event) -> tuple[tuple[str, str],
         return None
     if record.seq > event.seq or (record.version or NULL_VERSION) != (event.version or NULL_VERSION):
         return None
-    attributes = record.attributes
-    if attributes.encryption is not None and attributes.encryption.algorithm == SSE_C:
-        return None  # HeadObject would need the customer's key
-    if not await may(x, _READ, event.key, record, version):
+    if not await may_read_headers(x, record, version):
         return None
+    attributes = record.attributes
     user_metadata = {f"x-amz-meta-{name}": value for name, value in attributes.metadata.items()}
     return tuple(sorted({**user_metadata, **attributes.headers}.items()))

@@ -9,19 +9,16 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
-from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.exchange import Exchange
 from bleepstore.metadata import Listing, ObjectEntry, ObjectRecord, VersionEntry
-from bleepstore.metadata.encryption import SSE_C
 from bleepstore.metadata.version_ids import NULL_VERSION
 from bleepstore.plugin import ListingSpec, ObjectDetails
-from bleepstore.s3.authorization import may, may_read_tags
+from bleepstore.s3.authorization import may_read_headers, may_read_tags
 from bleepstore.s3.encryption_headers import encryption_headers
 from bleepstore.s3.lock_headers import is_locked, lock_headers
 from bleepstore.turns import in_turns
 from bleepstore.xml import escape
 
-READ_OBJECT = Permission(action="s3:GetObject", right=AclRight.READ, on=Scope.OBJECT)
 _is_element_name = re.compile(r"[A-Za-z_][A-Za-z0-9_.-]*").fullmatch
 
 
@@ -49,8 +46,7 @@ async def _details(x: Exchange, entry: ObjectEntry | VersionEntry) -> ObjectDeta
     attributes, tags = record.properties.attributes, record.properties.tags
     if tags is not None and not await may_read_tags(x, record, listed_bucket, version):
         tags = None
-    needs_key = attributes.encryption is not None and attributes.encryption.algorithm == SSE_C
-    is_readable = not needs_key and await may(x, READ_OBJECT, record.key, record, version)
+    is_readable = await may_read_headers(x, record, version)
     return ObjectDetails(
         headers=await _headers(x, record) if is_readable else {},
         metadata=attributes.metadata if is_readable else {},

@@ -10,7 +10,8 @@ from __future__ import annotations
 from contextlib import suppress
 
 from bleepstore.access import AclRight, Permission, Scope
-from bleepstore.auth.exact_copies import FOREIGN, READ_SOURCE, copy_refusal
+from bleepstore.auth.exact_copies import FOREIGN, copy_refusal
+from bleepstore.auth.object_permissions import READ_OBJECT
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange
 from bleepstore.http.headers import percent_decode
@@ -63,7 +64,7 @@ async def _reject_other_sources(x: Exchange, texts: list[str]) -> None:
     for text in dict.fromkeys(texts):
         name, _, key = text.removeprefix("/").partition("/")
         other, record = await x.services.metadata.object(name, key)
-        if record is not None and await may(x, READ_SOURCE, key, record, bucket=other):
+        if record is not None and await may(x, READ_OBJECT, key, record, bucket=other):
             message = f"The source is in the bucket {name}, but objects can only be renamed within a bucket. "
             raise S3Error("InvalidRequest", f"{message}Copy the object and delete the source.")
 
