@@ -7,6 +7,7 @@ import hashlib
 import json
 import random
 import threading
+import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from email.header import decode_header, make_header
@@ -62,7 +63,9 @@ _COMPARED.add("x-amz-replication-status")
 
 
 class Clients:
-    """A connection for each thread."""
+    """A connection for each thread. A connection that was idle is replaced, because servers close those."""
+
+    MAX_IDLE_SECONDS = 2
 
     def __init__(self, port: int) -> None:
         self._port, self._local, self._all = port, threading.local(), list[S3Client]()
@@ -75,6 +78,9 @@ class Clients:
         if not hasattr(self._local, "client"):
             self._local.client = S3Client(self._port)
             self._all.append(self._local.client)
+        elif time.monotonic() - self._local.last_request > self.MAX_IDLE_SECONDS:
+            self._local.client.close()
+        self._local.last_request = time.monotonic()
         digest = {"Content-MD5": base64.b64encode(hashlib.md5(body).digest()).decode()} if body else {}
         return self._local.client.ask(method, target, body, digest | (headers or {}))
 
