@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from bleepstore_console.connection_lines import connection_lines
+from bleepstore_console.users.connection_lines import connection_lines
 from endpoint import TOOLS, Endpoint
 from program import Tool
 

@@ -13,9 +13,11 @@ from bleepstore.app import create_app
 from bleepstore.client import AsgiTransport, Client
 from bleepstore.secret import Secret
 from bleepstore.settings import Settings
-from bleepstore_console import allowance, deletions, sessions, zip_directory
+from bleepstore_console import allowance
+from bleepstore_console.folders import deletions, zip_directory
 from bleepstore_console.own_server import own_server
-from bleepstore_console.sessions import MAX_OWN_SESSIONS, MAX_SESSIONS, Sessions
+from bleepstore_console.signing_in import sessions
+from bleepstore_console.signing_in.sessions import MAX_OWN_SESSIONS, MAX_SESSIONS, Sessions
 from server_process import PATIENCE
 
 URL = "http://127.0.0.1:9001"

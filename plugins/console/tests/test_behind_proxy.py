@@ -9,7 +9,7 @@ from bleepstore.app import create_app
 from bleepstore.settings import Settings
 from bleepstore_console.guards import Guards
 from bleepstore_console.own_server import own_server
-from bleepstore_console.sessions import MAX_FAILURES
+from bleepstore_console.signing_in.sessions import MAX_FAILURES
 from server_process import FIRST, SECOND, ServerProcess
 from starlette.responses import PlainTextResponse
 

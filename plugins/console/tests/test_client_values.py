@@ -13,8 +13,8 @@ import pytest
 from bleepstore.auth.signed_headers import signed_headers
 from bleepstore.secret import Secret
 from bleepstore_console.application import SCREENS
-from bleepstore_console.object_properties import SYSTEM_METADATA
-from bleepstore_console.previews import shown
+from bleepstore_console.objects.object_properties import SYSTEM_METADATA
+from bleepstore_console.objects.previews import shown
 from server_process import FIRST, PATIENCE
 
 VALUES = {

@@ -1,7 +1,7 @@
 """Names of files on a local disk."""
 
 import pytest
-from bleepstore_console.local_names import LocalNames
+from bleepstore_console.folders.local_names import LocalNames
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -6,7 +6,8 @@ from types import SimpleNamespace
 import pytest
 from bleepstore.client import Client, ClientError, HttpTransport
 from bleepstore.secret import Secret
-from bleepstore_console import multipart_copy, object_changes
+from bleepstore_console.folders import object_changes
+from bleepstore_console.objects import multipart_copy
 from server_process import FIRST
 from starlette.datastructures import FormData
 

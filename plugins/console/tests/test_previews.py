@@ -4,10 +4,10 @@ import asyncio
 import gzip
 
 import pytest
-from bleepstore_console.content_types import detect
-from bleepstore_console.files import shown_type
-from bleepstore_console.previews import shown
-from bleepstore_console.text_formats import indented, table
+from bleepstore_console.objects.content_types import detect
+from bleepstore_console.objects.files import shown_type
+from bleepstore_console.objects.previews import shown
+from bleepstore_console.objects.text_formats import indented, table
 
 PNG = b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR"
 
@@ -151,7 +151,7 @@ def test_browser_gets_only_types_that_run_nothing(content_type, sent):
 
 
 def test_packed_text_is_unpacked_up_to_a_limit():
-    from bleepstore_console.previews import START, _unpacked
+    from bleepstore_console.objects.previews import START, _unpacked
 
     assert _unpacked(gzip.compress(b"words"), is_cut=False) == (b"words", False)
     start, is_cut = _unpacked(gzip.compress(bytes(100_000_000)), is_cut=False)

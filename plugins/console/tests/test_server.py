@@ -4,7 +4,7 @@ import re
 import subprocess
 
 from bleepstore import __version__
-from bleepstore_console.server_page import disks, duration
+from bleepstore_console.server.server_page import disks, duration
 from server_process import SECOND, command, environment
 
 

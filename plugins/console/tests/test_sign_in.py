@@ -2,7 +2,7 @@
 
 import httpx
 import pytest
-from bleepstore_console.browser_secret import USER
+from bleepstore_console.signing_in.browser_secret import USER
 from bleepstore_console.static_files import STATIC, digest
 from server_process import FIRST
 

@@ -11,7 +11,7 @@ from datetime import UTC, datetime, timedelta
 import boto3
 import httpx
 import pytest
-from bleepstore_console.connection_lines import connection_lines
+from bleepstore_console.users.connection_lines import connection_lines
 from botocore.exceptions import ClientError
 from server_process import FIRST, Account, ServerProcess
 

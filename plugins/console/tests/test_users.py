@@ -9,7 +9,7 @@ import boto3
 import httpx
 import pytest
 from admin_clients import minio_admin
-from bleepstore_console.connection_lines import connection_lines
+from bleepstore_console.users.connection_lines import connection_lines
 from botocore.exceptions import ClientError
 from server_process import Account
 

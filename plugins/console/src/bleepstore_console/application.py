@@ -9,31 +9,18 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.types import ASGIApp
 
-from bleepstore_console import (
-    activity,
-    archive,
-    ask_before_deletion,
-    buckets,
-    files,
-    folder,
-    object_changes,
-    past_folder,
-    resumable_uploads,
-    search,
-    server_page,
-    settings,
-    share,
-    sign_in,
-    static_files,
-    upload,
-    user_keys,
-    users,
-    versions,
-)
+from bleepstore_console import buckets, settings, static_files
 from bleepstore_console.console_server import ConsoleServer
+from bleepstore_console.folders import archive, ask_before_deletion, folder, object_changes, search
 from bleepstore_console.guards import Guards
+from bleepstore_console.history import past_folder, versions
+from bleepstore_console.objects import files, share
 from bleepstore_console.rendering import render
-from bleepstore_console.sessions import FailedSignIns, Sessions
+from bleepstore_console.server import activity, server_page
+from bleepstore_console.signing_in import sign_in
+from bleepstore_console.signing_in.sessions import FailedSignIns, Sessions
+from bleepstore_console.uploads import resumable_uploads, upload
+from bleepstore_console.users import user_keys, users
 
 SCREENS = (
     sign_in,

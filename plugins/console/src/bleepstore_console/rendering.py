@@ -12,7 +12,7 @@ from bleepstore.client.pages import in_turns
 from bleepstore.terminal import format_bytes
 from starlette.responses import HTMLResponse, Response, StreamingResponse
 
-from bleepstore_console.static_files import STATIC
+from bleepstore_console.static_files import STATIC, STYLE_SHEETS
 
 SPANS = ((86_400, "day"), (3600, "hour"), (60, "minute"))
 """Units of time in seconds, and their names."""
@@ -77,7 +77,7 @@ def _environment() -> jinja2.Environment:
         lstrip_blocks=True,
     )
     environment.filters.update(size=size, ago=ago, day=day, utc=utc)
-    environment.globals.update(address=address, static=STATIC)
+    environment.globals.update(address=address, static=STATIC, style_sheets=STYLE_SHEETS)
     return environment
 
 

@@ -1,7 +1,7 @@
-"""The style sheet and the scripts, under addresses that browsers cache.
+"""The style sheets and the scripts, under addresses that browsers cache.
 
 Pages name each file with a digest of all files: ``/static/DIGEST/upload.js``. Browsers keep these files
-without asking again, which saves eleven requests for a folder. An upgrade changes the digest. It is a part of
+without asking again, which saves many requests for a page. An upgrade changes the digest. It is a part of
 the path, so the modules that a script imports have it too. Restart the server after you edit a file.
 """
 
@@ -27,5 +27,8 @@ def digest(folder: Path) -> str:
 
 STATIC = f"/static/{digest(FOLDER)}"
 """The path of the files in URLs."""
+
+STYLE_SHEETS = sorted(path.name for path in FOLDER.glob("styles/*.css"))
+"""Every page has these after ``console.css``. Each styles one part of the console."""
 
 routes = [Mount(STATIC, StaticFiles(directory=FOLDER))]

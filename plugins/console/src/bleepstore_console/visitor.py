@@ -16,17 +16,18 @@ from starlette.routing import Route
 from starlette.types import Receive, Scope, Send
 
 from bleepstore_console.allowance import Memory
-from bleepstore_console.browser_secret import browser_secret
 from bleepstore_console.client_calls import SIGNED_OUT
 from bleepstore_console.console_server import ConsoleServer
 from bleepstore_console.disconnects import while_connected
 from bleepstore_console.forms import KIB, SMALL_FORM, FormLimits, read_form
 from bleepstore_console.guards import READS
+from bleepstore_console.notices import MAX_TEXT, NOTICE, Notice, Undo
 from bleepstore_console.problem_banner import Banner, banner
 from bleepstore_console.rendering import page_response
-from bleepstore_console.session_cookie import tokens
-from bleepstore_console.sessions import Session
 from bleepstore_console.sidebar import MAY_ADMINISTER, frame, places
+from bleepstore_console.signing_in.browser_secret import browser_secret
+from bleepstore_console.signing_in.session_cookie import tokens
+from bleepstore_console.signing_in.sessions import Session
 
 MAX_LARGE_FORM = 64 * 1024 * 1024
 """Bytes of a form with many names."""
@@ -74,7 +75,12 @@ class Visitor:
         values = {**await frame(self.client, self.query.get("bucket", ""), links), **values}
         notes = self.session.notes
         values["banner"] = await banner(self.client, notes) if notes.get(MAY_ADMINISTER) else Banner()
+        values["last_notice"] = notes.pop(NOTICE, None)
         return await page_response(template, status, visitor=self, server=self.server, **values)
+
+    def tell(self, text: str, undo: Undo | None = None) -> None:
+        """Show a short message on the next page."""
+        self.session.notes[NOTICE] = Notice(text[:MAX_TEXT], undo)
 
     async def form(self) -> dict[str, str]:
         """The texts of a small form."""

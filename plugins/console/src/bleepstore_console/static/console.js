@@ -1,5 +1,7 @@
 // On every page.
 
+import "./notices.js";
+
 // A narrow screen begins with the menu closed. A wide one has no button to open it.
 const narrow = matchMedia("(max-width: 640px)");
 const fit = () => document.querySelector(".menu")?.toggleAttribute("open", !narrow.matches);

@@ -1,0 +1,60 @@
+"""The result of a search in a bucket.
+
+``static/search.js`` shows one part of the result after the other, while the person types. A page without
+scripts has the parts of its first second.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from bleepstore.client import ClientError
+from starlette.responses import JSONResponse, Response
+
+from bleepstore_console.folders.deletions import deletion_path, versioning
+from bleepstore_console.folders.folder import parents
+from bleepstore_console.folders.object_search import Found, Search
+from bleepstore_console.rendering import render
+from bleepstore_console.rights import rights
+from bleepstore_console.visitor import Visitor, screen
+
+WAIT, LONG_WAIT = 1.0, 30.0
+"""Seconds of search for a page, and for one whose visitor has asked for the complete result."""
+
+
+async def parts(visitor: Visitor, search: Search, wait: float) -> tuple[Search, list[Found], str | None]:
+    """The next part of the result. Who may not list the whole bucket searches in the folder alone."""
+    after = visitor.query.get("after", "")
+    try:
+        return search, *await search.parts(visitor.client, after, wait)
+    except ClientError as error:
+        if error.status != 403 or search.only or not search.folder:
+            raise
+    search = replace(search, only=True)
+    return search, *await search.parts(visitor.client, after, wait)
+
+
+async def show(visitor: Visitor) -> Response:
+    """The search of the URL. A script gets the next part of the result as rows of the table."""
+    query = visitor.query
+    search = Search.of(visitor.bucket, query)
+    if visitor.wants_data():
+        # Each answer to a sorted search can have many objects that later answers replace, so they are joined.
+        _, found, following = await parts(visitor, search, WAIT if search.by else 0)
+        rows = render("folders/found_rows.html", bucket=search.bucket, found=found)
+        return JSONResponse({"rows": rows, "after": following})
+    search, found, following = await parts(visitor, search, LONG_WAIT if "all" in query else WAIT)
+    return await visitor.page(
+        "folders/search.html",
+        bucket=search.bucket,
+        prefix="",
+        parents=parents(search.folder),
+        search=search,
+        found=found,
+        after=following,
+        rights=await rights(visitor.client, search.bucket, search.folder),
+        deletion_path=deletion_path(await versioning(visitor.client, search.bucket)),
+    )
+
+
+routes = [screen("/buckets/{bucket}/search", show)]

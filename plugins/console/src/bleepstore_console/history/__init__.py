@@ -1,0 +1,1 @@
+"""Older versions, deleted objects, and folders at an earlier time."""

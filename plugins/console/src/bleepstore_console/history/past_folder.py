@@ -1,0 +1,100 @@
+"""A folder as it was at an earlier time, and the way back to that time."""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+from typing import Any
+
+from bleepstore.client import ClientError
+from starlette.responses import RedirectResponse, Response
+
+from bleepstore_console.folders.folder import PAGE, parents
+from bleepstore_console.rendering import address
+from bleepstore_console.visitor import Visitor, screen
+
+
+def read_time(text: str) -> datetime:
+    """A time of a form, in the time zone of the server. Without one it is an hour ago."""
+    if not text:
+        return (datetime.now() - timedelta(hours=1)).replace(second=0, microsecond=0).astimezone()
+    try:
+        return datetime.fromisoformat(text).astimezone()
+    except (ValueError, OverflowError):
+        raise ClientError(400, "InvalidArgument", f"{text} is not a date and a time.") from None
+
+
+async def show(visitor: Visitor) -> Response:
+    """The folder of the URL at the time of the URL."""
+    bucket, query = visitor.bucket, visitor.query
+    prefix, time = query.get("prefix", ""), read_time(query.get("time", ""))
+    listing: dict[str, Any] = {"objects": [], "prefixes": []}
+    message, after = "", query.get("after", "")
+    try:
+        while after is not None and not (listing["objects"] or listing["prefixes"]):
+            listing = await visitor.client.admin(
+                "GET",
+                *("buckets", bucket, "at"),
+                time=time.isoformat(),
+                prefix=prefix,
+                delimiter="/",
+                after=after,
+                limit=PAGE,
+            )
+            after = listing["after"]
+    except ClientError as error:
+        if error.status not in (400, 409):  # a time before the bucket, or no versions
+            raise
+        message, after = error.message, None
+    return await visitor.page(
+        "history/earlier.html",
+        bucket=bucket,
+        prefix=prefix,
+        parents=parents(prefix),
+        time=time,
+        folders=listing["prefixes"],
+        objects=[{**one, "modified": datetime.fromisoformat(one["modified"])} for one in listing["objects"]],
+        following=after,
+        message=message,
+    )
+
+
+async def plan(visitor: Visitor) -> Response:
+    """What would change if the folder became what it was."""
+    bucket, query = visitor.bucket, visitor.query
+    prefix, time = query.get("prefix", ""), read_time(query.get("time", ""))
+    planned = await _undo(visitor, bucket, prefix, time, dry_run=True)
+    return await visitor.page(
+        "history/undo.html",
+        bucket=bucket,
+        prefix=prefix,
+        parents=parents(prefix),
+        time=time,
+        planned=planned,
+        is_possible=planned["missing_objects"] <= 0 and planned["missing_bytes"] <= 0,
+    )
+
+
+async def undo(visitor: Visitor) -> Response:
+    """Make the folder what it was. Raises ClientError if the server stopped before the end."""
+    bucket, form = visitor.bucket, await visitor.form()
+    prefix, time = form.get("prefix", ""), read_time(form.get("time", ""))
+    done = await _undo(visitor, bucket, prefix, time, dry_run=False)
+    if done["stopped"]:
+        changed = done["restored"] + done["deleted"]
+        message = f"{changed:,} objects were changed, and others were not: {done['stopped']}"
+        raise ClientError(409, "Stopped", message)
+    return RedirectResponse(address(f"/buckets/{bucket}", prefix=prefix), 303)
+
+
+async def _undo(
+    visitor: Visitor, bucket: str, prefix: str, time: datetime, *, dry_run: bool
+) -> dict[str, Any]:
+    content = {"to": time.isoformat(), "prefix": prefix, "dry_run": dry_run}
+    return await visitor.client.admin("POST", "buckets", bucket, "undo", content=content)
+
+
+routes = [
+    screen("/buckets/{bucket}/at", show),
+    screen("/buckets/{bucket}/undo", plan),
+    screen("/buckets/{bucket}/undo", undo, methods=["POST"]),
+]

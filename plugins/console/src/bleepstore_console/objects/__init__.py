@@ -1,0 +1,1 @@
+"""One object: its panel, its preview and its content."""

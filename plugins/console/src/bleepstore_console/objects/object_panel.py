@@ -1,0 +1,83 @@
+"""The panel of one object, at the right of its folder."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+from urllib.parse import quote, urlencode
+
+from bleepstore.client import ClientError
+
+from bleepstore_console.allowance import gather
+from bleepstore_console.objects.csv_choices import DELIMITERS, ENCODINGS, FIELDS, CsvChoices
+from bleepstore_console.objects.object_properties import SYSTEM_METADATA, Properties, read_tags
+from bleepstore_console.objects.object_query import object_format, object_query
+from bleepstore_console.objects.previews import preview
+from bleepstore_console.objects.share import PERIODS
+from bleepstore_console.objects.who_can_read import who_can_read
+from bleepstore_console.visitor import Visitor
+
+
+@dataclass
+class FailedChange:
+    """A change that the server refused. The panel shows the reason, and the form as it was sent."""
+
+    action: str = ""
+    message: str = ""
+    fields: Mapping[str, Any] = field(default_factory=dict)
+    pairs: Sequence[tuple[str, str]] = ()
+
+
+def panel_address(visitor: Visitor, bucket: str, below: str = "", **changes: str | None) -> str:
+    """The URL of this page with another object in the panel, or with ``object=None`` without panel."""
+    query = {**visitor.query, **dict.fromkeys(("version", "sql", *FIELDS)), **changes}
+    given = {name: text for name, text in query.items() if text}
+    path = f"/buckets/{quote(bucket, safe='')}{below}"
+    return f"{path}?{urlencode(given, quote_via=quote, safe='/')}" if given else path
+
+
+async def object_panel(visitor: Visitor, bucket: str, key: str | None) -> dict[str, Any]:
+    """The values of the panel; without a key it is closed. An older version is shown if the URL names it."""
+    if not key:
+        return {"object": None}
+    client, version = visitor.client, visitor.query.get("version") or None
+    try:
+        found = await client.head_object(bucket, key, version, {"x-amz-checksum-mode": "ENABLED"})
+    except ClientError as error:
+        if error.status == 403:
+            return {"object": None, "notice": f"You may not read {key}."}
+        if error.status == 400 and not version:  # the reply to a HEAD has no error code
+            return {"object": None, "notice": f"{key} cannot be shown: only its client has its key (SSE-C)."}
+        if error.status in (404, 405):  # 405 is the answer for a delete marker
+            return {"object": None, "notice": f"{key} is not there any more."}
+        raise
+    choices = CsvChoices.of(visitor.query)
+    shown, tags, readers = await gather(
+        preview(client, bucket, found, version, choices),
+        read_tags(client, bucket, key, version),
+        who_can_read(client, bucket, key, version),
+    )
+    source = await object_format(found, shown, choices)
+    # SelectObjectContent reads only the latest version.
+    sql = None if version else await object_query(visitor, bucket, found, shown, source)
+    return {
+        "object": found,
+        "properties": Properties(found),
+        "preview": shown,
+        "sql": sql,
+        "csv": source if sql and source and source.type == "csv" else shown.csv,
+        "csv_choices": choices,
+        "encodings": ENCODINGS,
+        "delimiters": DELIMITERS,
+        "tags": tags,
+        "readers": readers,
+        "old_version": version,
+        "failed": getattr(visitor.request.state, "failed_change", FailedChange()),
+        "s3_address": f"s3://{bucket}/{key}",
+        "https_address": visitor.server.endpoint(visitor.request) + quote(f"/{bucket}/{key}", safe="/-._~"),
+        "share_periods": PERIODS,
+        "system_metadata": SYSTEM_METADATA,
+        "panel_address": lambda **changes: panel_address(visitor, bucket, **changes),
+        "change_address": lambda change: panel_address(visitor, bucket, f"/object/{change}"),
+    }

@@ -1,0 +1,77 @@
+"""Links to an object that work without signing in, for a limited time."""
+
+from __future__ import annotations
+
+import ipaddress
+from datetime import UTC, datetime, timedelta
+from urllib.parse import urlsplit
+
+from bleepstore.client import ClientError
+from starlette.responses import JSONResponse, Response
+
+from bleepstore_console.client_calls import SIGNED_OUT
+from bleepstore_console.visitor import Visitor, screen
+
+PERIODS = {3600: "1 hour", 86_400: "1 day", 604_800: "7 days"}
+"""Seconds for which a link can work. Signatures end after 7 days at the latest."""
+CLOCK_TOLERANCE = timedelta(minutes=1)
+
+
+async def share(visitor: Visitor) -> Response:
+    """Sign a link with the keys of the visitor. It is never part of a URL of the console."""
+    bucket, endpoint = visitor.bucket, visitor.server.endpoint(visitor.request)
+    form = await visitor.form()
+    key, version = form.get("key", ""), form.get("version")
+    seconds = next((seconds for seconds in PERIODS if str(seconds) == form.get("period")), min(PERIODS))
+    query = {"versionId": version} if version else None
+    link = visitor.client.presign("GET", bucket, key, endpoint=endpoint, expires=seconds, query=query)
+    until = datetime.now(UTC) + timedelta(seconds=seconds)
+    warning, period = _warning(endpoint, key), PERIODS[seconds]
+    if (end := await _end_of_key(visitor, seconds)) and end < until - CLOCK_TOLERANCE:
+        until, period, warning = end, "", f"Your access key expires then. {warning}".strip()
+    if visitor.wants_data():
+        return JSONResponse({"link": link, "until": until.isoformat(), "warning": warning})
+    return await visitor.page(
+        "objects/share.html", bucket=bucket, key=key, link=link, until=until, warning=warning, period=period
+    )
+
+
+async def _end_of_key(visitor: Visitor, seconds: int) -> datetime | None:
+    """When the visitor's key expires, or the end of ``seconds`` if that is earlier. ``None``: unknown.
+
+    Few keys may call ListAccessKeys. A session of STS needs no permission, is not stored, and ends with
+    its key.
+    """
+    if not visitor.server.is_bleepstore:
+        return None
+    try:
+        reply = await visitor.client.sts("AssumeRole", DurationSeconds=str(seconds))
+    except ClientError as error:
+        if error.code in SIGNED_OUT:
+            raise
+        return None
+    end = reply.findtext(".//{*}Expiration")
+    return datetime.fromisoformat(end) if end else None
+
+
+def _warning(endpoint: str, key: str) -> str:
+    """Why the link will not work for everybody; empty if it will."""
+    if not {".", ".."}.isdisjoint(key.split("/")):
+        return "Browsers cannot open this link, because the name of the file has a part '.' or '..'."
+    if is_local(endpoint):
+        return "The link works only on this machine. Set server.public_url to the address that others use."
+    return ""
+
+
+def is_local(endpoint: str) -> bool:
+    """Whether other machines cannot reach an address."""
+    host = urlsplit(endpoint).hostname or ""
+    if host == "localhost" or host.endswith(".localhost"):
+        return True
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return False
+
+
+routes = [screen("/buckets/{bucket}/share", share, methods=["POST"])]

@@ -1,0 +1,1 @@
+"""Pages about the whole server, for administrators."""

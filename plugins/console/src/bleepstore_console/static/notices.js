@@ -1,0 +1,27 @@
+// The short message after an action. One without Undo disappears after some seconds.
+
+const SHOWN_FOR = 8_000; // milliseconds
+const notices = document.querySelector("#notices");
+
+function expire(notice) {
+  if (!notice.querySelector("button:not(.dismiss)")) setTimeout(() => notice.remove(), SHOWN_FOR);
+}
+
+// Replaces the last message. `undo`: a function that an Undo button calls.
+export function tell(text, undo) {
+  const element = (name, properties) => Object.assign(document.createElement(name), properties);
+  const notice = element("div", { className: "notice" });
+  const close = element("button", { type: "button", className: "dismiss", textContent: "×" });
+  close.setAttribute("aria-label", "Close this message");
+  notice.append(element("span", { textContent: text }));
+  if (undo) {
+    const onclick = () => { notice.remove(); undo(); };
+    notice.append(element("button", { type: "button", textContent: "Undo", onclick }));
+  }
+  notice.append(close);
+  notices.replaceChildren(notice);
+  expire(notice);
+}
+
+notices.querySelectorAll(".notice").forEach(expire);
+notices.addEventListener("click", (event) => event.target.closest(".dismiss")?.closest(".notice").remove());

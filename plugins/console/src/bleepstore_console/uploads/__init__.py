@@ -1,0 +1,1 @@
+"""Uploads by scripts and by forms."""

@@ -1,0 +1,134 @@
+"""Forms for access keys, and the page that shows a new key with the settings of programs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from urllib.parse import urlsplit
+from xml.etree.ElementTree import Element
+
+from bleepstore.client import Client, ClientError
+from starlette.responses import RedirectResponse, Response
+
+from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.users.connection_lines import connection_lines, cyberduck_profile
+from bleepstore_console.users.named_rights import NamedRights, missing_buckets
+from bleepstore_console.users.user_list import Key, read_key
+from bleepstore_console.users.users_page import back_to, refuse
+from bleepstore_console.visitor import Visitor, screen
+
+NEW_KEY = "new access key"
+"""The note of a session with a :class:`NewKey` that was not shown yet."""
+PLACEHOLDER = "YOUR_SECRET_KEY"
+"""In the settings of programs, instead of a chosen secret key."""
+
+
+@dataclass(frozen=True)
+class NewKey:
+    user: str
+    key: Key
+    secret_key: str = field(repr=False)
+    """Empty if the visitor chose it."""
+    missing_buckets: Sequence[str]
+    has_no_rights: bool
+
+
+def key_options(form: Mapping[str, str]) -> dict[str, str]:
+    """The parameters of AddAccessKey for the fields that are not empty. Raises ValueError."""
+    rights, place = form.get("key_rights", ""), form.get("key_bucket", "").strip()
+    document = form.get("policy", "").strip()
+    if rights and document:
+        raise ValueError("choose rights or enter a policy document, not both")
+    if place and not rights:
+        raise ValueError(f"choose the rights that the key has in {place}")
+    options = {
+        "AccessKeyId": form.get("access_key", "").strip(),
+        "SecretAccessKey": form.get("secret_key", ""),
+        "Expiration": _expiration(form.get("expires", "").strip()),
+        "PolicyDocument": NamedRights(rights, place).policy() if rights else document,
+    }
+    return {name: text for name, text in options.items() if text}
+
+
+def _expiration(text: str) -> str:
+    if not text:
+        return ""
+    try:
+        time = datetime.fromisoformat(text)
+    except ValueError:
+        raise ValueError("the expiry must be a time such as 2030-01-31 12:00") from None
+    return time.replace(tzinfo=time.tzinfo or UTC).isoformat(timespec="seconds")
+
+
+async def create_key(client: Client, user: str, options: Mapping[str, str]) -> Element:
+    """The reply of IAM. AddAccessKey needs a further permission, so it is called only if necessary."""
+    named = {"UserName": user} if user else {}
+    if not options:
+        with suppress_error("LimitExceeded"):
+            return await client.iam("CreateAccessKey", **named)
+    return await client.iam("AddAccessKey", **named, **options)
+
+
+async def show_next(
+    visitor: Visitor, created: Element, granted: NamedRights | None = None, *, has_no_rights: bool = False
+) -> Response:
+    """Redirect to the page of a new key. The secret is in no URL. ``granted``: the rights of a new user."""
+    element = next(created.iterfind("{*}AccessKey"))
+    key = read_key(element)
+    visitor.session.notes[NEW_KEY] = NewKey(
+        user=element.findtext("{*}UserName") or "",
+        key=key,
+        secret_key=element.findtext("{*}SecretAccessKey") or "",
+        missing_buckets=await missing_buckets(
+            visitor.client, [granted, *key.named] if granted else key.named
+        ),
+        has_no_rights=has_no_rights,
+    )
+    return RedirectResponse("/users/new-key", 303)
+
+
+async def change_key(visitor: Visitor) -> Response:
+    """Create a key, or enable, disable or delete one."""
+    form = await visitor.form()
+    name, access_key = form.get("user", ""), form.get("key", "")
+    named = {"UserName": name} if name else {}
+    match form.get("action"):
+        case "create":
+            try:
+                created = await create_key(visitor.client, name, key_options(form))
+            except (ClientError, ValueError) as error:
+                return await refuse(visitor, "key", form, "No key was created", error)
+            return await show_next(visitor, created)
+        case "delete":
+            await visitor.client.iam("DeleteAccessKey", **named, AccessKeyId=access_key)
+        case "enable" | "disable" as action:
+            status = "Active" if action == "enable" else "Inactive"
+            await visitor.client.iam("UpdateAccessKey", **named, AccessKeyId=access_key, Status=status)
+    return back_to(name)
+
+
+async def show_key(visitor: Visitor) -> Response:
+    """The new key, once, with settings of programs."""
+    new = visitor.session.notes.pop(NEW_KEY, None)
+    if not isinstance(new, NewKey):
+        return await visitor.page("users/new_key.html", new=None)
+    endpoint = visitor.server.endpoint(visitor.request)
+    programs = connection_lines(endpoint, visitor.server.region, new.key.id, new.secret_key or PLACEHOLDER)
+    return await visitor.page("users/new_key.html", new=new, programs=programs, placeholder=PLACEHOLDER)
+
+
+async def cyberduck(visitor: Visitor) -> Response:
+    """The profile for Cyberduck, without the secret key."""
+    endpoint = visitor.server.endpoint(visitor.request)
+    content = cyberduck_profile(endpoint, visitor.server.region, visitor.query.get("key", ""))
+    name = f"{urlsplit(endpoint).hostname}.cyberduckprofile"
+    headers = {"content-disposition": f'attachment; filename="{name}"'}
+    return Response(content, headers=headers, media_type="application/octet-stream")
+
+
+routes = [
+    screen("/users/keys", change_key, methods=["POST"]),
+    screen("/users/new-key", show_key),
+    screen("/users/cyberduck", cyberduck),
+]

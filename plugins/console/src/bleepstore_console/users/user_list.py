@@ -1,0 +1,179 @@
+"""Reads users, their rights and their keys by AWS's IAM API."""
+
+from __future__ import annotations
+
+import base64
+import csv
+import io
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from functools import cached_property
+from typing import NamedTuple
+from urllib.parse import unquote
+from xml.etree.ElementTree import Element
+
+from bleepstore.client import Client
+
+from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.users.named_rights import NamedRights, rights_of_policy
+
+CONFIGURED = "/configuration/"
+"""Path of the users that are accounts in the configuration. IAM cannot change them."""
+MAX_KEYS = 100
+"""Access keys that a user can have."""
+REPORTED_KEYS = 2
+"""The credential report has columns for this many keys of a user."""
+
+
+@dataclass(frozen=True)
+class Right:
+    """A policy or a group of a user."""
+
+    text: str
+    action: str
+    """The IAM action that takes it away."""
+    value: str
+    named: tuple[NamedRights, ...] = ()
+
+
+@dataclass(frozen=True)
+class Key:
+    id: str
+    is_active: bool
+    created: datetime | None
+    expires: datetime | None
+    policy: str
+    """The document that narrows the rights of the user; empty if there is none."""
+    used: datetime | None = None
+    """The day of the last use; ``None``: never, or unknown."""
+    is_configured: bool = False
+    is_use_known: bool = False
+
+    @property
+    def is_expired(self) -> bool:
+        return self.expires is not None and self.expires <= datetime.now(UTC)
+
+    @cached_property
+    def named(self) -> tuple[NamedRights, ...]:
+        return rights_of_policy(self.policy)
+
+
+class KeyUse(NamedTuple):
+    """Of all keys of a user."""
+
+    active: int = 0
+    used: datetime | None = None
+
+
+@dataclass(frozen=True)
+class User:
+    name: str
+    created: datetime | None
+    is_configured: bool = False
+    is_disabled: bool = False
+    rights: tuple[Right, ...] = ()
+    boundary: str = ""
+    """Name of the policy that limits the rights."""
+    active_keys: int = 0
+    used: datetime | None = None
+    """The day on which one of the keys was used last."""
+
+
+async def all_users(client: Client) -> list[User]:
+    """All users, by name. Raises ClientError."""
+    keys = await _use_of_keys(client)
+    users: list[User] = []
+    only_users = {"Filter.member.1": "User"}
+    async for detail in client.iam_members("GetAccountAuthorizationDetails", "UserDetailList", **only_users):
+        name = _text(detail, "UserName")
+        active, used = keys.get(name, KeyUse())
+        user = User(
+            name=name,
+            created=_time(_text(detail, "CreateDate")),
+            is_configured=_text(detail, "Path") == CONFIGURED,
+            is_disabled=_text(detail, "Disabled") == "true",
+            rights=tuple(_rights(detail)),
+            boundary=_text(detail, "PermissionsBoundary/{*}PermissionsBoundaryArn").rpartition("/")[2],
+            active_keys=active,
+            used=used,
+        )
+        users.append(user)
+    return sorted(users, key=lambda user: user.name.lower())
+
+
+async def listed_keys(client: Client, user: str | None) -> list[Key]:
+    """The keys of a user, oldest first; ``None``: of the person who asks. Raises ClientError."""
+    named = {"UserName": user} if user else {}
+    keys = [
+        read_key(member)
+        async for member in client.iam_members("ListAccessKeys", "AccessKeyMetadata", **named)
+    ]
+    return sorted(keys, key=lambda key: key.created.timestamp() if key.created else 0)
+
+
+async def keys_of(client: Client, user: str | None) -> tuple[Key, ...]:
+    """:func:`listed_keys` with their last use, if the visitor may read it."""
+    return tuple([await _with_use(client, key) for key in await listed_keys(client, user)])
+
+
+def read_key(element: Element) -> Key:
+    """A key in a reply of IAM."""
+    return Key(
+        id=_text(element, "AccessKeyId"),
+        is_active=_text(element, "Status") == "Active",
+        created=_time(_text(element, "CreateDate")),
+        expires=_time(_text(element, "Expiration")),
+        policy=unquote(_text(element, "PolicyDocument")),
+        is_configured=_text(element, "Configured") == "true",
+    )
+
+
+async def _with_use(client: Client, key: Key) -> Key:
+    with suppress_error(403, 404):
+        last = await client.iam("GetAccessKeyLastUsed", AccessKeyId=key.id)
+        return replace(key, used=_time(_text(last, "AccessKeyLastUsed/{*}LastUsedDate")), is_use_known=True)
+    return key
+
+
+def _rights(detail: Element) -> Iterator[Right]:
+    for policy in detail.iterfind("{*}AttachedManagedPolicies/{*}member"):
+        yield Right(_text(policy, "PolicyName"), "DetachUserPolicy", _text(policy, "PolicyArn"))
+    for policy in detail.iterfind("{*}UserPolicyList/{*}member"):
+        name = _text(policy, "PolicyName")
+        named = rights_of_policy(unquote(_text(policy, "PolicyDocument")))
+        text = ", ".join(map(str, named)) or name.replace("@", " in ", 1)
+        yield Right(text, "DeleteUserPolicy", name, named)
+    for group in detail.iterfind("{*}GroupList/{*}member"):
+        name = group.text or ""
+        yield Right(f"group {name}", "RemoveUserFromGroup", name)
+
+
+async def _use_of_keys(client: Client) -> dict[str, KeyUse]:
+    """For each user the number of active keys, and the day of the last use."""
+    await client.iam("GenerateCredentialReport")
+    report = base64.b64decode(_text(await client.iam("GetCredentialReport"), "Content")).decode()
+    uses = {}
+    for row in csv.DictReader(io.StringIO(report)):
+        numbers = range(1, REPORTED_KEYS + 1)
+        days = [_time(row[f"access_key_{number}_last_used_date"]) for number in numbers]
+        active = sum(row[f"access_key_{number}_active"] == "true" for number in numbers)
+        if _time(row[f"access_key_{REPORTED_KEYS}_last_rotated"]):  # the user may have more keys
+            with suppress_error(403, 404):
+                if len(keys := await listed_keys(client, row["user"])) > REPORTED_KEYS:
+                    days += [(await _with_use(client, key)).used for key in keys]
+                    active = sum(key.is_active for key in keys)
+        uses[row["user"]] = KeyUse(active, max(filter(None, days), default=None))
+    return uses
+
+
+def _text(element: Element, path: str) -> str:
+    return element.findtext(f"{{*}}{path}") or ""
+
+
+def _time(text: str) -> datetime | None:
+    try:
+        time = datetime.fromisoformat(text)
+    except ValueError:  # "N/A"
+        return None
+    return time if time.tzinfo else time.replace(tzinfo=UTC)

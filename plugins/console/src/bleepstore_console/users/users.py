@@ -1,0 +1,103 @@
+"""Forms that create and delete users, and change their rights."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from bleepstore.client import Client, ClientError
+from bleepstore.client.rights import call_to_grant
+from starlette.responses import Response
+
+from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.users.named_rights import NamedRights
+from bleepstore_console.users.user_keys import create_key, key_options, show_next
+from bleepstore_console.users.user_list import all_users, listed_keys
+from bleepstore_console.users.users_page import back_to, refuse, show
+from bleepstore_console.visitor import Visitor, screen
+
+REMOVALS = {
+    "DetachUserPolicy": "PolicyArn",
+    "DeleteUserPolicy": "PolicyName",
+    "RemoveUserFromGroup": "GroupName",
+}
+"""Actions that take a right away, each with the parameter that names it."""
+OPPOSITES = {"AttachUserPolicy": "DetachUserPolicy", "PutUserPolicy": "DeleteUserPolicy"}
+
+
+async def add(visitor: Visitor) -> Response:
+    """Create a user with rights and a key. If a step is refused, the user is deleted again."""
+    form, client = await visitor.form(), visitor.client
+    name, place = form.get("name", "").strip(), form.get("bucket", "").strip()
+    rights = NamedRights(form["rights"], place) if form.get("rights") else None
+    result = "The user was not created"
+    try:
+        if place and rights is None:
+            raise ValueError(f"choose the rights that the user has in {place}")
+        grant, options = rights and call_to_grant(*rights), key_options(form)
+        await client.iam("CreateUser", UserName=name)
+    except (ClientError, ValueError) as error:
+        return await refuse(visitor, "user", form, result, error)
+    removals = []
+    try:
+        if grant:
+            await client.iam(grant[0], UserName=name, **grant[1])
+            removal = OPPOSITES[grant[0]]
+            removals.append((removal, grant[1][REMOVALS[removal]]))
+        # The key is the last step, because a chosen secret raises the feature level permanently.
+        created = await create_key(client, name, options)
+    except ClientError as error:
+        try:
+            await _delete(client, name, removals)
+        except ClientError as remains:
+            result = f"The user {name} was created without a key, and could not be deleted ({remains.code})"
+        return await refuse(visitor, "user", form, result, error)
+    return await show_next(visitor, created, rights, has_no_rights=rights is None)
+
+
+async def grant(visitor: Visitor) -> Response:
+    """Give a user more rights, or take one away."""
+    form = await visitor.form()
+    name = form.get("user", "")
+    if form.get("action") in REMOVALS:
+        action = form["action"]
+        await visitor.client.iam(action, UserName=name, **{REMOVALS[action]: form.get("value", "")})
+        return back_to(name)
+    try:
+        action, parameters = call_to_grant(form.get("rights", ""), form.get("bucket", "").strip())
+        await visitor.client.iam(action, UserName=name, **parameters)
+    except (ClientError, ValueError) as error:
+        return await refuse(visitor, "rights", form, "Nothing was changed", error)
+    return back_to(name)
+
+
+async def delete(visitor: Visitor) -> Response:
+    """Delete a user whose name was typed."""
+    form = await visitor.form()
+    name = form.get("user", "")
+    if form.get("typed", "").strip() != name:
+        error = ValueError("type the name of the user to confirm")
+        return await refuse(visitor, "", form, f"{name} was not deleted", error)
+    user = next((user for user in await all_users(visitor.client) if user.name == name), None)
+    if user is not None:
+        await _delete(visitor.client, name, [(right.action, right.value) for right in user.rights])
+    return back_to("")
+
+
+async def _delete(client: Client, name: str, removals: Sequence[tuple[str, str]]) -> None:
+    """IAM deletes only users without keys, policies and groups. ``removals``: actions with their values."""
+    keys = []
+    with suppress_error(403):  # a user without keys can still be deleted
+        keys = await listed_keys(client, name)
+    for key in keys:
+        await client.iam("DeleteAccessKey", UserName=name, AccessKeyId=key.id)
+    for action, value in removals:
+        await client.iam(action, UserName=name, **{REMOVALS[action]: value})
+    await client.iam("DeleteUser", UserName=name)
+
+
+routes = [
+    screen("/users", show),
+    screen("/users", add, methods=["POST"]),
+    screen("/users/rights", grant, methods=["POST"]),
+    screen("/users/delete", delete, methods=["POST"]),
+]

@@ -1,0 +1,97 @@
+"""The page of users, or of the visitor's own keys, with the cause of a refused form."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from bleepstore.client import ClientError
+from bleepstore.client.rights import RIGHTS
+from starlette.responses import RedirectResponse, Response
+
+from bleepstore_console.client_calls import SIGNED_OUT, suppress_error
+from bleepstore_console.rendering import address
+from bleepstore_console.users.named_rights import missing_buckets
+from bleepstore_console.users.user_list import MAX_KEYS, Key, User, all_users, keys_of, listed_keys
+from bleepstore_console.visitor import Visitor
+
+
+class Refusal(NamedTuple):
+    """Why a form changed nothing."""
+
+    form: str = ""
+    """``user``, ``key`` or ``rights``. If the page does not have the form, the message is at its top."""
+    message: str = ""
+    status: int = 200
+    typed: Mapping[str, str] = {}
+    """The fields, without the secret key."""
+    had_secret: bool = False
+
+
+async def refuse(
+    visitor: Visitor, form: str, fields: Mapping[str, str], result: str, error: ClientError | ValueError
+) -> Response:
+    """The page with the cause at a form. ``result`` begins the message: ``No key was created``."""
+    if isinstance(error, ClientError) and error.code in SIGNED_OUT:
+        raise error
+    status, cause = (error.status, error.message) if isinstance(error, ClientError) else (400, str(error))
+    if isinstance(error, ClientError) and error.code == "MalformedPolicyDocument":
+        cause = f"the policy is invalid: {cause}"
+    message = f"{result}. {cause[:1].upper()}{cause[1:].rstrip('.')}."
+    typed = {name: text for name, text in fields.items() if name != "secret_key"}
+    return await show(visitor, Refusal(form, message, status, typed, bool(fields.get("secret_key"))))
+
+
+async def show(visitor: Visitor, refusal: Refusal | None = None) -> Response:
+    """All users, with the panel of one. People who may not list users see their own keys."""
+    refusal, client = refusal or Refusal(), visitor.client
+    users: list[User] | None = None
+    with suppress_error(403):
+        users = await all_users(client)
+    chosen = refusal.typed.get("user") or visitor.query.get("user")
+    user = next((user for user in users or () if user.name == chosen), None)
+    keys: tuple[Key, ...] = ()
+    if users is None:
+        with suppress_error(403):
+            keys = await keys_of(client, None)
+    elif user is not None:
+        keys = await keys_of(client, user.name)
+    is_limited = await _has_limited_key(visitor)
+    is_editable = user is not None and not user.is_configured
+    offered = {
+        "user": users is not None,
+        "rights": is_editable,
+        "key": (bool(keys) if users is None else is_editable) and len(keys) < MAX_KEYS,
+    }
+    forms = set() if is_limited else {form for form, is_offered in offered.items() if is_offered}
+    named = [each for right in (user.rights if user else ()) for each in right.named]
+    named += [each for key in keys for each in key.named]
+    values: dict[str, Any] = {
+        "users": users,
+        "user": user,
+        "keys": keys,
+        "max_keys": MAX_KEYS,
+        "rights": RIGHTS,
+        "is_limited": is_limited,
+        "forms": forms,
+        "refusal": refusal if refusal.form in forms else refusal._replace(form=""),
+        "missing_buckets": await missing_buckets(client, named),
+    }
+    return await visitor.page(
+        "users/own_keys.html" if users is None else "users/users.html", refusal.status, **values
+    )
+
+
+async def _has_limited_key(visitor: Visitor) -> bool:
+    """Whether the visitor's key has an expiry or a policy. Such a key cannot manage users or keys.
+
+    If the visitor may not list the key, forms are offered, and the server refuses them with the reason.
+    """
+    with suppress_error(403, 404):
+        keys = await listed_keys(visitor.client, None)
+        return any(key.id == visitor.session.access_key and (key.expires or key.policy) for key in keys)
+    return False
+
+
+def back_to(user: str) -> Response:
+    return RedirectResponse(address("/users", user=user), 303)
