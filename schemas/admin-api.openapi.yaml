@@ -967,6 +967,11 @@ components:
             fault:
               type: string
               description: The reason if the root key cannot be used.
+        disabled_features:
+          type: array
+          description: The built-in features that plugins.disabled turns off.
+          items:
+            type: string
     Configuration:
       type: object
       required: [settings]

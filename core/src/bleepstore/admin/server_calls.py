@@ -41,6 +41,7 @@ async def get_server(call: Call) -> Json:
         },
         "storage": {"backend": settings.storage.backend, **await _measures(call.services.storage)},
         "encryption": await _encryption(call.services),
+        "disabled_features": sorted(call.services.disabled_features),
     }
 
 

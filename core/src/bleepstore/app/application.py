@@ -292,6 +292,7 @@ class App:
             problems=Problems(None if metadata.read_only else self._folder),
             application=self if record else None,
             shared=self._shared,
+            disabled_features=self._hooks.disabled_features,
         )
 
     def _object_keys(self, metadata: MetadataEngine) -> ObjectKeys | None:

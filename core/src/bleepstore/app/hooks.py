@@ -34,6 +34,7 @@ class Hooks:
 
     def __init__(self, manager: Manager) -> None:
         self._manager = manager
+        self.disabled_features = frozenset(manager.disabled_features)
 
     def all(self, hook: str, kind: Any, *, lenient: bool = False, **arguments: Any) -> tuple[Any, ...]:
         """The objects of :meth:`by_plugin`."""

@@ -22,6 +22,12 @@ class ConsoleServer(ABC):
     """Whether the server has the admin API and the other calls of BleepStore."""
     has_select = False
     """Whether the server can run queries with SelectObjectContent."""
+    disabled_features: frozenset[str] = frozenset()
+    """A server that is called by HTTP reports them when the first administrator opens a page."""
+
+    def has_feature(self, name: str) -> bool:
+        """Whether a feature of BleepStore is enabled, by its name in ``plugins.disabled``: ``jobs``."""
+        return self.is_bleepstore and name not in self.disabled_features
 
     @abstractmethod
     def transport(self, request: Request) -> Transport:

@@ -34,6 +34,7 @@ class OwnServer(ConsoleServer):
         self._settings = services.settings
         self._proxies = TrustedProxies(services.settings.server.trusted_proxies)
         self.region = services.settings.server.region.partition(",")[0].strip() or "us-east-1"
+        self.disabled_features = services.disabled_features
         is_disabled = "select" in services.settings.plugins.disabled
         self.has_select = not is_disabled and find_spec("bleepstore_select") is not None
 

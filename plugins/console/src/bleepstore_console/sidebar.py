@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple
 
-from bleepstore.client import Bucket, Client
+from bleepstore.client import Bucket, Client, ClientError
 
 from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.console_server import ConsoleServer
 
 MAX_SHOWN = 200
 """Buckets at the left of a page. Others are found by a part of their name."""
@@ -20,11 +21,21 @@ class SidebarLink(NamedTuple):
     path: str
     icon: str
     for_administrators: bool = False
+    """Whether it needs GetServer. A link without this and without ``check`` needs ListAccessKeys or that."""
+    feature: str = ""
+    """The link is missing if this feature is disabled."""
+    check: Callable[[Client], Awaitable[object]] | None = None
+    """A cheap call that needs the same right as the page. It is made once in a session, and decides alone."""
+
+
+def admin_call(*path: str) -> Callable[[Client], Awaitable[object]]:
+    """The ``check`` of a page that needs a GET of the admin API."""
+    return lambda client: client.admin("GET", *path)
 
 
 PLACES: tuple[SidebarLink, ...] = (
     SidebarLink("Users", "/users", "people"),
-    SidebarLink("Activity", "/activity", "activity", for_administrators=True),
+    SidebarLink("Activity", "/activity", "activity", check=admin_call("requests")),
     SidebarLink("Server", "/server", "server", for_administrators=True),
 )
 MAY_ADMINISTER = "may administer"
@@ -34,15 +45,36 @@ MAY_SEE_KEYS = "may see keys"
 """The note of a session whether this person may at least see the own keys."""
 
 
-async def places(client: Client, notes: dict[str, object]) -> Sequence[SidebarLink]:
+async def places(server: ConsoleServer, client: Client, notes: dict[str, object]) -> Sequence[SidebarLink]:
     """The links that a person may use. ``notes``: of the session, so that the server is asked once."""
+    if not server.is_bleepstore:
+        return ()
     if MAY_ADMINISTER not in notes:
-        notes[MAY_ADMINISTER] = await _is_allowed(client.admin("GET", "server"))
+        notes[MAY_ADMINISTER] = await _is_allowed(_learn_features(server, client))
     if MAY_SEE_KEYS not in notes:
         notes[MAY_SEE_KEYS] = await _is_allowed(client.iam("ListAccessKeys"))
-    if notes[MAY_ADMINISTER]:
-        return PLACES
-    return [place for place in PLACES if notes[MAY_SEE_KEYS] and not place.for_administrators]
+    enabled = [place for place in PLACES if not place.feature or server.has_feature(place.feature)]
+    return [place for place in enabled if await _may_open(place, client, notes)]
+
+
+async def _learn_features(server: ConsoleServer, client: Client) -> None:
+    node = await client.admin("GET", "server")
+    server.disabled_features = frozenset(node.get("disabled_features", ()))  # an earlier release has none
+
+
+async def _may_open(place: SidebarLink, client: Client, notes: dict[str, object]) -> bool:
+    if place.check is None:
+        return bool(notes[MAY_ADMINISTER] or (notes[MAY_SEE_KEYS] and not place.for_administrators))
+    note = f"may open {place.path}"
+    if note not in notes:
+        try:
+            await place.check(client)
+            notes[note] = True
+        except ClientError as error:
+            if error.status >= 500 and error.status != 501:
+                return True  # the page reports the fault, and the next page asks again
+            notes[note] = False
+    return bool(notes[note])
 
 
 async def _is_allowed(call: Awaitable[object]) -> bool:

@@ -71,7 +71,7 @@ class Visitor:
 
     async def page(self, template: str, status: int = 200, **values: Any) -> Response:
         """A page with the frame that all have."""
-        links = await places(self.client, self.session.notes) if self.server.is_bleepstore else ()
+        links = await places(self.server, self.client, self.session.notes)
         values = {**await frame(self.client, self.query.get("bucket", ""), links), **values}
         notes = self.session.notes
         values["banner"] = await banner(self.client, notes) if notes.get(MAY_ADMINISTER) else Banner()
