@@ -19,6 +19,7 @@ from bleepstore_console.rendering import render
 from bleepstore_console.server import activity, server_page
 from bleepstore_console.signing_in import sign_in
 from bleepstore_console.signing_in.sessions import FailedSignIns, Sessions
+from bleepstore_console.thumbnails import requests as thumbnails
 from bleepstore_console.uploads import resumable_uploads, upload
 from bleepstore_console.users import user_keys, users
 
@@ -29,6 +30,7 @@ SCREENS = (
     ask_before_deletion,
     search,
     files,
+    thumbnails,
     object_changes,
     upload,
     resumable_uploads,
@@ -59,6 +61,7 @@ def create_console(
     application.state.server = server
     application.state.sessions = Sessions()
     application.state.failures = FailedSignIns()
+    application.state.thumbnails = thumbnails.thumbnail_pool()
     return Guards(application, names, public_url)
 
 

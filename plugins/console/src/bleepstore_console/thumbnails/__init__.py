@@ -1,0 +1,1 @@
+"""Thumbnails of pictures, for the grid of a folder."""
