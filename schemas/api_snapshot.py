@@ -36,7 +36,7 @@ PUBLISHED = (
     *("signed_apis", "objects.store", "objects.body", "imports"),
     *("event_messages", "watching"),
     *("client.signed_client", "client.s3", "client.transport", "client.asgi_transport"),
-    *("client.http_transport", "client.hosts", "client.rights"),
+    *("client.http_transport", "client.hosts", "client.rights", "client.jobs", "client.job_requests"),
     *("testing.storage", "testing.scrubbed_storage", "testing.native_storage", "testing.metadata"),
     *("testing.plugin_hygiene", "testing.memory", "testing.memory_native", "testing.memory_upstream"),
     *("testing.notifications", "testing.key_providers", "testing.server", "pytest_plugin"),

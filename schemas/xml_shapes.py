@@ -4,7 +4,7 @@
 add a line to a table below. The shapes of its elements are added automatically. The server never imports the
 SDK.
 
-It also writes ``features/jobs/shapes.py``, with the documents of batch jobs from the model of S3 Control.
+It also writes ``xml/job_shapes.py``, with the documents of batch jobs from the model of S3 Control.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ MODULES = {
 }
 """Subject and documents of each module. A shape that several need is in the first of them."""
 
-JOB_SHAPES = SHAPES.parent.parent / "features" / "jobs" / "shapes.py"
+JOB_SHAPES = SHAPES.parent.parent / "xml" / "job_shapes.py"
 JOB_DOCUMENTS = (
     *("CreateJobRequest", "CreateJobResult", "DescribeJobResult", "ListJobsResult", "GetJobTaggingResult"),
     *("PutJobTaggingRequest", "UpdateJobPriorityResult", "UpdateJobStatusResult"),

@@ -9,7 +9,7 @@ import pytest
 from bleepstore.cli.main import main
 from bleepstore.features.jobs.commands import output as batch_output
 from bleepstore.features.jobs.commands.client import JobClient
-from bleepstore.features.jobs.shapes import JobDescriptor, JobProgressSummary
+from bleepstore.xml.job_shapes import JobDescriptor, JobProgressSummary
 from encrypting_server import ARN, MODES
 from job_server import ACCOUNT, REPORTS, TAGGING, generated
 from server_process import FIRST

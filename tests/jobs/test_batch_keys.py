@@ -7,9 +7,9 @@ from urllib.parse import parse_qsl
 
 import pytest
 from bleepstore.cli.main import main
+from bleepstore.client import jobs as job_calls
 from bleepstore.client.blocking import BlockingClient, Refusal
-from bleepstore.features.jobs.commands import selection as batch_keys
-from bleepstore.features.jobs.values import MAX_UPLOAD_LINES, UPLOADED
+from bleepstore.metadata.job_records import MAX_UPLOAD_LINES, UPLOADED
 from bleepstore.secret import Secret
 from encrypting_server import run
 from job_server import ACCOUNT, NO_REPORT, TAGGING, JobServer, arn, generated
@@ -77,7 +77,7 @@ def add_tasks(server, job, query, body, account=FIRST):
 def test_delete_with_keys_deletes_exactly_the_literal_keys(
     server, batch, tmp_path, monkeypatch, encoding, end
 ):
-    monkeypatch.setattr(batch_keys, "MAX_UPLOAD_LINES", 3)
+    monkeypatch.setattr(job_calls, "MAX_UPLOAD_LINES", 3)
     bucket, file = server.bucket(*LITERAL, *LOOK_ALIKES), tmp_path / "keys.txt"
     file.write_bytes(end.join([*LITERAL, "", LITERAL[0]]).encode(encoding))
     code, output = batch(b"", "delete", f"s3://{bucket}", "--yes", file=str(file))

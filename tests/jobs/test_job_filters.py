@@ -4,7 +4,7 @@ import pytest
 from bleepstore import xml
 from bleepstore.errors import S3Error
 from bleepstore.features.jobs.manifest_generator import ManifestGenerator
-from bleepstore.features.jobs.shapes import S3JobManifestGenerator
+from bleepstore.xml.job_shapes import S3JobManifestGenerator
 
 
 @pytest.mark.parametrize("element", ["CreatedAfter", "CreatedBefore"])

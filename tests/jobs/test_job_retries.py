@@ -2,7 +2,7 @@
 
 import pytest
 from bleepstore.features.jobs.commands.output import wait_for as follow
-from bleepstore.features.jobs.shapes import JobDescriptor
+from bleepstore.xml.job_shapes import JobDescriptor
 from encrypting_server import run, wait_for
 from job_server import ACCOUNT, NO_REPORT, REPORTS, TAGGING, JobServer, generated
 

@@ -2,9 +2,9 @@
 
 import pytest
 from bleepstore import xml
-from bleepstore.features.jobs import shapes
 from bleepstore.metadata.job_records import DRY_RUN, RESTORED
 from bleepstore.sqlite.after_restore import WaitingJob, after_restore
+from bleepstore.xml import job_shapes as shapes
 
 NOW = 1_800_000_000_000
 

@@ -28,6 +28,12 @@ RUNNABLE = (READY, ACTIVE, PAUSED)
 CANCELLABLE = (NEW, PREPARING, SUSPENDED, *RUNNABLE)
 RESTORED = "The store was restored to an earlier state. Confirm or cancel the job."
 """The beginning of :attr:`JobRecord.reason` of a job that a restore has stopped."""
+UPLOADED = "BleepStore_Uploaded_CSV"
+"""The format of a manifest that is not an object: the creator of the job sends its lines with AddJobTasks."""
+MAX_UPLOAD_BYTES, MAX_UPLOAD_LINES = 1024 * 1024, 20_000
+"""Of one AddJobTasks."""
+WAITING = "Waiting to retry: "
+"""In the ``StatusUpdateReason`` of a job, the cause of a temporary error follows these words."""
 DRY_RUN = "dry run: "
 """The beginning of the description of a dry run, in all releases. A description cannot be changed."""
 

@@ -11,11 +11,10 @@ from contextlib import contextmanager
 from typing import ClassVar
 
 from bleepstore.errors import S3Error
+from bleepstore.metadata.job_records import WAITING
 
 MAX_MESSAGE = 256
 """Characters of the reason of a failure."""
-WAITING = "Waiting to retry: "
-"""In the ``StatusUpdateReason`` of a job, the cause of a temporary error follows these words."""
 
 
 class JobError(S3Error):

@@ -11,7 +11,6 @@ from collections.abc import AsyncGenerator
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.features.jobs import shapes
 from bleepstore.features.jobs.creator_requests import CreatorRequests, S3Request
 from bleepstore.features.jobs.errors import failing_job
 from bleepstore.features.jobs.manifest_objects import NewTask
@@ -21,6 +20,7 @@ from bleepstore.metadata.encryption import DSSE_KMS, SSE_C, SSE_KMS, SSE_S3
 from bleepstore.metadata.replication import REPLICATION
 from bleepstore.metadata.replication_rules import read_rules
 from bleepstore.s3.tags import tag_pairs
+from bleepstore.xml import job_shapes as shapes
 
 PAGE = 250
 """Objects per read."""

@@ -22,11 +22,11 @@ from urllib.parse import unquote, unquote_plus
 from bleepstore.errors import S3Error
 from bleepstore.features.jobs.creator_requests import CreatorRequests, S3Request
 from bleepstore.features.jobs.errors import JobFailed, is_temporary, printable
-from bleepstore.features.jobs.shapes import JobManifest
 from bleepstore.features.jobs.values import CSV, bucket_of, object_of
 from bleepstore.metadata.version_ids import NULL_VERSION
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.storage import StorageFault, Unavailable
+from bleepstore.xml.job_shapes import JobManifest
 
 DEFAULT_FIELDS = ("Bucket", "Key")
 MAX_INVENTORY_BYTES = 8 * 1024 * 1024

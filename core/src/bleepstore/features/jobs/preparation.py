@@ -19,10 +19,9 @@ from bleepstore.features.jobs.manifest_objects import INVALID, NewTask, stored_t
 from bleepstore.features.jobs.reports import write_manifest
 from bleepstore.features.jobs.space import TaskSpace
 from bleepstore.features.jobs.state import PAGE, POLL_INTERVAL, BatchJob, job_reads
-from bleepstore.features.jobs.values import UPLOADED
 from bleepstore.metadata import MetadataFull
 from bleepstore.metadata.job_commands import AddJobTasks
-from bleepstore.metadata.job_records import NEW, PREPARING, READY, SUSPENDED, is_deletion, task_size
+from bleepstore.metadata.job_records import NEW, PREPARING, READY, SUSPENDED, UPLOADED, is_deletion, task_size
 
 CHECK_INTERVAL = 0.1
 """Seconds between two checks whether the job was cancelled."""

@@ -20,12 +20,12 @@ from bleepstore.auth.actions import ARN
 from bleepstore.csv_cells import IN_SENTENCE, encoded_cell
 from bleepstore.features.jobs.creator_requests import S3Request
 from bleepstore.features.jobs.errors import failing_job
-from bleepstore.features.jobs.shapes import CreateJobRequest, JobReport, S3ManifestOutputLocation
 from bleepstore.features.jobs.state import BatchJob
 from bleepstore.features.jobs.task_requests import SSE
 from bleepstore.features.jobs.values import bucket_of, folder_of
 from bleepstore.http.dates import iso_time
 from bleepstore.metadata.job_records import SUCCEEDED, JobTask
+from bleepstore.xml.job_shapes import CreateJobRequest, JobReport, S3ManifestOutputLocation
 
 REPORT_FORMAT = "Report_CSV_20180820"
 REPORT_SCHEMA = "Bucket, Key, VersionId, TaskStatus, ErrorCode, HTTPStatusCode, ResultMessage"

@@ -10,12 +10,20 @@ from typing import Any
 from bleepstore import xml
 from bleepstore.exchange import Services
 from bleepstore.features.jobs.creator_requests import CreatorRequests
-from bleepstore.features.jobs.errors import WAITING, JobFailed, with_wait
-from bleepstore.features.jobs.shapes import CreateJobRequest
+from bleepstore.features.jobs.errors import JobFailed, with_wait
 from bleepstore.metadata import Reason, Refused
 from bleepstore.metadata.job_commands import ChangeJob
-from bleepstore.metadata.job_records import CANCELLABLE, FAILING, RUNNABLE, JobReads, JobRecord, JobTask
+from bleepstore.metadata.job_records import (
+    CANCELLABLE,
+    FAILING,
+    RUNNABLE,
+    WAITING,
+    JobReads,
+    JobRecord,
+    JobTask,
+)
 from bleepstore.upkeep.pacer import Pacer
+from bleepstore.xml.job_shapes import CreateJobRequest
 
 POLL_INTERVAL = 0.25
 """Seconds between two checks for work."""

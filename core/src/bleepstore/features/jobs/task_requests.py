@@ -14,7 +14,6 @@ from urllib.parse import quote
 
 from bleepstore import xml
 from bleepstore.auth.acl import GRANT_HEADERS
-from bleepstore.features.jobs import shapes as job_shapes
 from bleepstore.features.jobs.creator_requests import S3Request
 from bleepstore.features.jobs.errors import bad_request
 from bleepstore.features.jobs.values import bucket_of, folder_of, time_of
@@ -25,7 +24,7 @@ from bleepstore.metadata.default_retention import MODES
 from bleepstore.metadata.job_records import JobTask
 from bleepstore.s3.lock_headers import BYPASS_HEADER, HOLDS
 from bleepstore.s3.tags import object_tags
-from bleepstore.xml import shapes
+from bleepstore.xml import job_shapes, shapes
 from bleepstore.xml.elements import Element, elements
 
 TaskRequests = Callable[[JobTask], S3Request]

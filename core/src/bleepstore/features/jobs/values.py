@@ -5,16 +5,12 @@ from __future__ import annotations
 import re
 
 from bleepstore.features.jobs.errors import bad_request
-from bleepstore.features.jobs.shapes import CreateJobRequest
 from bleepstore.http.dates import parse_iso_time
 from bleepstore.metadata.job_records import DRY_RUN
 from bleepstore.objects.name_rules import is_bucket_name
+from bleepstore.xml.job_shapes import CreateJobRequest
 
 CSV, INVENTORY = "S3BatchOperations_CSV_20180820", "S3InventoryReport_CSV_20161130"
-UPLOADED = "BleepStore_Uploaded_CSV"
-"""The format of a manifest that is not an object: the creator of the job sends its lines with AddJobTasks."""
-MAX_UPLOAD_BYTES, MAX_UPLOAD_LINES = 1024 * 1024, 20_000
-"""Of one AddJobTasks."""
 _ARN = re.compile(r"arn:aws[a-z-]*:s3:::([^/]+)(?:/(.+))?", re.DOTALL)
 
 

@@ -8,18 +8,17 @@ from __future__ import annotations
 
 import re
 import sys
-import uuid
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from collections.abc import Iterator
 from contextlib import suppress
 
 from bleepstore.cli.options import add_server_options
+from bleepstore.client.job_requests import PRIORITY, job_request
+from bleepstore.client.jobs import Task, counts, is_restored
 from bleepstore.features.jobs.commands import values
-from bleepstore.features.jobs.commands.client import ACCOUNT, JobClient, Task, job_client
+from bleepstore.features.jobs.commands.client import JobClient, job_client
 from bleepstore.features.jobs.commands.operations import ACTIONS, question
 from bleepstore.features.jobs.commands.output import (
-    counts,
-    is_restored,
     objects,
     print_job,
     summary,
@@ -35,7 +34,6 @@ from bleepstore.features.jobs.commands.selection import (
     send_keys,
     uploaded_manifest,
 )
-from bleepstore.features.jobs.shapes import CreateJobRequest, JobDescriptor, JobOperation, JobReport
 from bleepstore.metadata.job_records import DRY_RUN, READY, RUNNABLE, SUSPENDED
 from bleepstore.terminal import (
     DONE,
@@ -46,8 +44,8 @@ from bleepstore.terminal import (
     print_result,
     table,
 )
+from bleepstore.xml.job_shapes import CreateJobRequest, JobDescriptor, JobOperation
 
-PRIORITY = 10
 MANAGING = {
     "list": "list the jobs, the newest first",
     "show": "show the status of a job and its first failures",
@@ -55,7 +53,6 @@ MANAGING = {
     "confirm": "let a suspended job run, for example after a restore, and wait for its end",
     "cancel": "cancel a job. Its finished tasks are not undone",
 }
-MAX_DESCRIPTION = 256
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -183,15 +180,6 @@ def _follow(jobs: JobClient, job_id: str, *, as_json: bool) -> int:
 
 
 def _request(jobs: JobClient, options: Namespace, operation: JobOperation) -> CreateJobRequest:
-    report = JobReport(enabled=False)
-    if options.report:
-        report = JobReport(
-            enabled=True,
-            bucket=options.report.bucket_arn,
-            prefix=options.report.key or None,
-            format="Report_CSV_20180820",
-            report_scope="AllTasks",
-        )
     bucket, key = options.source or options.manifest
     manifest, flag = None, ""
     if options.manifest:
@@ -199,16 +187,12 @@ def _request(jobs: JobClient, options: Namespace, operation: JobOperation) -> Cr
     elif options.keys:
         manifest = uploaded_manifest(options.source)
     description = f"{options.action} {flag}s3://{bucket}/{key}{' --keys' if options.keys else ''}"
-    return CreateJobRequest(
-        confirmation_required=True,
-        operation=operation,
-        manifest=manifest,
-        manifest_generator=None if manifest else generator_of(options),
-        report=report,
-        client_request_token=str(uuid.uuid4()),
-        description=f"{DRY_RUN if options.dry_run else ''}{description}"[:MAX_DESCRIPTION],
+    return job_request(
+        operation,
+        manifest or generator_of(options),
+        f"{DRY_RUN if options.dry_run else ''}{description}",
+        report=options.report,
         priority=options.priority,
-        role_arn=f"arn:aws:iam::{ACCOUNT}:role/batch",
     )
 
 

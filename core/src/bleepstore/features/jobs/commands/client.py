@@ -1,30 +1,23 @@
-"""Calls the job operations of S3 Control, as specs/jobs.md describes them."""
+"""The calls of :mod:`bleepstore.client.jobs` for a command, which has no event loop."""
 
 from __future__ import annotations
 
 from argparse import Namespace
-from collections.abc import Iterator, Mapping
+from collections.abc import Coroutine, Iterator, Sequence
 from contextlib import contextmanager
-from typing import TypeVar
-from urllib.parse import unquote
+from typing import Any, TypeVar
 
-from bleepstore import xml
 from bleepstore.cli.options import admin_client
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.client.http_transport import TIMEOUT
+from bleepstore.client.jobs import JobCalls, Task
 from bleepstore.client.transport import ClientError
-from bleepstore.errors import S3Error
-from bleepstore.features.jobs import shapes
 from bleepstore.features.jobs.commands.values import Address
 from bleepstore.terminal import CommandFailed
-from bleepstore.xml.elements import CONTROL_NAMESPACE
+from bleepstore.xml import job_shapes as shapes
 
-ACCOUNT = "000000000000"
-"""The server ignores the number."""
-_HEADERS = {"x-amz-account-id": ACCOUNT}
 BEGINNING = 8192
 """Bytes of a manifest from which its columns are counted."""
-Task = dict[str, str | None]
 Result = TypeVar("Result")
 
 
@@ -32,51 +25,37 @@ class JobClient:
     """All methods raise CommandFailed. The client can still be used after a KeyboardInterrupt."""
 
     def __init__(self, server: BlockingClient) -> None:
-        self._run, self._client = server.run, server.client
+        self._run, self._client, self._calls = server.run, server.client, JobCalls(server.client)
 
     def create(self, request: shapes.CreateJobRequest) -> str:
-        reply = self._call("POST", "", body=xml.write(request, namespace=CONTROL_NAMESPACE))
-        return _read(shapes.CreateJobResult, reply).job_id or ""
+        return self._call(self._calls.create(request))
 
     def describe(self, job_id: str) -> shapes.JobDescriptor:
-        return _read(shapes.DescribeJobResult, self._call("GET", f"/{job_id}")).job or shapes.JobDescriptor()
+        return self._call(self._calls.describe(job_id))
 
-    def add_tasks(self, job_id: str, lines: bytes, *, after: int, is_last: bool) -> None:
-        """Send lines of a manifest to a job that has ``after`` tasks."""
-        query = {"after": str(after), **({"last": ""} if is_last else {})}
-        self._call("POST", f"/{job_id}/tasks", query, lines)
+    def send_keys(self, job_id: str, bucket: str, keys: Sequence[str]) -> None:
+        self._call(self._calls.send_keys(job_id, bucket, keys))
 
     def request_status(self, job_id: str, status: str) -> None:
-        self._call("POST", f"/{job_id}/status", {"requestedJobStatus": status})
+        self._call(self._calls.request_status(job_id, status))
 
     def jobs(self) -> Iterator[shapes.JobListDescriptor]:
         """The newest first."""
-        query: dict[str, str] = {}
+        token = ""
         while True:
-            page = _read(shapes.ListJobsResult, self._call("GET", "", query))
-            yield from page.jobs or ()
-            if not page.next_token:
+            jobs, token = self._call(self._calls.page_of_jobs(token))
+            yield from jobs
+            if not token:
                 return
-            query["nextToken"] = page.next_token
 
     def tasks(self, job_id: str, *, failed: bool = False) -> Iterator[Task]:
         """The tasks in their order. A pending task has a message if its line of the manifest is invalid."""
-        query = {"failed": ""} if failed else {}
+        token = ""
         while True:
-            call = self._client.document("GET", f"/v20180820/jobs/{job_id}/tasks", query, headers=_HEADERS)
-            with _as_failure():
-                page = self._run(call)
-            for task in page.iterfind("{*}Tasks/{*}member"):
-                yield {
-                    "bucket": task.findtext("{*}Bucket", ""),
-                    "key": unquote(task.findtext("{*}Key", "")),
-                    "version_id": task.findtext("{*}VersionId"),
-                    "code": task.findtext("{*}ErrorCode"),
-                    "message": task.findtext("{*}ResultMessage"),
-                }
-            if not (token := page.findtext("{*}NextToken")):
+            tasks, token = self._call(self._calls.page_of_tasks(job_id, token, failed=failed))
+            yield from tasks
+            if not token:
                 return
-            query["nextToken"] = token
 
     def read_beginning(self, address: Address) -> tuple[str, bytes]:
         """The ETag and the first bytes of an object."""
@@ -92,15 +71,11 @@ class JobClient:
             cause = "it is empty" if error.code == "InvalidRange" else str(error)
             raise CommandFailed(f"s3://{address.bucket}/{address.key}: {cause}") from error
 
-    def _call(
-        self, method: str, path: str, query: Mapping[str, str] | None = None, body: bytes = b""
-    ) -> bytes:
-        async def call() -> bytes:
-            reply = await self._client.request(method, f"/v20180820/jobs{path}", query, _HEADERS, body)
-            return await reply.read()
-
-        with _as_failure():
-            return self._run(call())
+    def _call(self, call: Coroutine[Any, Any, Result]) -> Result:
+        try:
+            return self._run(call)
+        except ClientError as error:
+            raise CommandFailed(str(error)) from error
 
 
 @contextmanager
@@ -108,20 +83,3 @@ def job_client(options: Namespace) -> Iterator[JobClient]:
     with admin_client(options) as server:
         server.wait(TIMEOUT)
         yield JobClient(server)
-
-
-@contextmanager
-def _as_failure() -> Iterator[None]:
-    try:
-        yield
-    except ClientError as error:
-        raise CommandFailed(str(error)) from error
-
-
-def _read(shape: type[Result], reply: bytes) -> Result:
-    try:
-        return xml.read(shape, reply)
-    except S3Error as error:
-        raise CommandFailed(
-            "the reply is not a document of S3 Control: is this a BleepStore server?"
-        ) from error

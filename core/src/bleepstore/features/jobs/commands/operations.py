@@ -6,20 +6,12 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Callable
 from typing import NamedTuple
 
-from bleepstore.features.jobs import shapes
+from bleepstore.client import job_requests
+from bleepstore.client.job_requests import ACLS
 from bleepstore.features.jobs.commands import values
-from bleepstore.features.jobs.shapes import JobOperation
-from bleepstore.kms import UnknownKey, key_arn
+from bleepstore.kms import UnknownKey
 from bleepstore.terminal import CommandFailed
-
-ACLS = (
-    "private",
-    "public-read",
-    "public-read-write",
-    "authenticated-read",
-    "bucket-owner-read",
-    "bucket-owner-full-control",
-)
+from bleepstore.xml.job_shapes import JobOperation
 
 
 class Action(NamedTuple):
@@ -46,11 +38,11 @@ def _tag_options(parser: ArgumentParser) -> None:
 
 
 def _tag(options: Namespace) -> JobOperation:
-    return JobOperation(s3_put_object_tagging=shapes.S3SetObjectTaggingOperation(tag_set=tuple(options.set)))
+    return job_requests.replace_tags((tag.key, tag.value) for tag in options.set)
 
 
 def _untag(_: Namespace) -> JobOperation:
-    return JobOperation(s3_delete_object_tagging=shapes.S3DeleteObjectTaggingOperation())
+    return job_requests.remove_tags()
 
 
 def _copy_options(parser: ArgumentParser) -> None:
@@ -61,12 +53,7 @@ def _copy_options(parser: ArgumentParser) -> None:
 
 
 def _copy(options: Namespace) -> JobOperation:
-    copy = shapes.S3CopyObjectOperation(
-        target_resource=options.to.bucket_arn,
-        target_key_prefix=options.to.key or None,
-        storage_class=options.new_storage_class,
-    )
-    return JobOperation(s3_put_object_copy=copy)
+    return job_requests.copy_to(options.to.bucket, options.to.key, options.new_storage_class)
 
 
 def _acl_options(parser: ArgumentParser) -> None:
@@ -75,8 +62,7 @@ def _acl_options(parser: ArgumentParser) -> None:
 
 
 def _acl(options: Namespace) -> JobOperation:
-    policy = shapes.S3AccessControlPolicy(canned_access_control_list=options.set)
-    return JobOperation(s3_put_object_acl=shapes.S3SetObjectAclOperation(access_control_policy=policy))
+    return job_requests.set_acl(options.set)
 
 
 def _retention_options(parser: ArgumentParser) -> None:
@@ -92,11 +78,9 @@ def _retention_options(parser: ArgumentParser) -> None:
 def _retention(options: Namespace) -> JobOperation:
     if (options.mode is None) != (options.until is None):
         raise CommandFailed("use either --mode with --until, or --remove")
-    change = shapes.S3SetObjectRetentionOperation(
-        retention=shapes.S3Retention(mode=options.mode, retain_until_date=options.until),
-        bypass_governance_retention=options.bypass_governance,
+    return job_requests.set_retention(
+        options.mode, options.until, bypass_governance=options.bypass_governance
     )
-    return JobOperation(s3_put_object_retention=change)
 
 
 def _hold_options(parser: ArgumentParser) -> None:
@@ -104,8 +88,7 @@ def _hold_options(parser: ArgumentParser) -> None:
 
 
 def _hold(options: Namespace) -> JobOperation:
-    hold = shapes.S3ObjectLockLegalHold(status=options.set.upper())
-    return JobOperation(s3_put_object_legal_hold=shapes.S3SetObjectLegalHoldOperation(legal_hold=hold))
+    return job_requests.set_legal_hold(is_on=options.set == "on")
 
 
 def _encrypt_options(parser: ArgumentParser) -> None:
@@ -114,16 +97,13 @@ def _encrypt_options(parser: ArgumentParser) -> None:
 
 def _encrypt(options: Namespace) -> JobOperation:
     try:
-        arn = key_arn(options.key)
+        return job_requests.change_key(options.key)
     except UnknownKey as error:
         raise CommandFailed(f"--key {options.key}: expected the name or the ARN of a KMS key") from error
-    encryption = shapes.ObjectEncryption(ssekms=shapes.S3UpdateObjectEncryptionSSEKMS(kms_key_arn=arn))
-    change = shapes.S3UpdateObjectEncryptionOperation(object_encryption=encryption)
-    return JobOperation(s3_update_object_encryption=change)
 
 
 def _delete(_: Namespace) -> JobOperation:
-    return JobOperation(s3_delete_object=shapes.S3DeleteObjectTaggingOperation())
+    return job_requests.delete()
 
 
 ACTIONS = {

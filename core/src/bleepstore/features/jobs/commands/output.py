@@ -7,10 +7,9 @@ from collections.abc import Collection
 from itertools import islice
 from typing import Any
 
-from bleepstore.features.jobs.commands.client import JobClient, Task
-from bleepstore.features.jobs.errors import WAITING
-from bleepstore.features.jobs.shapes import JobDescriptor, JobListDescriptor, JobProgressSummary
-from bleepstore.metadata.job_records import NEW, PREPARING, RESTORED, SUSPENDED
+from bleepstore.client.jobs import ENDED, Task, counts, is_restored, report_folder, wait_cause
+from bleepstore.features.jobs.commands.client import JobClient
+from bleepstore.metadata.job_records import RESTORED
 from bleepstore.terminal import (
     DONE,
     FOUND,
@@ -21,18 +20,9 @@ from bleepstore.terminal import (
     print_json,
     print_result,
 )
+from bleepstore.xml.job_shapes import JobDescriptor, JobListDescriptor
 
-ENDED = ("Complete", "Cancelled", "Failed")
 SHOWN_FAILURES = 10
-
-
-def counts(job: JobDescriptor | JobListDescriptor) -> dict[str, int]:
-    progress = job.progress_summary or JobProgressSummary()
-    return {
-        "total": progress.total_number_of_tasks or 0,
-        "succeeded": progress.number_of_tasks_succeeded or 0,
-        "failed": progress.number_of_tasks_failed or 0,
-    }
 
 
 def summary(job: JobDescriptor | JobListDescriptor) -> dict[str, Any]:
@@ -62,16 +52,6 @@ def progress_text(job: JobDescriptor) -> str:
         return f"{job.status}: {objects(total)} so far"
     done = succeeded + failed
     return f"{format_bar(done, total)}  {done:,} of {total:,}, {failed:,} failed  {job.status}"
-
-
-def wait_cause(job: JobDescriptor) -> str | None:
-    """Why the job waits, if it got a temporary error."""
-    return None if job.status in ENDED else (job.status_update_reason or "").partition(WAITING)[2] or None
-
-
-def is_restored(job: JobDescriptor) -> bool:
-    """Whether the job waits for a confirmation because of a restore."""
-    return job.status in (NEW, PREPARING, SUSPENDED) and (job.status_update_reason or "").startswith(RESTORED)
 
 
 def wait_for(jobs: JobClient, job_id: str, statuses: Collection[str] = ()) -> JobDescriptor:
@@ -119,8 +99,5 @@ def print_job(jobs: JobClient, job: JobDescriptor, *, as_json: bool) -> int:
 
 
 def _report_address(job: JobDescriptor) -> str | None:
-    if job.report is None or not job.report.enabled:
-        return None
-    bucket = (job.report.bucket or "").rpartition(":")[2].removesuffix("/")
-    folder = f"{job.report.prefix.removesuffix('/')}/" if job.report.prefix else ""
-    return f"s3://{bucket}/{folder}job-{job.job_id}/"
+    folder = report_folder(job)
+    return None if folder is None else f"s3://{'/'.join(folder)}"

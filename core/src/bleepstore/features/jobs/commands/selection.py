@@ -9,18 +9,18 @@ import codecs
 import csv
 import sys
 from argparse import ArgumentParser, Namespace
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from statistics import mode
-from urllib.parse import quote
 
-from bleepstore.features.jobs import shapes
+from bleepstore.client.job_requests import uploaded_keys
 from bleepstore.features.jobs.commands import values
 from bleepstore.features.jobs.commands.client import JobClient
 from bleepstore.features.jobs.commands.output import wait_for
-from bleepstore.features.jobs.values import CSV, INVENTORY, MAX_UPLOAD_BYTES, MAX_UPLOAD_LINES, UPLOADED
+from bleepstore.features.jobs.values import CSV, INVENTORY
 from bleepstore.objects.name_rules import MAX_KEY_BYTES, is_bucket_name
 from bleepstore.terminal import CommandFailed
+from bleepstore.xml import job_shapes as shapes
 
 _FILTERS = (
     ("--suffix", values.text, "append", "TEXT", "the key ends with TEXT (repeatable: with any of them)"),
@@ -129,33 +129,13 @@ def read_keys(file: str) -> list[str]:
 
 
 def uploaded_manifest(source: values.Address) -> shapes.JobManifest:
-    """The location is required and not read. No object has its ETag. Raises CommandFailed."""
+    """Raises CommandFailed."""
     if not is_bucket_name(source.bucket):
         raise CommandFailed(f"{source.bucket!r} is not the name of a bucket")
-    location = shapes.JobManifestLocation(object_arn=f"{source.bucket_arn}/uploaded", e_tag="none")
-    return shapes.JobManifest(spec=shapes.JobManifestSpec(format=UPLOADED), location=location)
+    return uploaded_keys(source.bucket)
 
 
 def send_keys(jobs: JobClient, job_id: str, bucket: str, keys: Sequence[str]) -> None:
     """Wait until the job accepts tasks, and send them. Raises CommandFailed."""
-    job = wait_for(jobs, job_id, ("Preparing",))
-    if job.status != "Preparing":
-        return
-    sent = 0
-    for lines in _pages(bucket, keys):
-        jobs.add_tasks(job_id, "".join(lines).encode(), after=sent, is_last=sent + len(lines) == len(keys))
-        sent += len(lines)
-
-
-def _pages(bucket: str, keys: Sequence[str]) -> Iterator[list[str]]:
-    """The lines of each request. Without keys there is one empty page."""
-    lines: list[str] = []
-    size = 0
-    for key in keys:
-        line = f"{bucket},{quote(key)}\n"
-        if len(lines) == MAX_UPLOAD_LINES or size + len(line) > MAX_UPLOAD_BYTES:
-            yield lines
-            lines, size = [], 0
-        lines.append(line)
-        size += len(line)
-    yield lines
+    if wait_for(jobs, job_id, ("Preparing",)).status == "Preparing":
+        jobs.send_keys(job_id, bucket, keys)

@@ -7,8 +7,8 @@ from argparse import ArgumentTypeError
 from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
 
-from bleepstore.features.jobs.shapes import S3Tag
 from bleepstore.settings import ByteSize, Duration
+from bleepstore.xml.job_shapes import S3Tag
 
 
 class Address(NamedTuple):

@@ -17,7 +17,6 @@ from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.auth.refusal_reasons import refuse_session
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Handler, Load, Operation, Reply
-from bleepstore.features.jobs import shapes
 from bleepstore.features.jobs.creator_requests import is_creator
 from bleepstore.features.jobs.errors import MAX_MESSAGE, JobError, bad_request, printable, with_wait
 from bleepstore.features.jobs.operations.creation import (
@@ -51,6 +50,7 @@ from bleepstore.metadata.job_records import SUCCEEDED, JobRecord
 from bleepstore.s3.endpoints import ControlRow
 from bleepstore.s3.tags import tag_pairs
 from bleepstore.turns import in_turns
+from bleepstore.xml import job_shapes as shapes
 
 PAGE = 1000
 STATUSES = frozenset({*statuses.CANCELLABLE, *statuses.ENDS, *statuses.ENDS.values(), "Pausing"})

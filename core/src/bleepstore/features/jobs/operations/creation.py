@@ -25,27 +25,20 @@ from bleepstore.features.jobs.operations.documents import control_document
 from bleepstore.features.jobs.operations.rights import reads_of, requested_job
 from bleepstore.features.jobs.preparation import add_tasks, end_preparation, is_uploaded
 from bleepstore.features.jobs.reports import EXPECTED_OWNER, REPORT_FORMAT, manifest_folder, report_folder
-from bleepstore.features.jobs.shapes import CreateJobRequest, CreateJobResult, JobManifest, S3Tag
 from bleepstore.features.jobs.space import TaskSpace, make_room
 from bleepstore.features.jobs.state import PAGE, BatchJob
 from bleepstore.features.jobs.task_requests import tag_shapes, task_requests
-from bleepstore.features.jobs.values import (
-    CSV,
-    INVENTORY,
-    MAX_UPLOAD_BYTES,
-    MAX_UPLOAD_LINES,
-    UPLOADED,
-    object_of,
-)
+from bleepstore.features.jobs.values import CSV, INVENTORY, object_of
 from bleepstore.metadata import Refused
 from bleepstore.metadata.job_commands import CreateJob
-from bleepstore.metadata.job_records import PREPARING
+from bleepstore.metadata.job_records import MAX_UPLOAD_BYTES, MAX_UPLOAD_LINES, PREPARING, UPLOADED
 from bleepstore.objects.name_rules import check_key
 from bleepstore.s3.authorization import may
 from bleepstore.s3.bucket.configuration_checks import PUT_REPORTS
 from bleepstore.s3.documents import in_time
 from bleepstore.s3.tags import MAX_BUCKET_TAGS, bucket_tags
 from bleepstore.turns import in_turns
+from bleepstore.xml.job_shapes import CreateJobRequest, CreateJobResult, JobManifest, S3Tag
 
 MAX_PRIORITY = (1 << 31) - 1
 MAX_REQUEST_BYTES = 64 * 1024

@@ -7,12 +7,12 @@ from typing import Annotated, Any
 from bleepstore import xml
 from bleepstore.auth.actions import ARN
 from bleepstore.exchange import Reply
-from bleepstore.features.jobs import shapes
 from bleepstore.features.jobs.reports import MANIFEST_FORMAT, manifest_folder
 from bleepstore.features.jobs.task_requests import chosen_operation
 from bleepstore.http.dates import iso_time
 from bleepstore.metadata.job_records import SUSPENDED, JobRecord
 from bleepstore.s3.documents import XML_TYPE
+from bleepstore.xml import job_shapes as shapes
 from bleepstore.xml.elements import CONTROL_NAMESPACE, Element, Shape
 
 
