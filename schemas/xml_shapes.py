@@ -109,7 +109,8 @@ REQUIRED = {"CompletedPart": "ETag PartNumber"}
 MAX_LENGTHS = {"CompleteMultipartUpload": 10_000}
 """Maximum length of the lists in a document, if it is not :data:`bleepstore.xml.elements.MAX_ITEMS`."""
 ADDED = {
-    "JobOperation": "s3_delete_object: S3DeleteObjectTaggingOperation | None = None",
+    "JobOperation": "s3_delete_object: S3DeleteObjectTaggingOperation | None = None\n"
+    "    s3_add_object_tagging: S3SetObjectTaggingOperation | None = None",
     "JobManifestGeneratorFilter": "match_all_tags: "
     'Annotated[tuple[S3Tag, ...] | None, Element(wrapped="member")] = None',
 }

@@ -6,9 +6,12 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
+from bleepstore.cli.main import main
 from botocore.exceptions import ClientError
 from cluster_nodes import Node, client, running, until
 from job_server import ACCOUNT, ROLE, arn, control_client, generated
+from release_code import environment_of
+from server_process import FIRST
 
 pytestmark = pytest.mark.system
 
@@ -66,3 +69,23 @@ def test_job_continues_on_another_node_and_copies_each_object_once(tmp_path: Pat
         until(is_complete, "end of the job")
         versions = client(other).list_object_versions(Bucket="target")["Versions"]
         assert Counter(version["Key"] for version in versions) == Counter(keys)
+
+
+def test_job_that_adds_tags_is_refused_until_the_last_node_is_upgraded(tmp_path, monkeypatch, capsys):
+    monkeypatch.setenv("BLEEPSTORE_AUTH_ACCESS_KEY", FIRST.access_key)
+    monkeypatch.setenv("BLEEPSTORE_AUTH_SECRET_KEY", FIRST.secret_key)
+    with running(tmp_path, None, codes=[environment_of("d012972", tmp_path / "code")]) as nodes:
+        old, new = nodes[:2]
+        s3 = client(new)
+        s3.create_bucket(Bucket="photos")
+        s3.put_object(Bucket="photos", Key="a", Tagging="kept=1")
+        command = ["batch", "tag", "s3://photos", "--add", "added=2", "--endpoint", new.url]
+        assert main(command) == 2
+        assert "has an older release" in capsys.readouterr().err
+        assert not control_client(old).list_jobs(AccountId=ACCOUNT).get("Jobs")
+        old.stop()
+        old.code = {}
+        old.start()
+        until(lambda: main(command) == 0, "job")
+        tags = client(old).get_object_tagging(Bucket="photos", Key="a")["TagSet"]
+        assert [tag["Key"] for tag in tags] == ["kept", "added"]

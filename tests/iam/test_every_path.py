@@ -193,6 +193,16 @@ def delete_job(scene):
     scene.job({"S3DeleteObjectTagging": {}}, version=True, control=control)
 
 
+def add_tags_job(scene):
+    control = scene.server.control_client(scene.user)
+
+    def change_operation(request, **_):  # S3AddObjectTagging is not in the model of the SDK
+        request.data = request.data.replace(b"S3PutObjectTagging", b"S3AddObjectTagging")
+
+    control.meta.events.register("before-sign.s3-control", change_operation)
+    scene.job({"S3PutObjectTagging": {"TagSet": TAGS}}, control=control)
+
+
 def copy_job(scene):
     copy = {
         "TargetResource": arn(scene.other),
@@ -318,6 +328,7 @@ PATHS = {
         lambda c: c.job({"S3UpdateObjectEncryption": {"ObjectEncryption": OTHER_KEY}}),
     ),
     "S3DeleteObject": ("prefix version", delete_job),
+    "S3AddObjectTagging": ("prefix tag", add_tags_job),
     # Work that a configuration starts.
     "PutBucketReplication": (ALL, replicate),
     "PutBucketInventoryConfiguration": (

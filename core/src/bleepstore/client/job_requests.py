@@ -37,6 +37,11 @@ def replace_tags(tags: Iterable[tuple[str, str]]) -> JobOperation:
     return JobOperation(s3_put_object_tagging=shapes.S3SetObjectTaggingOperation(tag_set=tag_set))
 
 
+def add_tags(tags: Iterable[tuple[str, str]]) -> JobOperation:
+    """The objects get these pairs of key and value, and keep their other tags."""
+    return JobOperation(s3_add_object_tagging=replace_tags(tags).s3_put_object_tagging)
+
+
 def remove_tags() -> JobOperation:
     """The objects lose all tags."""
     return JobOperation(s3_delete_object_tagging=shapes.S3DeleteObjectTaggingOperation())

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from bleepstore.metadata.commands import JOB_LEVEL, Command
+from bleepstore.metadata.commands.command_base import ADDED_TAGS_LEVEL
 from bleepstore.values import dataclass
 
 
@@ -13,8 +14,6 @@ class CreateJob(Command):
     It also deletes some jobs that have expired. Refused: JOB_STATE if the owner has too many open jobs.
     """
 
-    level = JOB_LEVEL
-
     job_id: str
     owner: str
     token: str
@@ -22,6 +21,12 @@ class CreateJob(Command):
     tags: bytes
     creator: str
     request: bytes
+
+    def _level(self) -> int:
+        """Earlier releases could neither list nor run a job that adds tags."""
+        return ADDED_TAGS_LEVEL if b"<Operation><S3AddObjectTagging" in self.request else JOB_LEVEL
+
+    level = property(_level)  # see Command.level
 
 
 @dataclass(slots=True, kw_only=True)

@@ -21,6 +21,8 @@ MAX_OBJECT_TAGS = 10
 MAX_BUCKET_TAGS = 50
 MAX_KEY_LENGTH = 128
 MAX_VALUE_LENGTH = 256
+ADD_TAGS_HEADER = "x-bleepstore-add-tags"
+"""With it, the PutObjectTagging of a batch job keeps the other tags. It is ignored in requests of clients."""
 
 _PUNCTUATION = frozenset("+-=._:/@ ")
 Pair = tuple[str, str]
@@ -60,6 +62,13 @@ def bucket_tags(tags: Iterable[Tag]) -> bytes | None:
     if len(pairs) > MAX_BUCKET_TAGS:
         raise S3Error("BadRequest", f"Bucket tag count cannot be greater than {MAX_BUCKET_TAGS}")
     _check_pairs(pairs, "System tags cannot be added/updated by requester")
+    return _encode(pairs)
+
+
+def with_tags(existing: bytes | None, added: bytes | None) -> bytes | None:
+    """The stored tags of an object with further tags or new values. Raises S3Error BadRequest (too many)."""
+    pairs = [*(dict(tag_pairs(existing)) | dict(tag_pairs(added))).items()]
+    check_object_tags(pairs)
     return _encode(pairs)
 
 

@@ -172,6 +172,7 @@ class JobOperation(Shape):
     s3_compute_object_checksum: S3ComputeObjectChecksumOperation | None = None
     s3_update_object_encryption: S3UpdateObjectEncryptionOperation | None = None
     s3_delete_object: S3DeleteObjectTaggingOperation | None = None
+    s3_add_object_tagging: S3SetObjectTaggingOperation | None = None
 
 
 class JobReport(Shape):

@@ -93,7 +93,7 @@ _shtab_bleepstore_batch_commands() {
     list:'List the jobs, the newest first.'
     retention:'Set or remove the retention of objects.'
     show:'Show the status of a job and its first failures.'
-    tag:'Replace the tags of objects.'
+    tag:'Add tags to objects, or replace their tags.'
     untag:'Remove all tags of objects.'
     wait:'Wait for the end of a job.'
   )
@@ -580,7 +580,8 @@ _shtab_bleepstore_batch_show_defaults_added=0
 
 _shtab_bleepstore_batch_tag_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
-  "*--set[a new tag (repeatable). The objects lose all other tags]:KEY=VALUE:"
+  "*--add[add this tag or change its value, and keep the other tags (repeatable)]:KEY=VALUE:"
+  "*--set[remove all other tags, and set this one (repeatable)]:KEY=VALUE:"
   "--manifest[instead of SOURCE\: s3\:\/\/BUCKET\/KEY of a CSV file, or of the manifest.json of an inventory]:URL:"
   "--keys[a local file with one literal key of the bucket SOURCE on each line\; - is standard input]:FILE:_files"
   "*--suffix[the key ends with TEXT (repeatable\: with any of them)]:TEXT:"

@@ -1,7 +1,8 @@
 """Converts the operation of a job to the S3 request for each of its tasks.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/batch-ops-operations.html
-``S3DeleteObject`` is an addition of BleepStore. The handler of each request validates its values.
+``S3DeleteObject`` and ``S3AddObjectTagging`` are additions of BleepStore. The handler of each request
+validates its values.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from bleepstore.http.object_headers import metadata_headers, storage_class
 from bleepstore.metadata.default_retention import MODES
 from bleepstore.metadata.job_records import JobTask
 from bleepstore.s3.lock_headers import BYPASS_HEADER, HOLDS
-from bleepstore.s3.tags import object_tags
+from bleepstore.s3.tags import ADD_TAGS_HEADER, object_tags
 from bleepstore.xml import job_shapes, shapes
 from bleepstore.xml.elements import Element, elements
 
@@ -88,6 +89,13 @@ def _tagging(operation: job_shapes.S3SetObjectTaggingOperation) -> TaskRequests:
     tags = tag_shapes(operation.tag_set)
     object_tags(tags)
     return _sub_resource("PUT", "tagging", shapes.Tagging(tag_set=tags))
+
+
+def _added_tags(operation: job_shapes.S3SetObjectTaggingOperation) -> TaskRequests:
+    tags = tag_shapes(operation.tag_set)
+    if object_tags(tags) is None:
+        raise bad_request("S3AddObjectTagging needs a TagSet with at least one tag.")
+    return _sub_resource("PUT", "tagging", shapes.Tagging(tag_set=tags), {ADD_TAGS_HEADER: "true"})
 
 
 def _acl(operation: job_shapes.S3SetObjectAclOperation) -> TaskRequests:
@@ -227,4 +235,5 @@ _OPERATIONS: dict[str, Callable[[Any], TaskRequests]] = {
     "S3PutObjectLegalHold": _legal_hold,
     "S3UpdateObjectEncryption": _encryption,
     "S3DeleteObject": lambda _: _deletion,
+    "S3AddObjectTagging": _added_tags,
 }

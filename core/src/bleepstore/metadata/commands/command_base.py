@@ -18,6 +18,8 @@ REPLICATION_LEVEL = 9
 """Feature level of replication configurations and replicas."""
 IMPORT_LEVEL = 13
 """Feature level of imported versions that keep their ids, and of replicas with such ids."""
+ADDED_TAGS_LEVEL = 14
+"""Feature level of jobs that add tags, and of ``PutObjectDocument.expected``."""
 JOB_LEVEL = RENAME_LEVEL = ANNOTATION_LEVEL = 10
 """Feature level of batch jobs, renames and annotations."""
 LEVELS = {

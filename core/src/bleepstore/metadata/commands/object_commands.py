@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import field
 
 from bleepstore.metadata.commands.command_base import (
+    ADDED_TAGS_LEVEL,
     RESTORE_LEVEL,
     Command,
     Condition,
@@ -150,8 +151,14 @@ class PutObjectDocument(Command):
     """As in :class:`CommitObject`."""
     replica: bool = False
     """The change was copied from another bucket, and is not replicated further."""
+    expected: bytes | None = None
+    """The ACL or the tags that the version must have, or ``b""`` for none; otherwise OBJECT_CHANGED.
+    ``None``: any. Since API 2.5."""
 
-    level = property(_level_of_origin)  # see Command.level
+    def _level(self) -> int:
+        return _level_of_origin(self) if self.expected is None else ADDED_TAGS_LEVEL
+
+    level = property(_level)  # see Command.level
 
 
 @dataclass(slots=True, kw_only=True)

@@ -20,9 +20,12 @@ MAX_ATTEMPTS = 100
 """Maximum number of attempts. If a client overwrites the object continuously, most attempts fail."""
 
 
-async def put_object_document(x: Exchange, name: str, decide: Callable[[], Awaitable[bytes | None]]) -> None:
+async def put_object_document(
+    x: Exchange, name: str, decide: Callable[[], Awaitable[bytes | None]], *, extends_tags: bool = False
+) -> None:
     """Set the document ``name`` of ``x.object`` to the result of ``decide`` (``None``: remove the document).
 
+    ``extends_tags``: the result depends on the tags of ``x.object``, so it is decided again if they change.
     Raises S3Error AccessDenied, NoSuchKey, OperationAborted, and the errors of ``decide``.
     """
 
@@ -38,6 +41,7 @@ async def put_object_document(x: Exchange, name: str, decide: Callable[[], Await
             seq=record.seq,
             origin=event_origin(x),
             replica=await is_replicated_change(x, REPLICATE_TAGS if name == "tags" else REPLICATE_OBJECT),
+            expected=(record.properties.tags or b"") if extends_tags else None,
         )
 
     await change_object(x, command)

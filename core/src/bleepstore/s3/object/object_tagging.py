@@ -6,10 +6,12 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObjectTagging.
 from __future__ import annotations
 
 from bleepstore.auth.condition_keys import request_tag_facts
+from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
+from bleepstore.s3.authorization import may_read_tags
 from bleepstore.s3.documents import document, read_document
 from bleepstore.s3.object.object_changes import authorize_facts, put_object_document
-from bleepstore.s3.tags import object_tags, tag_pairs, tagging
+from bleepstore.s3.tags import ADD_TAGS_HEADER, object_tags, tag_pairs, tagging, with_tags
 from bleepstore.s3.version_headers import read_version
 from bleepstore.xml.shapes import Tagging
 
@@ -22,6 +24,8 @@ async def get_object_tagging(x: Exchange) -> Reply:
 async def put_object_tagging(x: Exchange) -> Reply:
     requested = await read_document(x, Tagging)
     tags = object_tags(requested.tag_set or ())
+    if x.services.task and ADD_TAGS_HEADER in x.headers:
+        return await _add_tags(x, tags)
     facts = request_tag_facts(dict(tag_pairs(tags)))
 
     async def allowed_tags() -> bytes | None:
@@ -29,6 +33,20 @@ async def put_object_tagging(x: Exchange) -> Reply:
         return tags
 
     await put_object_document(x, "tags", allowed_tags)
+    return _versioned(x, Reply())
+
+
+async def _add_tags(x: Exchange, added: bytes | None) -> Reply:
+    """It needs the rights of a client that reads the tags, and writes them back with the added ones."""
+
+    async def all_tags() -> bytes | None:
+        if not await may_read_tags(x, x.loaded_object, x.bucket, x.query.get("versionId")):
+            raise S3Error("AccessDenied", "Adding tags also needs the permission to read them.")
+        tags = with_tags(x.loaded_object.properties.tags, added)
+        await authorize_facts(x, request_tag_facts(dict(tag_pairs(tags))))
+        return tags
+
+    await put_object_document(x, "tags", all_tags, extends_tags=True)
     return _versioned(x, Reply())
 
 

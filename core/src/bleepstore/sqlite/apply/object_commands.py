@@ -163,6 +163,8 @@ def put_object_document(transaction: Transaction, command: c.PutObjectDocument) 
     body: bytes | str | None = command.body
     storage_class: str | None = None
     (before,) = transaction.connection.execute(f"SELECT {column} FROM {table} {where}", place).fetchone()
+    if command.expected not in (None, before or b""):
+        raise Refused(Reason.OBJECT_CHANGED)
     if command.name == "class":
         storage_class = (command.body or b"STANDARD").decode()
         body = dump_attributes(replace(load_attributes(before), storage_class=storage_class))

@@ -17,7 +17,7 @@ from bleepstore.client.job_requests import PRIORITY, job_request
 from bleepstore.client.jobs import Task, counts, is_restored
 from bleepstore.features.jobs.commands import values
 from bleepstore.features.jobs.commands.client import JobClient, job_client
-from bleepstore.features.jobs.commands.operations import ACTIONS, question
+from bleepstore.features.jobs.commands.operations import ACTIONS, question, warning
 from bleepstore.features.jobs.commands.output import (
     objects,
     print_job,
@@ -130,6 +130,8 @@ def _run_job(options: Namespace) -> int:
     asked = None if options.yes or options.dry_run else question(options)
     if asked and not (sys.stdin and sys.stdin.isatty()):
         raise CommandFailed("this cannot be undone: check the objects with --dry-run, and confirm with --yes")
+    if text := warning(options):
+        print_error(text)
     keys = read_keys(options.keys) if options.keys else None
     with job_client(options) as jobs:
         request = _request(jobs, options, operation)

@@ -30,14 +30,25 @@ def question(options: Namespace) -> str | None:
     return None
 
 
+def warning(options: Namespace) -> str | None:
+    """The warning before an action that removes more than its name says."""
+    if options.action == "tag" and options.set:
+        return "--set removes all other tags of the objects; --add keeps them"
+    return None
+
+
 def _tag_options(parser: ArgumentParser) -> None:
-    text = "a new tag (repeatable). The objects lose all other tags"
-    parser.add_argument(
-        "--set", required=True, action="append", type=values.tag, metavar="KEY=VALUE", help=text
-    )
+    change = parser.add_mutually_exclusive_group(required=True)
+    for flag, text in (
+        ("--add", "add this tag or change its value, and keep the other tags (repeatable)"),
+        ("--set", "remove all other tags, and set this one (repeatable)"),
+    ):
+        change.add_argument(flag, action="append", type=values.tag, metavar="KEY=VALUE", help=text)
 
 
 def _tag(options: Namespace) -> JobOperation:
+    if options.add:
+        return job_requests.add_tags((tag.key, tag.value) for tag in options.add)
     return job_requests.replace_tags((tag.key, tag.value) for tag in options.set)
 
 
@@ -107,7 +118,7 @@ def _delete(_: Namespace) -> JobOperation:
 
 
 ACTIONS = {
-    "tag": Action("replace the tags of objects", _tag, _tag_options),
+    "tag": Action("add tags to objects, or replace their tags", _tag, _tag_options),
     "untag": Action("remove all tags of objects", _untag),
     "copy": Action("copy objects to a bucket or a folder", _copy, _copy_options),
     "acl": Action("replace the ACL of objects", _acl, _acl_options),

@@ -29,7 +29,7 @@ from bleepstore.features.jobs.space import TaskSpace, make_room
 from bleepstore.features.jobs.state import PAGE, BatchJob
 from bleepstore.features.jobs.task_requests import tag_shapes, task_requests
 from bleepstore.features.jobs.values import CSV, INVENTORY, object_of
-from bleepstore.metadata import Refused
+from bleepstore.metadata import MetadataBusy, Refused
 from bleepstore.metadata.job_commands import CreateJob
 from bleepstore.metadata.job_records import MAX_UPLOAD_BYTES, MAX_UPLOAD_LINES, PREPARING, UPLOADED
 from bleepstore.objects.name_rules import check_key
@@ -77,6 +77,8 @@ async def create_job(x: Exchange) -> Reply:
         job = await reads.job(await x.services.metadata.apply(command))
     except Refused as refused:
         raise JobError("TooManyRequestsException") from refused
+    except MetadataBusy as busy:  # for example, a node of the cluster is too old for the operation
+        raise S3Error("SlowDown", f"The job cannot be created now: {busy}") from busy
     if job is None or job.request != command.request or not is_creator(x.identity, job):
         raise JobError("IdempotencyException")
     return control_document(CreateJobResult(job_id=job.id))

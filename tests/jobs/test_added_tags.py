@@ -1,0 +1,83 @@
+"""``bleepstore batch tag --add`` keeps the other tags."""
+
+import json
+import sqlite3
+from contextlib import closing
+
+import pytest
+from bleepstore.cli.main import main
+from iam_policies import allow, deny, policy
+from job_server import JobServer
+from query_calls import add_access_key, connect
+from server_process import FIRST
+
+OTHER_WRITER = """
+from bleepstore.s3.object import object_tagging
+authorize = object_tagging.authorize_facts
+async def after_another_writer(x, facts):
+    from bleepstore.metadata.commands import PutObjectDocument
+    record = x.loaded_object
+    if record.key == "raced" and record.properties.tags is None:
+        place = {"bucket": record.bucket, "key": record.key, "version": None, "name": "tags"}
+        await x.services.metadata.apply(PutObjectDocument(**x.services.stamp(), **place, body=b"other=1"))
+    await authorize(x, facts)
+object_tagging.authorize_facts = after_another_writer
+"""
+"""Changes the tags of the key ``raced`` after the task has read them."""
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory):
+    server = JobServer(tmp_path_factory.mktemp("tags"))
+    server.prelude = OTHER_WRITER
+    try:
+        yield server.start()
+    finally:
+        server.kill()
+
+
+@pytest.fixture
+def tag(server, monkeypatch, capsys):
+    """Runs the command. Returns the error codes by key, and standard error."""
+
+    def tag(bucket, *words, keys=FIRST):
+        monkeypatch.setenv("BLEEPSTORE_AUTH_ACCESS_KEY", keys.access_key)
+        monkeypatch.setenv("BLEEPSTORE_AUTH_SECRET_KEY", keys.secret_key)
+        main(["batch", "tag", f"s3://{bucket}", *words, "--json", "--endpoint", server.url])
+        output, errors = capsys.readouterr()
+        return {task["key"]: task["code"] for task in json.loads(output)["failures"]}, errors
+
+    return tag
+
+
+def test_add_keeps_other_tags_and_fails_for_an_object_with_too_many(server, s3, tag):
+    bucket = server.bucket("none")
+    s3.put_object(Bucket=bucket, Key="some", Tagging="kept=1&changed=old")
+    s3.put_object(Bucket=bucket, Key="full", Tagging="&".join(f"t{number}=" for number in range(9)))
+    failures, errors = tag(bucket, "--add", "changed=new", "--add", "a b=ü")
+    assert (failures, "removes" in errors) == ({"full": "BadRequest"}, False)
+    assert server.tags(bucket, "none") == {"changed": "new", "a b": "ü"}
+    assert server.tags(bucket, "some") == {"kept": "1", "changed": "new", "a b": "ü"}
+    assert len(server.tags(bucket, "full")) == 9
+    with closing(sqlite3.connect(next(server.directory.rglob("metadata.db")))) as database:
+        assert database.execute("SELECT feature_level FROM state").fetchone() == (14,)
+
+
+def test_add_keeps_the_tag_of_a_concurrent_writer(server, tag):
+    bucket = server.bucket("raced")
+    assert tag(bucket, "--add", "added=2")[0] == {}
+    assert server.tags(bucket, "raced") == {"other": "1", "added": "2"}
+
+
+def test_add_without_the_right_to_read_tags_changes_nothing(server, tag):
+    bucket, iam = server.bucket("a"), connect(server.url, "iam", FIRST)
+    iam.create_user(UserName="blind")
+    rights = policy(allow("s3:*"), deny("s3:GetObjectTagging", "*"))
+    iam.put_user_policy(UserName="blind", PolicyName="rights", PolicyDocument=rights)
+    keys = add_access_key(server.url, FIRST, UserName="blind")
+    assert tag(bucket, "--add", "a=b", keys=keys)[0] == {"a": "AccessDenied"}
+    assert server.tags(bucket, "a") == {}
+
+
+def test_set_warns_that_it_removes_other_tags(server, tag):
+    assert "--set removes all other tags" in tag(server.bucket("a"), "--set", "a=b")[1]
