@@ -77,7 +77,7 @@ def checkout(tmp_path: Path) -> Path:
     for name in filter(None, listed.split("\0")):
         if (ROOT / name).exists() and "tests" not in Path(name).parts:
             (tmp_path / "checkout" / name).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(ROOT / name, tmp_path / "checkout" / name)
+            shutil.copy(ROOT / name, tmp_path / "checkout" / name, follow_symlinks=False)
     return tmp_path / "checkout"
 
 

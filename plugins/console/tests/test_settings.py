@@ -71,9 +71,9 @@ def test_lifecycle_rule_is_checked_before_it_is_turned_on(s3, bucket, page, save
     assert "old &lt;logs&gt;" in text
     assert "deletes objects 5 days after their last change: only objects below logs/" in text
     assert "Would remove nothing within 9 days" in page(days=9)
-    assert "Would delete 4 objects (20 bytes) within 9 days" in page(days=9, disabled=1)
+    assert "Would delete 4 objects (20 B) within 9 days" in page(days=9, disabled=1)
     save("lifecycle", do="enable", id="old <logs>")
-    assert "Would delete 4 objects (20 bytes) within 9 days" in page(days=9)
+    assert "Would delete 4 objects (20 B) within 9 days" in page(days=9)
     (rule,) = s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"]
     assert (rule["Status"], rule["Expiration"], rule["Filter"]) == (
         "Enabled",

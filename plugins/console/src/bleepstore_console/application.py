@@ -14,6 +14,7 @@ from bleepstore_console.console_server import ConsoleServer
 from bleepstore_console.folders import archive, ask_before_deletion, folder, object_changes, search
 from bleepstore_console.guards import Guards
 from bleepstore_console.history import past_folder, versions
+from bleepstore_console.manual import manual_pages
 from bleepstore_console.objects import files, share
 from bleepstore_console.rendering import render
 from bleepstore_console.server import activity, server_page
@@ -43,6 +44,7 @@ SCREENS = (
     share,
     activity,
     server_page,
+    manual_pages,
 )
 """Each has ``routes``."""
 

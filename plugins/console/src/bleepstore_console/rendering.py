@@ -21,10 +21,8 @@ PIECE = 1024 * 1024
 
 
 def size(count: int | None) -> str:
-    """A number of bytes: ``2.4 MiB``."""
-    if count is None:
-        return ""
-    return format_bytes(count) if count >= 1024 else "1 byte" if count == 1 else f"{count:,} bytes"
+    """A number of bytes as the command line writes it: ``2.4 MiB``. Scripts have ``static/sizes.js``."""
+    return "" if count is None else format_bytes(count)
 
 
 def duration(seconds: float) -> str:

@@ -15,7 +15,7 @@ MAX_SHOWN = 200
 
 
 class SidebarLink(NamedTuple):
-    """A link at the left, below the buckets."""
+    """A link at the left."""
 
     name: str
     path: str
@@ -26,6 +26,8 @@ class SidebarLink(NamedTuple):
     """The link is missing if this feature is disabled."""
     check: Callable[[Client], Awaitable[object]] | None = None
     """A cheap call that needs the same right as the page. It is made once in a session, and decides alone."""
+    is_on_top: bool = False
+    """Whether it stands above the buckets."""
 
 
 def admin_call(*path: str) -> Callable[[Client], Awaitable[object]]:

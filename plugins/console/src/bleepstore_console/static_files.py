@@ -10,7 +10,9 @@ from __future__ import annotations
 import hashlib
 from pathlib import Path
 
-from starlette.routing import Mount
+from starlette.requests import Request
+from starlette.responses import FileResponse, Response
+from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
 FOLDER = Path(__file__).with_name("static")
@@ -31,4 +33,10 @@ STATIC = f"/static/{digest(FOLDER)}"
 STYLE_SHEETS = sorted(path.name for path in FOLDER.glob("styles/*.css"))
 """Every page has these after ``console.css``. Each styles one part of the console."""
 
-routes = [Mount(STATIC, StaticFiles(directory=FOLDER))]
+
+async def favicon(request: Request) -> Response:
+    """Browsers request this address for a reply that is not a page, such as a picture."""
+    return FileResponse(FOLDER / "favicon.ico", headers={"cache-control": "max-age=86400"})
+
+
+routes = [Mount(STATIC, StaticFiles(directory=FOLDER)), Route("/favicon.ico", favicon)]

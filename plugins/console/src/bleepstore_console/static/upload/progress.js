@@ -1,19 +1,13 @@
 // Texts about the uploads of a queue.
 
 import { connection } from "../requests.js";
+import { size } from "../sizes.js";
 
 const WINDOW = 10_000; // milliseconds over which the rate is measured
-const UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB"];
 const TROUBLES = {
   lost: "The connection was lost. The upload continues as soon as the server answers.",
   "signed out": "You are signed out. Sign in again in another tab, and the upload continues.",
 };
-
-export function size(count) {
-  const unit = Math.min(Math.floor(Math.log2(count || 1) / 10), UNITS.length - 1);
-  const value = count / 1024 ** unit;
-  return `${value < 99.95 && unit ? value.toFixed(1) : Math.round(value)} ${UNITS[unit]}`;
-}
 
 function duration(seconds) {
   if (seconds < 60) return `${Math.ceil(seconds)} s`;

@@ -1,0 +1,1 @@
+"""The manual, for visitors who have no copy of the repository."""

@@ -1,0 +1,102 @@
+"""Shows the pages of the manual that belong to this release.
+
+The project has no website, so the distribution contains the pages. In the repository, ``docs`` and ``specs``
+in this folder are symbolic links, which the build follows. The addresses have the same layout, so relative
+links work. Headings get the anchors that GitHub gives them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import posixpath
+import re
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from functools import cache, lru_cache
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+from bleepstore.client import ClientError
+from starlette.responses import FileResponse, RedirectResponse, Response
+
+from bleepstore_console.visitor import Visitor, screen
+
+if TYPE_CHECKING:
+    from markdown_it.token import Token
+
+FOLDER = Path(__file__).parent
+INDEX = "docs/README.md"
+SUFFIXES = (".md", ".png", ".svg", ".json")
+
+
+class ManualPage(NamedTuple):
+    title: str
+    html: str
+
+
+@cache
+def files() -> Mapping[str, Path]:
+    """The files by their address below ``/manual/``. No other file is opened."""
+    paths = (
+        Path(folder, name)
+        for part in ("docs", "specs")
+        for folder, _, names in os.walk(FOLDER / part)
+        for name in names
+    )
+    return {path.relative_to(FOLDER).as_posix(): path for path in paths if path.suffix in SUFFIXES}
+
+
+async def show(visitor: Visitor) -> Response:
+    name = visitor.request.path_params["name"]
+    if name not in files():
+        raise ClientError(404, "NoSuchPage", "The manual has no such page.")
+    if not name.endswith(".md"):
+        return FileResponse(files()[name])
+    page = await asyncio.to_thread(rendered, name)  # a long page would delay other requests
+    return await visitor.page("manual/manual.html", page=page, is_index=name == INDEX)
+
+
+async def show_index(visitor: Visitor) -> Response:
+    return RedirectResponse(f"/manual/{INDEX}", 303)
+
+
+@lru_cache(maxsize=16)
+def rendered(name: str) -> ManualPage:
+    from markdown_it import MarkdownIt
+
+    markdown = MarkdownIt("commonmark", {"html": False}).enable("table")
+    text = re.sub(r"^ *<!--.*?-->\n", "", files()[name].read_text("utf-8"), flags=re.MULTILINE | re.DOTALL)
+    tokens = markdown.parse(text)
+    titles = _add_anchors(tokens)
+    for token in tokens:
+        if token.attrs.pop("style", "") == "text-align:right":  # the pages allow no inline style
+            token.attrs["class"] = "number"
+        _unlink_missing_files(token.children or (), posixpath.dirname(name))
+    html = markdown.renderer.render(tokens, markdown.options, {})
+    # The keyboard must reach parts that scroll.
+    return ManualPage(titles[0] if titles else name, re.sub(r"<(pre|table)>", r'<\1 tabindex="0">', html))
+
+
+def _add_anchors(tokens: Sequence[Token]) -> Sequence[str]:
+    """Returns the texts of the headings."""
+    titles, used = [], Counter[str]()
+    for index, token in enumerate(tokens):
+        if token.type == "heading_open":
+            titles.append("".join(part.content for part in tokens[index + 1].children or ()))
+            anchor = re.sub(r"[^\w\- ]", "", titles[-1].lower()).replace(" ", "-")
+            token.attrs["id"] = f"{anchor}-{used[anchor]}" if used[anchor] else anchor
+            used[anchor] += 1
+    return titles
+
+
+def _unlink_missing_files(tokens: Sequence[Token], folder: str) -> None:
+    """Links to other files of the repository, such as examples, become text."""
+    for token in tokens:
+        if token.type == "link_open":
+            path = str(token.attrs["href"]).partition("#")[0]
+            if path and ":" not in path and posixpath.normpath(f"{folder}/{path}") not in files():
+                del token.attrs["href"]
+
+
+routes = [screen("/manual", show_index), screen("/manual/{name:path}", show)]
