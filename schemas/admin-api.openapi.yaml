@@ -623,6 +623,53 @@ paths:
                 $ref: "#/components/schemas/ReplicationRules"
         default:
           $ref: "#/components/responses/Error"
+  /_bleepstore/v1/buckets/{bucket}/website:
+    get:
+      operationId: ListWebsiteHosts
+      summary: The host names of the website of a bucket.
+      description: Needs the permission s3:GetBucketWebsite, and not the rights of an administrator.
+      parameters:
+        - $ref: "#/components/parameters/Bucket"
+      responses:
+        "200":
+          description: Also for a bucket without a website configuration.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [hosts, local_url]
+                additionalProperties: false
+                properties:
+                  hosts:
+                    type: array
+                    items: {type: string}
+                  local_url:
+                    type: [string, "null"]
+                    description: The URL with BUCKET.s3-website.localhost, or null if this name does not lead to the website.
+        default:
+          $ref: "#/components/responses/Error"
+  /_bleepstore/v1/buckets/{bucket}/replication/targets:
+    get:
+      operationId: ListReplicationTargets
+      summary: The configured targets that the rules of a bucket may use.
+      description: Needs the permission s3:PutReplicationConfiguration, and not the rights of an administrator.
+      parameters:
+        - $ref: "#/components/parameters/Bucket"
+      responses:
+        "200":
+          description: Their names.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [targets]
+                additionalProperties: false
+                properties:
+                  targets:
+                    type: array
+                    items: {type: string}
+        default:
+          $ref: "#/components/responses/Error"
   /_bleepstore/v1/buckets/{bucket}/replication/check:
     get:
       operationId: CheckReplication

@@ -359,6 +359,7 @@ WITHOUT_OBJECTS = {
         ListMatchingObjects ListSortedObjects ListObjectsAt ListBucketRights
         GetReplicationStatus CheckReplication
     """,
+    "they show only names from the configuration": "ListReplicationTargets ListWebsiteHosts",
     "it repeats work that a configuration has started": "RepairReplication",
     "as on AWS, their own right decides": """
         PutBucketLifecycleConfiguration GetKeepDeleted SetKeepDeleted DeleteKeepDeleted

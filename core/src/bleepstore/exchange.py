@@ -402,7 +402,7 @@ class Exchange:
     """Key, version id and error code (or ``""``) of each deletion of a DeleteObjects. Set only if the bucket
     has an access log."""
     is_website: bool
-    """Set only for a request to a host of ``server.websites``."""
+    """Set only for a request to the host of a website."""
 
     @property
     def identity(self) -> Identity:

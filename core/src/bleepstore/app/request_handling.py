@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import cache, partial
 
 from bleepstore.exchange import AddressResolver, Exchange, ExchangeWrapper, Handler, Reply, Services
 from bleepstore.http.address import Addressing
-from bleepstore.s3.endpoints import HostEndpoint
+from bleepstore.s3.endpoints import DomainEndpoint, DomainPipelines, HostEndpoint
 from bleepstore.s3.pipeline import Pipeline
 from bleepstore.s3.router import OperationTable
 
@@ -26,9 +27,24 @@ def request_handling(
 
     # For the server's own requests, which have the bucket in their path whatever a resolver would find.
     services.shared[Pipeline] = Pipeline(services, table, Addressing(()), wrappers)
-    resolvers = sorted(resolvers, key=lambda resolver: not isinstance(resolver, HostEndpoint))
-    addressing = Addressing(services.settings.server.domains, resolvers)
-    answer: Handler = Pipeline(services, table, addressing, wrappers, control).answer
+    domains = services.settings.server.domains
+    endpoints = [resolver for resolver in resolvers if isinstance(resolver, DomainEndpoint)]
+    resolvers = [resolver for resolver in resolvers if resolver not in endpoints]
+    resolvers.sort(key=lambda resolver: not isinstance(resolver, HostEndpoint))
+
+    @cache
+    def pipelines(domain: str) -> DomainPipelines:
+        return DomainPipelines(
+            Pipeline(services, table, Addressing((domain,)), wrappers).answer,
+            Pipeline(services, table, Addressing(domains), wrappers, control).answer,
+        )
+
+    async def answer_in_domain(endpoint: DomainEndpoint, x: Exchange) -> Reply:
+        return await endpoint.answer(x, pipelines(endpoint.domain))
+
+    reserved = {endpoint.domain: partial(answer_in_domain, endpoint) for endpoint in endpoints}
+    addressing = Addressing(domains, resolvers, tuple(reserved))
+    answer: Handler = Pipeline(services, table, addressing, wrappers, control, reserved).answer
     for resolver in reversed(resolvers):
         if isinstance(resolver, HostEndpoint):
             answer = resolver.in_front_of(answer, services)

@@ -1,6 +1,6 @@
 """Guards for applications that browsers open: against DNS rebinding, and against forged proxy headers."""
 
-from bleepstore.http.address import is_private_name
+from bleepstore.http.address import WEBSITE_DOMAIN, is_private_name
 from bleepstore.http.forwarded import TrustedProxies
 
-__all__ = ["TrustedProxies", "is_private_name"]
+__all__ = ["WEBSITE_DOMAIN", "TrustedProxies", "is_private_name"]

@@ -19,6 +19,15 @@ from bleepstore.values import dataclass
 
 PRIVATE_DOMAINS = ("localhost", "local", "internal", "test", "home.arpa")
 """Domains in which names cannot be registered (RFC 6761, 6762, 8375, and ICANN for ``internal``)."""
+WEBSITE_DOMAIN = "s3-website.localhost"
+"""``BUCKET.s3-website.localhost`` is the website of a bucket, without a setting."""
+
+
+class ReservedHost(Exception):
+    """The host of a request is below a domain whose requests a feature answers."""
+
+    def __init__(self, domain: str) -> None:
+        self.domain = domain
 
 
 def decode_key(raw: str) -> str | None:
@@ -44,9 +53,15 @@ def hostname(host: str) -> str:
 class DomainResolver(AddressResolver):
     """The built-in resolver. It uses the configured domains, and returns an address for every request."""
 
-    def __init__(self, domains: Sequence[str]) -> None:
+    def __init__(self, domains: Sequence[str], reserved: Sequence[str] = ()) -> None:
+        """For hosts below the ``reserved`` domains, all methods raise ReservedHost.
+
+        That costs other hosts nothing, because their results are cached. If one of ``domains`` is a reserved
+        domain or below it, it has precedence.
+        """
         # The longest domain comes first, so that a subdomain has precedence over its parent domain.
         self._suffixes = tuple("." + d for d in sorted((hostname(d) for d in domains), key=len, reverse=True))
+        self._reserved = reserved
         self._bucket = functools.lru_cache(maxsize=1024)(self._find_bucket)
 
     def bucket_of(self, host: str) -> str | None:
@@ -56,18 +71,17 @@ class DomainResolver(AddressResolver):
 
     def _find_bucket(self, host: str) -> str | None:
         name = hostname(host)
-        for suffix in self._suffixes:
-            if name == suffix[1:]:
-                return None
-            if name.endswith(suffix):
-                return name[: -len(suffix)]
-        return None
+        suffix = next((suffix for suffix in self._suffixes if f".{name}".endswith(suffix)), "")
+        for domain in self._reserved:
+            if name.endswith(f".{domain}") and len(suffix) <= len(domain):
+                raise ReservedHost(domain)
+        return name[: -len(suffix)] if suffix and name != suffix[1:] else None
 
     def resolve(self, host: str, raw_path: str) -> Address:
         """Return the address; see :class:`AddressResolver`."""
         if raw_path[:1] != "/":
             raise S3Error("InvalidURI", URI=raw_path)
-        bucket = self.bucket_of(host) if self._suffixes else None
+        bucket = self.bucket_of(host) if self._suffixes or self._reserved else None
         if bucket is not None:
             return Address(bucket, decode_key(raw_path[1:]), virtual=True)
         name, _, rest = raw_path[1:].partition("/")
@@ -83,12 +97,14 @@ class DomainResolver(AddressResolver):
 class Addressing:
     """All resolvers of a server: first those of plugins, in order, then the built-in one."""
 
-    def __init__(self, domains: Sequence[str], resolvers: Sequence[AddressResolver] = ()) -> None:
-        self._domains = DomainResolver(domains)
+    def __init__(
+        self, domains: Sequence[str], resolvers: Sequence[AddressResolver] = (), reserved: Sequence[str] = ()
+    ) -> None:
+        self._domains = DomainResolver(domains, reserved)
         self._resolvers = tuple(resolvers)
 
     def resolve(self, host: str, raw_path: str) -> Address:
-        """The address of a request. Raises S3Error InvalidURI, KeyTooLongError, InvalidBucketName."""
+        """The address of a request. Raises ReservedHost, and S3Error for an invalid path."""
         for resolver in self._resolvers:
             address = resolver.resolve(host, raw_path)
             if address is not None:
@@ -97,9 +113,20 @@ class Addressing:
 
     def names_bucket(self, host: str) -> bool:
         """Whether the host contains a bucket name, so that the whole path is the key."""
-        if self._resolvers:
-            return self.resolve(host, "/").virtual
-        return self._domains.bucket_of(host) is not None
+        try:
+            if self._resolvers:
+                return self.resolve(host, "/").virtual
+            return self._domains.bucket_of(host) is not None
+        except ReservedHost:
+            return True
+
+    def is_reserved(self, host: str) -> bool:
+        """Whether a feature answers the requests to this host."""
+        try:
+            self.resolve(host, "/")
+        except ReservedHost:
+            return True
+        return False
 
 
 def is_private_name(host: str, names: Iterable[str] = ()) -> bool:

@@ -7,7 +7,7 @@ from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Iterable
 from typing import NamedTuple
 
-from bleepstore.exchange import AddressResolver, Exchange, Handler, Operation, Services
+from bleepstore.exchange import AddressResolver, Exchange, Handler, Operation, Reply, Services
 
 
 class HostEndpoint(AddressResolver):
@@ -16,6 +16,29 @@ class HostEndpoint(AddressResolver):
     @abstractmethod
     def in_front_of(self, pipeline: Handler, services: Services) -> Handler:
         """The handler of all requests. It passes those to other hosts on to ``pipeline``."""
+
+
+class DomainPipelines(NamedTuple):
+    """The pipelines to which a :class:`DomainEndpoint` can pass a request."""
+
+    in_domain: Handler
+    """For it, ``BUCKET.DOMAIN`` names a bucket."""
+    without_endpoint: Handler
+    """It answers as a server without the endpoint does."""
+
+
+class DomainEndpoint(AddressResolver):
+    """Answers the requests to all hosts below a domain. It comes after all other resolvers.
+
+    Unlike a :class:`HostEndpoint`, it is not called for requests to other hosts.
+    """
+
+    def __init__(self, domain: str, answer: Callable[[Exchange, DomainPipelines], Awaitable[Reply]]) -> None:
+        self.domain = domain
+        self.answer = answer
+
+    def resolve(self, host: str, raw_path: str) -> None:
+        return None
 
 
 class ControlRow(NamedTuple):

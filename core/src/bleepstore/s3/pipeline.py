@@ -20,7 +20,7 @@ from functools import partial
 from bleepstore.access import Scope
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, ExchangeWrapper, Handler, Load, Operation, Reply, Services
-from bleepstore.http.address import Addressing
+from bleepstore.http.address import Addressing, ReservedHost
 from bleepstore.http.cut_off import CUT_OFF, is_doubtful
 from bleepstore.http.entrance import authenticate
 from bleepstore.http.headers import is_header
@@ -58,8 +58,9 @@ class Pipeline:
         addressing: Addressing,
         wrappers: Sequence[ExchangeWrapper] = (),
         control: Handler | None = None,
+        reserved: Mapping[str, Handler] | None = None,
     ) -> None:
-        """``control`` answers requests to S3 Control."""
+        """``control`` answers requests to S3 Control, and ``reserved`` those below the reserved domains."""
         self._services = services
         self._table = table
         self._replicated = services.metadata.replicated
@@ -67,6 +68,7 @@ class Pipeline:
         self._has_default_cors = bool(services.settings.server.cors_origins)
         self._addressing = addressing
         self._control = control
+        self._reserved = reserved or {}
         self._wrappers = wrappers
         self._handlers = {
             row.name: wrapped(_handler_of(row), wrappers) for row in table.rows if row.handler is not None
@@ -74,9 +76,17 @@ class Pipeline:
 
     async def answer(self, x: Exchange) -> Reply:
         """The reply to ``x``. Raises S3Error."""
-        if ACCOUNT_ID in x.headers and x.raw_path.startswith(CONTROL_PATH) and self._control is not None:
+        if (
+            ACCOUNT_ID in x.headers
+            and x.raw_path.startswith(CONTROL_PATH)
+            and self._control is not None
+            and not self._addressing.is_reserved(x.host)
+        ):
             return await self._control(x)
-        address = self._addressing.resolve(x.host, x.raw_path)
+        try:
+            address = self._addressing.resolve(x.host, x.raw_path)
+        except ReservedHost as host:
+            return await self._reserved[host.domain](x)
         x.bucket_name, x.key = address.bucket, address.key
         if x.method == "OPTIONS":
             return await preflight(x)

@@ -1,6 +1,7 @@
 """Rules for every request of the console.
 
 - **Host**: a name that a stranger can register is refused (DNS rebinding), unless it is configured.
+  So is the local name of a website, whose pages would share the console's cookies.
 - **Origin**: cookies ignore ports, so any page of this host could send the visitor's cookie. A write needs an
   ``Origin`` that is the console's own address.
 - **Queries** have few parameters, because they are parsed at once.
@@ -12,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from urllib.parse import urlsplit
 
-from bleepstore.client.hosts import is_private_name
+from bleepstore.client.hosts import WEBSITE_DOMAIN, is_private_name
 from bleepstore.errors import S3Error
 from starlette.datastructures import MutableHeaders
 from starlette.requests import Request
@@ -102,6 +103,8 @@ class Guards:
                 f"The console is not opened under the name {host[:253]}, which a stranger could have "
                 "registered. If it is yours, add it to server.domains, or set console.public_url."
             )
+        if host.lower().partition(":")[0].rstrip(".").endswith(f".{WEBSITE_DOMAIN}"):
+            return "This is the name of a website. Open the console under localhost or 127.0.0.1."
         if request.method in READS:
             return None
         origin = request.headers.get("origin", "")

@@ -11,6 +11,7 @@ from bleepstore.auth.decision import decide_by_policies
 from bleepstore.exchange import Access
 from bleepstore.features import lazy
 from bleepstore.features.replication import UNUSABLE
+from bleepstore.features.replication.settings import replication_settings
 from bleepstore.features.replication.status import LastError, RuleStatus, rule_statuses
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.replication import REPLICATION
@@ -48,6 +49,15 @@ async def get_status(call: Call) -> Json:
             error = LastError(error.at, public_error(error.message), error.key if may_list else None)
         rules.append(_rule(status, error))
     return {"rules": rules, "after": None}
+
+
+async def list_targets(call: Call) -> Json:
+    """ListReplicationTargets: only the names of the targets that the bucket may use, not their addresses."""
+    from bleepstore.features.replication.destination import is_source  # any admin call imports this module
+
+    bucket, targets = await call.bucket(), replication_settings(call.services.settings).targets
+    usable = [name for name, target in targets.items() if is_source(call.services, bucket, name, target)]
+    return {"targets": sorted(usable)}
 
 
 async def _statuses(call: Call, bucket: BucketRecord) -> Sequence[RuleStatus]:
@@ -99,6 +109,13 @@ CALLS = (
         path="/buckets/{bucket}/replication",
         handler=get_status,
         permission=READ,
+    ),
+    CallSpec(
+        name="ListReplicationTargets",
+        method="GET",
+        path="/buckets/{bucket}/replication/targets",
+        handler=list_targets,
+        permission=WRITE,
     ),
     CallSpec(
         name="CheckReplication",

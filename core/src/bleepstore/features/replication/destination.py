@@ -161,12 +161,15 @@ async def _call(services: Services, scope: MutableMapping[str, Any], receive: An
     await services.application({**scope, SCOPE_SERVICES: services}, receive, send)
 
 
-def _check_source(services: Services, source: BucketRecord, name: str, target: ReplicationTarget) -> None:
+def is_source(services: Services, source: BucketRecord, name: str, target: ReplicationTarget) -> bool:
+    """Whether a bucket may use the target with this name."""
     if target.sources:
-        is_source = is_named(services, f"replication.targets.{name}.sources", target.sources, source)
-    else:
-        is_source = source.owner == services.settings.auth.user_id
-    if not is_source:
+        return is_named(services, f"replication.targets.{name}.sources", target.sources, source)
+    return source.owner == services.settings.auth.user_id
+
+
+def _check_source(services: Services, source: BucketRecord, name: str, target: ReplicationTarget) -> None:
+    if not is_source(services, source, name, target):
         message = f"The bucket is not one of the sources of the replication target {name}."
         raise unusable(message, "DstPutObjectNotPermitted")
 

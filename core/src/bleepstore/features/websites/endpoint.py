@@ -1,4 +1,4 @@
-"""Answers requests to the host names of ``server.websites``. Other servers do not import this module.
+"""Answers requests to the hosts of websites. A server that has none does not import this module.
 
 Each object is read by a GetObject through the pipeline, without authenticators, query and ``x-amz-*``
 headers. So a visitor is always anonymous, and can reach no other operation.
@@ -43,9 +43,10 @@ _SELECTING = ("range", "if-")
 
 
 class Site(NamedTuple):
-    """An entry of ``server.websites``."""
+    """The bucket of a host."""
 
     setting: str
+    """The entry of ``server.websites``. Empty if the host has the name of the bucket, of any account."""
     entry: str
     """``BUCKET`` or ``OWNER/BUCKET``."""
     bucket: str
@@ -70,21 +71,26 @@ class WebsiteHosts(HostEndpoint):
         return None if site is None else Address(site.bucket, _key(raw_path), virtual=True)
 
     def in_front_of(self, pipeline: Handler, services: Services) -> Handler:
-        return WebsiteEndpoint(self, services, pipeline).answer
+        endpoint = WebsiteEndpoint(services, pipeline, self.refusal)
+
+        async def answer(x: Exchange) -> Reply:
+            site = self.site_of(x.host)
+            return await (pipeline(x) if site is None else endpoint.answer(x, site))
+
+        return answer
 
 
 class WebsiteEndpoint:
-    """Stands in front of the pipeline, and passes requests to other hosts on unchanged."""
+    """Answers visitors with the objects that it reads through the pipeline."""
 
-    def __init__(self, hosts: WebsiteHosts, services: Services, pipeline: Handler) -> None:
-        self._hosts = hosts
+    def __init__(
+        self, services: Services, pipeline: Handler, refusal: Callable[[], S3Error] | None = None
+    ) -> None:
+        self._refusal = refusal
         self._services = replace(services, authenticators=())
         self._pipeline = pipeline
 
-    async def answer(self, x: Exchange) -> Reply:
-        site = self._hosts.site_of(x.host)
-        if site is None:
-            return await self._pipeline(x)
+    async def answer(self, x: Exchange, site: Site) -> Reply:
         x.services, x.bucket_name, x.query, x.authentication = self._services, site.bucket, {}, _ANONYMOUS
         x.headers = _without(x.headers, ("authorization", "x-amz-"))
         x.is_website = True
@@ -94,8 +100,8 @@ class WebsiteEndpoint:
             x.operation = _READS[x.method]
         try:
             try:
-                if self._hosts.refusal is not None:
-                    raise self._hosts.refusal()
+                if self._refusal is not None:
+                    raise self._refusal()
                 await _load_bucket(x, site)
                 if x.method == "OPTIONS":
                     return await self._pipeline(x)
@@ -196,7 +202,7 @@ def _stored_headers(x: Exchange) -> Mapping[str, str]:
 async def _load_bucket(x: Exchange, site: Site) -> None:
     """Sets ``x.bucket``. Raises S3Error NoSuchBucket, also for a bucket of the wrong account."""
     bucket = await x.services.metadata.bucket(site.bucket)
-    if bucket is None or not is_named(x.services, site.setting, (site.entry,), bucket):
+    if bucket is None or (site.setting and not is_named(x.services, site.setting, (site.entry,), bucket)):
         raise S3Error("NoSuchBucket", BucketName=site.bucket)
     x.bucket = bucket
     # The pipeline loads the bucket again. Another account could have created one of this name by then.

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import AddressResolver
-from bleepstore.features import DisabledFeature, Feature
+from bleepstore.features import DisabledFeature, Feature, lazy
 from bleepstore.plugin import Context, hookimpl
 
 
@@ -17,7 +17,11 @@ class WebsitesPlugin(Feature):
 
     @hookimpl
     def bleepstore_address_resolvers(self, context: Context) -> Iterable[AddressResolver]:
-        return _hosts(context)
+        from bleepstore.http.address import WEBSITE_DOMAIN  # commands do not need these modules
+        from bleepstore.s3.endpoints import DomainEndpoint
+
+        local = DomainEndpoint(WEBSITE_DOMAIN, lazy("bleepstore.features.websites.local_hosts.answer"))
+        return (*_hosts(context), local)
 
     def when_disabled(self) -> DisabledFeature:
         return DisabledWebsites(self)

@@ -9,21 +9,17 @@ import base64
 import hashlib
 import re
 from argparse import ArgumentParser, Namespace
-from itertools import count
+
+from defusedxml.ElementTree import fromstring
 
 from bleepstore import xml
 from bleepstore.cli.options import add_server_options, admin_client
 from bleepstore.client.blocking import BlockingClient, Refusal
+from bleepstore.client.replication import NO_RULES, ReplicationRules
 from bleepstore.errors import S3Error
-from bleepstore.metadata.replication_rules import ENABLED, rule_of, target_name
+from bleepstore.metadata.replication_rules import target_name
 from bleepstore.terminal import DONE, CommandFailed, print_result
 from bleepstore.xml import shapes
-
-ROLE = "arn:aws:iam::000000000000:role/replication"
-"""S3 requires a role. The server does not use it."""
-NO_RULES = "ReplicationConfigurationNotFoundError"
-MAX_ID_START = 240
-"""Leaves room for a number in the 255 characters of a rule's id."""
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -40,71 +36,35 @@ def run(options: Namespace) -> int:
         raise CommandFailed("--prefix has a control character, or is not valid Unicode text")
     path = "/" + options.bucket.encode(errors="replace").decode().replace("/", "%2F")
     with admin_client(options) as server:
-        configuration = _read(server, path)
-        rules = [_with_filter(rule, number) for number, rule in enumerate(configuration.rules, 1)]
-        rule = _find(rules, target_name(options.target), options.prefix)
-        verb = "added" if rule is None else "replaced"
-        if rule is None:
-            rules.append(rule := _new_rule(rules, target_name(options.target), options.prefix))
-        rule.status = ENABLED
-        existing, markers = _status(on=not options.no_existing), _status(on=not options.no_delete_markers)
-        rule.existing_object_replication = shapes.ExistingObjectReplication(status=existing)
-        rule.delete_marker_replication = shapes.DeleteMarkerReplication(status=markers)
-        configuration.rules = tuple(rules)
-        _write(server, path, configuration)
-    print_result(f"{options.bucket}: {verb} the rule {rule.id}")
+        rules = _read(server, path)
+        rules.convert()
+        existing = rules.find(target_name(options.target), options.prefix)
+        rule = (existing or rules.add(target_name(options.target), options.prefix))._replace(
+            is_enabled=True,
+            copies_existing=not options.no_existing,
+            copies_markers=not options.no_delete_markers,
+        )
+        rules.replace(rule)
+        _write(server, path, rules)
+    print_result(f"{options.bucket}: {'replaced' if existing else 'added'} the rule {rule.id}")
     return DONE
 
 
-def _status(*, on: bool) -> str:
-    return ENABLED if on else "Disabled"
-
-
-def _with_filter(rule: shapes.ReplicationRule, priority: int) -> shapes.ReplicationRule:
-    """The same rule in the present schema. S3 refuses a configuration that mixes both schemas."""
-    if rule.filter is None:
-        markers = _status(on=rule_of(rule).markers)
-        rule.delete_marker_replication = shapes.DeleteMarkerReplication(status=markers)
-        rule.filter = shapes.ReplicationRuleFilter(prefix=rule.prefix or "")
-        rule.prefix, rule.priority = None, priority
-    return rule
-
-
-def _find(rules: list[shapes.ReplicationRule], target: str, prefix: str) -> shapes.ReplicationRule | None:
-    """The rule with this target and prefix and no tags. Of several, the one that takes effect."""
-    matching = [
-        element
-        for element in rules
-        if (rule := rule_of(element)).target == target and rule.prefix == prefix and not rule.tags
-    ]
-    return max(matching, key=lambda rule: (rule.status == ENABLED, rule.priority or 0), default=None)
-
-
-def _new_rule(rules: list[shapes.ReplicationRule], target: str, prefix: str) -> shapes.ReplicationRule:
-    """A rule with a new id and the highest priority."""
-    taken, start = {rule.id for rule in rules}, f"to-{target}"[:MAX_ID_START]
-    ids = (start if number == 1 else f"{start}-{number}" for number in count(1))
-    return shapes.ReplicationRule(
-        id=next(name for name in ids if name not in taken),
-        priority=max((rule.priority or 0 for rule in rules), default=0) + 1,
-        filter=shapes.ReplicationRuleFilter(prefix=prefix),
-        destination=shapes.Destination(bucket=f"arn:aws:s3:::{target}"),
-    )
-
-
-def _read(server: BlockingClient, path: str) -> shapes.ReplicationConfiguration:
+def _read(server: BlockingClient, path: str) -> ReplicationRules:
     try:
-        return xml.read(shapes.ReplicationConfiguration, server.request("GET", path, {"replication": ""}))
+        document = server.request("GET", path, {"replication": ""})
+        xml.read(shapes.ReplicationConfiguration, document)
     except Refusal as error:
         if error.code != NO_RULES:
             raise
-        return shapes.ReplicationConfiguration(role=ROLE)
+        return ReplicationRules()
     except S3Error as error:
         raise CommandFailed(f"{server.endpoint} did not answer with replication rules") from error
+    return ReplicationRules(fromstring(document))
 
 
-def _write(server: BlockingClient, path: str, configuration: shapes.ReplicationConfiguration) -> None:
-    body = xml.write(configuration)
+def _write(server: BlockingClient, path: str, rules: ReplicationRules) -> None:
+    body = rules.document()
     digest = base64.b64encode(hashlib.md5(body, usedforsecurity=False).digest()).decode()
     headers = {"content-type": "application/xml", "content-md5": digest}
     server.request("PUT", path, {"replication": ""}, headers, body)
