@@ -445,6 +445,48 @@ paths:
                     items: {type: string}
         default:
           $ref: "#/components/responses/Error"
+  /_bleepstore/v1/own-folders:
+    get:
+      operationId: ListOwnFolders
+      summary: The buckets and folders that the policies of the caller name, and in which it has rights.
+      description: Needs a signature, and no permission.
+      parameters:
+        - name: bucket
+          in: query
+          description: Only the folders in this bucket, also those of patterns that match its name.
+          schema: {type: string}
+        - name: prefix
+          in: query
+          description: A folder in that bucket, for the member parents.
+          schema: {type: string}
+      responses:
+        "200":
+          description: What the caller can reach.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [user, actions, folders, patterns, parents, truncated]
+                additionalProperties: false
+                properties:
+                  user: {type: [string, "null"], description: Null for an account or a session.}
+                  actions:
+                    type: array
+                    items: {type: string, enum: ["s3:ListAllMyBuckets", "s3:CreateBucket"]}
+                  folders:
+                    type: array
+                    items: {$ref: "#/components/schemas/OwnFolder"}
+                  patterns:
+                    description: The names of these buckets have wildcards.
+                    type: array
+                    items: {$ref: "#/components/schemas/OwnFolder"}
+                  parents:
+                    description: The prefixes from the bucket down to the requested folder that the caller may list.
+                    type: array
+                    items: {type: string}
+                  truncated: {type: boolean}
+        default:
+          $ref: "#/components/responses/Error"
   /_bleepstore/v1/inventories:
     get:
       operationId: ListInventories
@@ -1288,6 +1330,16 @@ components:
                   required: [rule, says]
                   additionalProperties: false
                   properties: {rule: {type: string}, says: {type: string}}
+    OwnFolder:
+      type: object
+      required: [bucket, prefix, actions]
+      additionalProperties: false
+      properties:
+        bucket: {type: string}
+        prefix: {type: string}
+        actions:
+          type: array
+          items: {type: string, enum: ["s3:ListBucket", "s3:GetObject", "s3:PutObject", "s3:DeleteObject"]}
     FoundObjects:
       type: object
       required: [objects, after]

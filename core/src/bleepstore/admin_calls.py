@@ -127,6 +127,8 @@ class CallSpec:
     administrators."""
     alternative: Permission | None = None
     """A permission for the keys below ``prefix`` that suffices instead of ``permission``."""
+    for_everybody: bool = False
+    """The call needs a signature but no permission, because it only describes the caller. Since API 2.5."""
 
     def match(self, segments: list[str]) -> Mapping[str, str] | None:
         """Values for the names in the path, or ``None`` if the path is another one."""

@@ -140,6 +140,8 @@ class AdminApi(Service):
             return await authorize(x, path["bucket"], alternative=row.alternative if row else None)
         if x.identity.account is None:
             raise AdminError("AccessDenied", UNSIGNED)
+        if row is not None and row.for_everybody:
+            return None
         text = f"{x.operation.permission.action} is for administrators."
         if not x.identity.account.is_administrator:
             raise AdminError("AccessDenied", text)

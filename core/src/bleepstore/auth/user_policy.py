@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Iterator
 from typing import Any
 
-from bleepstore.access import Decision, PolicyText, User
+from bleepstore.access import Decision, Identity, PolicyText, User
 from bleepstore.auth.actions import ARN
 from bleepstore.auth.condition_keys import KEYS
 from bleepstore.auth.policy_cache import PolicyCache
@@ -80,6 +81,16 @@ async def within_limits(access: Access, decision: Decision, resource: str | None
             decision, rule = limit, f"{origins} does not allow {' and '.join(needed)}"
     access.rule = rule
     return decision
+
+
+def statements_of(identity: Identity) -> Iterator[Statement]:
+    """The statements of the key, the session, the permissions boundary, and the user with its groups."""
+    user = identity.user
+    texts = [text for limit in identity.limits for text in limit]
+    if user is not None:
+        texts += user.policies if user.boundary is None else (user.boundary, *user.policies)
+    for text in texts:
+        yield from _cached_policy(text, identity.access_key if user is None else user.name).statements
 
 
 def _without_bucket(access: Access, resource: str | None) -> tuple[list[str], list[str], str]:

@@ -6,6 +6,7 @@ process, ``Services.application``, without a socket.
 
 from bleepstore.client.asgi_transport import AsgiTransport
 from bleepstore.client.http_transport import HttpTransport
+from bleepstore.client.own_folders import OwnFolder, OwnFolders
 from bleepstore.client.queries import ObjectFormat, as_table, detect_format, result_rows
 from bleepstore.client.s3 import Bucket, FailedDeletion, Object, Page, Part, Upload
 from bleepstore.client.signed_client import Client
@@ -21,6 +22,8 @@ __all__ = [
     "HttpTransport",
     "Object",
     "ObjectFormat",
+    "OwnFolder",
+    "OwnFolders",
     "Page",
     "Part",
     "Reply",

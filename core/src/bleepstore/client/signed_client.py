@@ -14,6 +14,7 @@ from urllib.parse import quote, urlencode
 from xml.etree.ElementTree import Element, ParseError
 
 from bleepstore.client.event_stream import records
+from bleepstore.client.own_folders import OwnFolders
 from bleepstore.client.queries import ObjectFormat, request_document
 from bleepstore.client.s3 import S3Calls
 from bleepstore.client.transport import ClientError, Reply, Request, Transport
@@ -94,6 +95,13 @@ class Client(S3Calls):
         if not isinstance(document, dict):
             raise _no_admin_api(reply.status)
         return document
+
+    async def own_folders(self, bucket: str | None = None, prefix: str | None = None) -> OwnFolders:
+        """The buckets and folders that the policies of this key name. It needs no right. Since API 2.5.
+
+        ``bucket``: only the folders in this bucket. ``prefix``: a folder in it, for ``parents``.
+        """
+        return OwnFolders.from_reply(await self.admin("GET", "own-folders", bucket=bucket, prefix=prefix))
 
     async def iam(self, action: str, **parameters: str) -> Element:
         """The result of an action of IAM."""

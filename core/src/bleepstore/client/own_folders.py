@@ -1,0 +1,87 @@
+"""The buckets and folders that the policies of a caller name: the reply of ListOwnFolders. Since API 2.5."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from bleepstore.values import dataclass
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OwnFolder:
+    """A bucket or a folder in which the caller has rights."""
+
+    bucket: str
+    prefix: str = ""
+    """Ends with a slash. Empty for the whole bucket."""
+    actions: frozenset[str] = frozenset()
+    """Some of ``s3:ListBucket``, ``s3:GetObject``, ``s3:PutObject`` and ``s3:DeleteObject``."""
+
+    @property
+    def path(self) -> str:
+        """``lake/raw/``, or ``lake`` for a whole bucket."""
+        return f"{self.bucket}/{self.prefix}" if self.prefix else self.bucket
+
+    @property
+    def may_list(self) -> bool:
+        """Whether the caller may see the names of the objects."""
+        return "s3:ListBucket" in self.actions
+
+    @property
+    def may_upload(self) -> bool:
+        """Whether the caller may write objects."""
+        return "s3:PutObject" in self.actions
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OwnFolders:
+    """What a key can reach. ``specs/own-folders.md`` describes the fields."""
+
+    user: str | None = None
+    """The name of the user; ``None`` for an account or a session."""
+    actions: frozenset[str] = frozenset()
+    """Some of ``s3:ListAllMyBuckets`` and ``s3:CreateBucket``."""
+    folders: Sequence[OwnFolder] = ()
+    patterns: Sequence[OwnFolder] = ()
+    """Their ``bucket`` has wildcards, such as ``team-*``."""
+    parents: Sequence[str] = ()
+    """The prefixes from the bucket down to the requested folder that the caller may list."""
+    truncated: bool = False
+    """The policies name more folders than the server checks."""
+
+    @classmethod
+    def from_reply(cls, reply: Mapping[str, Any]) -> OwnFolders:
+        """Read the JSON object of the call."""
+
+        def read(entry: Mapping[str, Any]) -> OwnFolder:
+            actions = frozenset(entry["actions"])
+            return OwnFolder(bucket=entry["bucket"], prefix=entry["prefix"], actions=actions)
+
+        return cls(
+            user=reply["user"],
+            actions=frozenset(reply["actions"]),
+            folders=tuple(map(read, reply["folders"])),
+            patterns=tuple(map(read, reply["patterns"])),
+            parents=tuple(reply["parents"]),
+            truncated=reply["truncated"],
+        )
+
+    def list_command(self) -> str | None:
+        """An ``aws s3 ls`` that works for the caller, quoted for a shell; ``None`` if there is none."""
+        if "s3:ListAllMyBuckets" in self.actions:
+            return "aws s3 ls"
+        listable = [one for one in self.folders if one.may_list and one.prefix.isprintable()]
+        if not listable:
+            return None
+        folder = max(listable, key=lambda one: len(one.actions))
+        return f"aws s3 ls {shlex.quote(f's3://{folder.bucket}/{folder.prefix}')}"
+
+    def upload_command(self) -> str | None:
+        """The same for an upload, with the placeholder ``FILE``, and ``BUCKET`` for a pattern."""
+        targets = [(one.bucket, one) for one in self.folders] + [("BUCKET", one) for one in self.patterns]
+        for bucket, folder in targets:
+            if folder.may_upload and folder.prefix.isprintable():
+                return f"aws s3 cp FILE {shlex.quote(f's3://{bucket}/{folder.prefix}')}"
+        return None
