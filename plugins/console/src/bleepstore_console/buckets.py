@@ -74,6 +74,7 @@ async def create(visitor: Visitor) -> Response:
         except ClientError as error:
             message = f"The bucket {name} was created, but it does not keep deleted objects: {error.message}"
             raise ClientError(error.status, error.code, message) from error
+    visitor.tell(f"Created the bucket {name}.")
     return RedirectResponse(address(f"/buckets/{name}"), 303)
 
 

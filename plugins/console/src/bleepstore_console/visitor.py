@@ -24,6 +24,7 @@ from bleepstore_console.guards import READS
 from bleepstore_console.notices import MAX_TEXT, NOTICE, Notice, Undo
 from bleepstore_console.problem_banner import Banner, banner
 from bleepstore_console.rendering import page_response
+from bleepstore_console.shared_folders import Shared, shared_with
 from bleepstore_console.sidebar import MAY_ADMINISTER, frame, places
 from bleepstore_console.signing_in.browser_secret import browser_secret
 from bleepstore_console.signing_in.session_cookie import tokens
@@ -73,10 +74,21 @@ class Visitor:
         """A page with the frame that all have."""
         links = await places(self.server, self.client, self.session.notes)
         values = {**await frame(self.client, self.query.get("bucket", ""), links), **values}
+        values |= await self._shared_folders(values)
         notes = self.session.notes
         values["banner"] = await banner(self.client, notes) if notes.get(MAY_ADMINISTER) else Banner()
         values["last_notice"] = notes.pop(NOTICE, None)
         return await page_response(template, status, visitor=self, server=self.server, **values)
+
+    async def _shared_folders(self, values: dict[str, Any]) -> dict[str, Any]:
+        """The values for ``templates/shared_folders`` and the breadcrumbs. ``values``: those of the page."""
+        bucket, parents = self.request.path_params.get("bucket"), values.get("parents")
+        prefix = parents[-1][1] if parents else self.query.get("prefix", "")
+        shared = Shared()
+        if self.server.is_bleepstore:
+            is_listed = any(one.name == bucket for one in values["all_buckets"])
+            shared = await shared_with(self.client, self.session.notes, bucket, prefix, is_listed=is_listed)
+        return {"shared": shared, "open_bucket": bucket, "open_prefix": prefix}
 
     def tell(self, text: str, undo: Undo | None = None) -> None:
         """Show a short message on the next page."""

@@ -1,0 +1,67 @@
+"""A user who may not list the buckets finds the folders that are shared with it."""
+
+import html
+import re
+
+import pytest
+
+
+@pytest.fixture
+def filled(s3, bucket):
+    for key in ("home/anna/2026/a.txt", "home/ben/b.txt"):
+        s3.put_object(Bucket=bucket, Key=key, Body=b"x")
+    return bucket
+
+
+def links(page, start, end):
+    part = page.text.partition(start)[2].partition(end)[0]
+    return [html.unescape(link) for link in re.findall(r'href="(/buckets/[^"]*)"', part)]
+
+
+def in_sidebar(page):
+    return links(page, "<nav", "</nav>")
+
+
+def in_table(page):
+    return links(page, 'class="list shared"', "</table>")
+
+
+def test_first_page_and_sidebar_have_the_folder_under_the_user_name(sign_in_with, filled):
+    user = sign_in_with({"ListBucket": filled, "*Object": f"{filled}/home/anna/*"}, folders="home/anna/*")
+    page, folder = user.get("/"), f"/buckets/{filled}?prefix=home/anna/"
+    assert in_sidebar(page) == in_table(page) == [folder]
+    assert re.search(r"<h1>Shared with user-\w+</h1>", page.text)
+    assert "Browse, download, upload, delete" in page.text
+    assert user.get(folder).status_code == 200
+
+
+def test_breadcrumbs_link_only_to_folders_that_open(sign_in_with, console, filled):
+    user = sign_in_with({"ListBucket": filled}, folders="home/anna/*")
+    address = f"/buckets/{filled}?prefix=home/anna/2026/"
+    own, all_ = (links(one.get(address), '<h1 class="path"', "</h1>") for one in (user, console))
+    assert (own, len(all_)) == ([f"/buckets/{filled}?prefix=home/anna/", address], 4)
+
+
+@pytest.mark.parametrize("prefix", ["", "home/", "home/ben/"])
+def test_refused_folder_shows_the_own_folders_of_its_bucket(sign_in_with, filled, prefix):
+    rights = {"ListAllMyBuckets": "*", "ListBucket": "console-*"}
+    page = sign_in_with(rights, folders="home/anna/*").get(f"/buckets/{filled}", params={"prefix": prefix})
+    assert (page.status_code, in_table(page)) == (403, [f"/buckets/{filled}?prefix=home/anna/"])
+
+
+def test_user_who_may_only_upload_finds_the_folder(sign_in_with, filled):
+    user = sign_in_with({"PutObject": f"{filled}/<i>n & out/*"})
+    page = user.get("/")
+    (folder,) = in_table(page)
+    assert ("Upload only" in page.text, "<i>n" in page.text) == (True, False)
+    assert 'id="unlisted"' in user.get(folder).text
+
+
+def test_user_without_rights_is_told_whom_to_ask(sign_in_with, filled):
+    page = sign_in_with({"ListBucket": "no-such-bucket"}).get("/")
+    assert ("Nothing is shared with you yet" in page.text, in_sidebar(page)) == (True, [])
+
+
+def test_pattern_is_shown_without_the_names_of_its_buckets(sign_in_with, filled):
+    page = sign_in_with({"PutObject": "console-*/in/*"}).get("/")
+    assert ("<code>console-*</code>: upload only" in page.text, filled in page.text) == (True, False)
