@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from cluster_nodes import until
+from help_examples import shell_of
 from shortened_log import (
     COMMAND,
     TIMEOUT,
@@ -33,8 +34,7 @@ def test_nodes_with_short_log_stop_until_the_command_restarts_it(tmp_path: Path)
         code, text = restart_log(behind)
         assert (code, "may have the latest writes" in text) == (2, True), text
         start(intact)
-        code, text = restart_log(behind)
-        assert code == 0, text
+        shell_of(behind).run("cluster restart-log")
         check_all_writes([intact, damaged, behind])
         kept = [any(node.directory.rglob("metadata.db-replaced")) for node in (intact, damaged, behind)]
         assert (sum(kept), kept[2]) == (2, True)

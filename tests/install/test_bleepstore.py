@@ -5,6 +5,7 @@ Needs pip's package index, for hatchling and for what the core depends on.
 
 import json
 import re
+import subprocess
 import sys
 import zipfile
 from pathlib import Path
@@ -92,6 +93,12 @@ def test_the_installed_command_lists_its_plugins(environment, tmp_path):
     plugins = json.loads(run(str(environment / "bleepstore"), "plugins", "--json", cwd=tmp_path))
     assert {plugin["name"] for plugin in plugins} >= {"s3", "sqlite", "local", "console", "minio_compat"}
     assert all(plugin["active"] for plugin in plugins)
+
+
+def test_command_of_an_extra_says_how_to_install_it(environment, tmp_path):
+    command = [environment / "bleepstore", "cluster", "status"]
+    done = subprocess.run(command, capture_output=True, text=True, cwd=tmp_path, check=False)
+    assert (done.returncode, "raft, which is not installed: pip install " in done.stderr) == (2, True)
 
 
 def test_command_server_is_installed_without_the_scripts_of_the_image(environment, tmp_path):

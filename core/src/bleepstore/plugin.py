@@ -116,6 +116,11 @@ class CommandSpec:
     """Subcommands: ``bleepstore NAME ACTION``. A command that has them has no ``module``."""
     parent: str = ""
     """Makes this an action of another command that has actions: ``bleepstore PARENT NAME``."""
+    group: str = ""
+    """The heading under which ``bleepstore --help`` lists it, such as ``Objects``."""
+    examples: Sequence[str] = ()
+    """Lines for a shell, with an optional comment after two spaces: ``bleepstore greet Kim  # say hello``.
+    The help of the command, or of the action that a line names, ends with them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

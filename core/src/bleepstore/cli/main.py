@@ -27,7 +27,12 @@ if TYPE_CHECKING:
 
 
 class Parser(argparse.ArgumentParser):
-    """Escapes errors, because they can repeat arguments such as object names."""
+    """Adds examples to the help. Escapes errors, because they can repeat arguments such as object names."""
+
+    commands: Sequence[CommandSpec] = ()
+    """Of the program's own parser."""
+    known_examples: Sequence[str] = ()
+    """Of the whole command, of which this parser may be an action."""
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         # Without a width, argparse imports ``shutil`` for the first option.
@@ -37,10 +42,34 @@ class Parser(argparse.ArgumentParser):
     def error(self, message: str) -> NoReturn:
         super().error(printable(message))
 
+    @property
+    def subcommands(self) -> dict[str, Parser]:
+        actions = (action for action in self._actions if isinstance(action, argparse._SubParsersAction))
+        return {name: parser for action in actions for name, parser in action.choices.items()}
+
+    @property
+    def examples(self) -> Sequence[str]:
+        from bleepstore.cli.help_pages import examples_for
+
+        return examples_for(self.prog, self.known_examples, has_actions=bool(self.subcommands))
+
+    def add_examples(self, examples: Sequence[str]) -> None:
+        self.known_examples = (*self.known_examples, *examples)
+        for parser in self.subcommands.values():
+            parser.add_examples(examples)
+
+    def format_help(self) -> str:
+        from bleepstore.cli.help_pages import examples_section, overview
+
+        if self.commands:
+            return overview(str(self.description), self.commands)
+        return super().format_help() + examples_section(self.examples)
+
 
 def main(arguments: Sequence[str] | None = None) -> int:
     given = sys.argv[1:] if arguments is None else list(arguments)
     try:
+        given = _with_options_for_words(given)
         options, unknown = parser_of(given).parse_known_args(given)
         if unknown:  # the command's own parser shows the options of the command
             options.command_parser.error(f"unrecognized arguments: {' '.join(unknown)}")
@@ -61,7 +90,17 @@ def main(arguments: Sequence[str] | None = None) -> int:
     return code
 
 
-def parser_of(given: Sequence[str] | None) -> argparse.ArgumentParser:
+def _with_options_for_words(given: list[str]) -> list[str]:
+    """``help`` and ``version`` mean ``--help`` and ``--version``, unless a plugin has such a command."""
+    word, *rest = given or [""]
+    if word not in ("help", "version") or word in parser_of(["--help"]).subcommands:
+        return given
+    if word == "version" and not {"-h", "--help"} & set(rest):
+        return ["--version"]
+    return ["--help"] if word == "version" or rest[:1] in (["help"], ["version"]) else [*rest, "--help"]
+
+
+def parser_of(given: Sequence[str] | None) -> Parser:
     """The parser with the options of the command in ``given``, or of all commands if that is ``None``."""
     parser = Parser(prog="bleepstore", description="The S3 server you pip install.")
     parser.add_argument("--version", action="version", version=f"bleepstore {__version__}")
@@ -74,9 +113,10 @@ def parser_of(given: Sequence[str] | None) -> argparse.ArgumentParser:
 
     parser.set_defaults(run=print_help, command_parser=parser)
     commands = parser.add_subparsers(metavar="COMMAND")
-    _add(commands, _commands(given), given)
+    parser.commands = _commands(given)
+    _add(commands, parser.commands, given)
     if given and given[0] not in ("-h", "--help", *commands.choices):
-        _check_first(given[0], parser, list(commands.choices))
+        _check_first(given, parser)
     return parser
 
 
@@ -158,12 +198,13 @@ def _named_configuration(given: Sequence[str]) -> Path | None:
     return next((Path(value) for name, value in pairwise(words) if name == "--config"), None)
 
 
-def _check_first(word: str, parser: argparse.ArgumentParser, commands: list[str]) -> None:
+def _check_first(given: Sequence[str], parser: Parser) -> None:
     """End the program if the first argument is neither a command nor an option that may stand there."""
+    word = given[0]
     if not word.startswith("-"):
-        from bleepstore.config.setting_values import nearest
+        from bleepstore.cli.missing_commands import advice
 
-        parser.error(f"there is no command {word!r}{nearest(word, commands)}")
+        parser.error(advice(given, list(parser.subcommands)))
     if not any(option.startswith(word) for option in ("--help", "--version")):
         parser.error(f"{word}: options follow the command: bleepstore COMMAND {word}")
 
@@ -183,13 +224,19 @@ def _add(commands: Any, specs: Iterable[CommandSpec], given: Sequence[str] | Non
         if spec.actions:
             rest = None if given is None else given[1:]
             _add(parser.add_subparsers(metavar="ACTION", required=True), spec.actions, rest)
-            continue
-        module: Any = import_module(spec.module) if spec.module else spec
-        run = None
-        if spec.store:
-            from bleepstore.cli.options import add_store_options, on_store
+            parser.known_examples = [example for action in spec.actions for example in action.examples]
+        else:
+            _configure(parser, spec)
+        parser.add_examples(spec.examples)
 
-            add_store_options(parser)
-            run = on_store(module.run)
-        module.configure(parser)
-        parser.set_defaults(run=run or module.run, command_parser=parser)
+
+def _configure(parser: Parser, spec: CommandSpec) -> None:
+    module: Any = import_module(spec.module) if spec.module else spec
+    run = None
+    if spec.store:
+        from bleepstore.cli.options import add_store_options, on_store
+
+        add_store_options(parser)
+        run = on_store(module.run)
+    module.configure(parser)
+    parser.set_defaults(run=run or module.run, command_parser=parser)

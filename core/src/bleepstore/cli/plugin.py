@@ -4,31 +4,49 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from bleepstore.cli.examples import EXAMPLES
 from bleepstore.plugin import API_VERSION, CommandSpec, hookimpl
 
-COMMANDS = (
-    ("serve", "run the server", "bleepstore.cli.serve"),
-    (
-        "status",
-        "show whether the store is safe, and how to mend its problems",
-        "bleepstore.cli.admin.status_command",
+COMMANDS = {
+    "Server": (
+        ("serve", "run the server", "bleepstore.cli.serve"),
+        ("config", "check, show or create a configuration", "bleepstore.cli.config"),
+        (
+            "status",
+            "show whether the store is safe, and how to mend its problems",
+            "bleepstore.cli.admin.status_command",
+        ),
+        ("health", "check whether a server is ready (exit code 0) or not (1)", "bleepstore.cli.health"),
     ),
-    ("health", "check whether a server is ready (exit code 0) or not (1)", "bleepstore.cli.health"),
-    ("user", "manage users of a running server and their keys, or get temporary keys", "bleepstore.cli.user"),
-    ("find", "find objects by a part of their keys, or the newest or biggest ones", "bleepstore.cli.find"),
-    ("sql", "query a CSV, JSON or Parquet object with SQL", "bleepstore.cli.sql_command"),
-    ("mv", "rename an object, or all objects with a prefix", "bleepstore.cli.mv"),
-    ("presign", "create a presigned URL", "bleepstore.cli.presign_command"),
-    ("plugins", "list the installed plugins", "bleepstore.cli.plugins"),
-    ("config", "check, show or create a configuration", "bleepstore.cli.config"),
-    ("completion", "print the completion script of a shell", "bleepstore.cli.completion"),
-    (
-        "conformance",
-        "run the S3 conformance kit against any server",
-        "bleepstore.testing.conformance_command",
+    "Objects": (
+        (
+            "find",
+            "find objects by a part of their keys, or the newest or biggest ones",
+            "bleepstore.cli.find",
+        ),
+        ("mv", "rename an object, or all objects with a prefix", "bleepstore.cli.mv"),
+        ("sql", "query a CSV, JSON or Parquet object with SQL", "bleepstore.cli.sql_command"),
+        ("presign", "create a presigned URL", "bleepstore.cli.presign_command"),
     ),
-    ("plugin", "create the source code of a new plugin", "bleepstore.skeleton.command"),
-)
+    "Users and encryption": (
+        (
+            "user",
+            "manage users of a running server and their keys, or get temporary keys",
+            "bleepstore.cli.user",
+        ),
+    ),
+    "Tools": (
+        ("plugins", "list the installed plugins", "bleepstore.cli.plugins"),
+        ("plugin", "create the source code of a new plugin", "bleepstore.skeleton.command"),
+        (
+            "conformance",
+            "run the S3 conformance kit against any server",
+            "bleepstore.testing.conformance_command",
+        ),
+        ("completion", "print the completion script of a shell", "bleepstore.cli.completion"),
+    ),
+}
+"""Name, help and module of the commands of each group."""
 ADMIN = (
     ("server", "show version, processes, engines and disks"),
     ("usage", "show usage and quotas of buckets and accounts"),
@@ -50,14 +68,24 @@ class CommandLinePlugin:
     @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:
         """The commands, in the order of ``bleepstore --help``."""
-        commands = [CommandSpec(name=name, help=text, module=module) for name, text, module in COMMANDS]
+        commands = [
+            CommandSpec(name=name, help=text, module=module, group=group, examples=EXAMPLES)
+            for group, members in COMMANDS.items()
+            for name, text, module in members
+        ]
         actions = [
             CommandSpec(name=name, help=text, module=f"bleepstore.cli.admin.{name.replace('-', '_')}_command")
             for name, text in ADMIN
         ]
         return (
             *commands,
-            CommandSpec(name="admin", help="show and change the state of a running server", actions=actions),
+            CommandSpec(
+                name="admin",
+                help="show and change the state of a running server",
+                actions=actions,
+                group="Server",
+                examples=EXAMPLES,
+            ),
         )
 
 

@@ -74,12 +74,24 @@ class KeysPlugin:
             ),
         )
         return (
-            CommandSpec(name="key", help="create and rotate encryption keys", actions=actions),
+            CommandSpec(
+                name="key",
+                help="create and rotate encryption keys",
+                actions=actions,
+                group="Users and encryption",
+                examples=(
+                    "bleepstore key create new.key",
+                    "bleepstore key add root.key  # the first step of a rotation",
+                    "bleepstore key rotate ./data",
+                ),
+            ),
             CommandSpec(
                 name="rekey",
                 help="encrypt existing objects with the newest keys, also while the server runs",
                 module=f"{__package__}.rekey_command",
                 store=True,
+                group="Users and encryption",
+                examples=("bleepstore rekey ./data --bucket photos",),
             ),
         )
 

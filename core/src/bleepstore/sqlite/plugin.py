@@ -70,7 +70,16 @@ class SqlitePlugin:
     @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:
         text = "make the metadata database as small as its content, while no server runs"
-        return (CommandSpec(name="compact", help=text, module="bleepstore.sqlite.compacting", store=True),)
+        return (
+            CommandSpec(
+                name="compact",
+                help=text,
+                module="bleepstore.sqlite.compacting",
+                store=True,
+                group="Backup and repair",
+                examples=("bleepstore compact ./data",),
+            ),
+        )
 
 
 plugin = SqlitePlugin()

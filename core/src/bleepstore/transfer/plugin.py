@@ -19,18 +19,24 @@ class TransferPlugin:
                 help="import objects from a directory, another S3 server, or the cloud behind a gateway",
                 module="bleepstore.transfer.importing",
                 store=True,
+                group="Backup and repair",
+                examples=("bleepstore import ./data ./files  # each folder in ./files becomes a bucket",),
             ),
             CommandSpec(
                 name="export",
                 help="copy objects to a directory or another S3 server",
                 module="bleepstore.transfer.exporting",
                 store=True,
+                group="Backup and repair",
+                examples=("bleepstore export ./data ./exported --bucket photos",),
             ),
             CommandSpec(
                 name="rescan",
                 help="compare the metadata of a gateway with the cloud, while no server runs",
                 module="bleepstore.transfer.rescanning",
                 store=True,
+                group="Backup and repair",
+                examples=("bleepstore rescan ./gateway --config gateway.yaml --fix",),
             ),
         )
 

@@ -51,7 +51,16 @@ class UpkeepPlugin:
     @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:
         text = "read and check all stored data, also while the server runs"
-        return (CommandSpec(name="scrub", help=text, module="bleepstore.upkeep.scrub_command", store=True),)
+        return (
+            CommandSpec(
+                name="scrub",
+                help=text,
+                module="bleepstore.upkeep.scrub_command",
+                store=True,
+                group="Backup and repair",
+                examples=("bleepstore scrub ./data",),
+            ),
+        )
 
 
 async def _check_damaged_objects(services: Services) -> Iterable[Problem]:

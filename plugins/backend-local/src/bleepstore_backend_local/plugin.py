@@ -47,18 +47,24 @@ class LocalPlugin:
                 help="copy a store to a folder, also while its server runs",
                 module="bleepstore_backend_local.backup.backup",
                 store=True,
+                group="Backup and repair",
+                examples=("bleepstore backup ./data ./backup --verify",),
             ),
             CommandSpec(
                 name="restore",
                 help="create a store from a backup",
                 module="bleepstore_backend_local.backup.restore",
                 store=True,
+                group="Backup and repair",
+                examples=("bleepstore restore ./restored ./backup  # the new store, then its backup",),
             ),
             CommandSpec(
                 name="salvage",
                 help="build a new store from one whose database is damaged",
                 module="bleepstore_backend_local.salvage.salvage_command",
                 store=True,
+                group="Backup and repair",
+                examples=("bleepstore salvage ./data ./salvaged --backup ./backup",),
             ),
         )
 

@@ -48,7 +48,15 @@ class ConsolePlugin:
     def bleepstore_commands(self) -> Iterable[CommandSpec]:
         """The console of another server."""
         help_ = "open the console of any S3 server on this machine"
-        return (CommandSpec(name="console", help=help_, module="bleepstore_console.other_server"),)
+        return (
+            CommandSpec(
+                name="console",
+                help=help_,
+                module="bleepstore_console.other_server",
+                group="Tools",
+                examples=("bleepstore console --endpoint http://127.0.0.1:9000 --port 9001",),
+            ),
+        )
 
 
 plugin = ConsolePlugin()

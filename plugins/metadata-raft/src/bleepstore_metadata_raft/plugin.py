@@ -31,6 +31,16 @@ ACTIONS = {
     "leave": "continue with the data of one node if most nodes are lost",
 }
 """The actions of ``bleepstore cluster``."""
+EXAMPLES = (
+    "bleepstore cluster dev ./try-it --port 9000  # three nodes on this machine",
+    "bleepstore cluster status --config node.yaml",
+    "bleepstore cluster drain node-3 --config node.yaml  # before you stop the node",
+    "bleepstore cluster remove node-3 --config node.yaml  # after you have stopped it",
+    "bleepstore cluster join ./data --config node.yaml  # on the new machine",
+    "bleepstore cluster restart-log --config node.yaml",
+    "bleepstore cluster export ./single --config node.yaml",
+    "bleepstore cluster leave ./data --config node.yaml",
+)
 LOOPBACK = ("127.0.0.1", "localhost", "[::1]")
 
 
@@ -129,7 +139,13 @@ class RaftPlugin:
             for name, text in ACTIONS.items()
         ]
         return (
-            CommandSpec(name="cluster", help="try and operate a cluster of several nodes", actions=actions),
+            CommandSpec(
+                name="cluster",
+                help="try and operate a cluster of several nodes",
+                actions=actions,
+                group="Server",
+                examples=EXAMPLES,
+            ),
         )
 
     @hookimpl

@@ -65,6 +65,11 @@ class MinioCompatPlugin:
                 name="server",
                 help="run the server with the command line and the variables of MinIO",
                 module="bleepstore_minio_compat.start.server_command",
+                group="Server",
+                examples=(
+                    "MINIO_ROOT_USER=admin MINIO_ROOT_PASSWORD=long-secret "
+                    "bleepstore server ./volume --address 127.0.0.1:9000",
+                ),
             ),
         )
 

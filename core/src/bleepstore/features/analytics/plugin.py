@@ -26,6 +26,7 @@ class AnalyticsPlugin(Feature):
             help="write the storage class analyses of a bucket now",
             module="bleepstore.features.analytics.commands",
             parent="admin",
+            examples=("bleepstore admin analytics run photos",),
         ),
     )
 

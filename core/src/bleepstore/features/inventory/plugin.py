@@ -20,6 +20,10 @@ class InventoryPlugin(Feature):
             help="list inventory configurations, or write reports now",
             module="bleepstore.features.inventory.commands",
             parent="admin",
+            examples=(
+                "bleepstore admin inventory list",
+                "bleepstore admin inventory run photos",
+            ),
         ),
     )
 

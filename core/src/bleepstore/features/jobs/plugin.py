@@ -26,6 +26,21 @@ IDLE_INTERVAL = 1.0
 """Seconds between two checks for the first job."""
 NAMED_JOBS = 5
 """Maximum number of ids in a problem."""
+EXAMPLES = (
+    "bleepstore batch tag s3://photos/2026/ --add year=2026  # keeps the other tags",
+    "bleepstore batch copy s3://photos/2026/ --to s3://archive/photos/",
+    "bleepstore batch delete s3://photos/tmp/ --older-than 30d --dry-run  # only list the objects",
+    "bleepstore batch list",
+    "bleepstore batch untag s3://photos/2026/ --suffix .jpg",
+    "bleepstore batch acl s3://photos/2026/ --set private",
+    "bleepstore batch retention s3://contracts --mode GOVERNANCE --until 30d",
+    "bleepstore batch legal-hold s3://contracts/2026/ --set on",
+    "bleepstore batch encrypt s3://secrets --key payroll",
+    'bleepstore batch show "$JOB"',
+    'bleepstore batch wait "$JOB"',
+    'bleepstore batch confirm "$JOB"',
+    'bleepstore batch cancel "$JOB"',
+)
 
 
 def _rows() -> Iterable[ControlRow]:
@@ -42,6 +57,8 @@ class JobsPlugin(Feature):
             name="batch",
             help="tag, copy, lock or delete many objects with a job",
             module="bleepstore.features.jobs.commands.batch",
+            group="Objects",
+            examples=EXAMPLES,
         ),
     )
 

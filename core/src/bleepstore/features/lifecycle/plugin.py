@@ -55,12 +55,18 @@ class LifecyclePlugin(Feature):
             name="lifecycle",
             help="show what the lifecycle rules of a bucket will delete, or why they keep an object",
             module="bleepstore.features.lifecycle.commands.preview",
+            group="Buckets",
+            examples=(
+                "bleepstore lifecycle photos --days 30  # what the rules delete in the next 30 days",
+                "bleepstore lifecycle photos 2026/cat.jpg  # when they delete this object",
+            ),
         ),
         CommandSpec(
             name="keep-deleted",
             help="show or set how long a bucket keeps deleted objects",
             module="bleepstore.features.lifecycle.commands.keep_deleted",
             parent="admin",
+            examples=("bleepstore admin keep-deleted photos 30d",),
         ),
     )
 

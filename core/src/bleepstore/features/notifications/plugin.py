@@ -57,6 +57,11 @@ class NotificationsPlugin(Feature):
                     module="bleepstore.features.notifications.commands.test_event",
                 ),
             ),
+            group="Buckets",
+            examples=(
+                "bleepstore events status",
+                "bleepstore events test thumbnails  # a name in notifications.targets",
+            ),
         ),
     )
 

@@ -59,6 +59,13 @@ class ReplicationPlugin(_SettingsAndCleanup, Feature):
                     module="bleepstore.features.replication.commands.add",
                 ),
             ),
+            group="Buckets",
+            examples=(
+                "bleepstore replication add photos archive  # to a bucket, or to a configured target",
+                "bleepstore replication status photos",
+                "bleepstore replication check photos",
+                "bleepstore replication remove photos archive",
+            ),
         ),
     )
 

@@ -13,6 +13,10 @@ class UndoPlugin(Feature):
             name="undo",
             help="make the objects of a bucket what they were at an earlier time",
             module="bleepstore.features.undo.commands",
+            group="Objects",
+            examples=(
+                "bleepstore undo s3://photos/2026/ --to 1h --dry-run  # what has changed in the last hour",
+            ),
         ),
     )
 

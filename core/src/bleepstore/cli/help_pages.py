@@ -1,0 +1,64 @@
+"""What ``--help`` prints in addition to argparse's text: commands in groups, and examples."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Sequence
+
+from bleepstore.cli.missing_commands import IN_EXTRAS
+from bleepstore.plugin import CommandSpec
+from bleepstore.terminal_size import terminal_width
+
+GROUPS = ("Server", "Objects", "Buckets", "Users and encryption", "Backup and repair", "Tools")
+"""In the order of the help. Other groups follow."""
+WITHOUT_GROUP = "Commands of plugins"
+MAX_ACTIONS = 4
+"""The help of a command with actions has examples of this many."""
+ENDING = """
+To begin: bleepstore serve ./data
+`bleepstore help COMMAND` shows the options of a command, and examples.
+To list, upload and download files, use `aws s3` or the console."""
+_OF_THE_PROGRAM = (
+    CommandSpec(name="help", help="show the options of a command, and examples", group="Tools"),
+    CommandSpec(name="version", help="show the version", group="Tools"),
+)
+
+
+def overview(description: str, specs: Sequence[CommandSpec]) -> str:
+    """The help of ``bleepstore`` itself."""
+    by_name: dict[str, CommandSpec] = {}
+    for spec in (*specs, *_OF_THE_PROGRAM, *(extra.placeholder for extra in IN_EXTRAS)):
+        by_name.setdefault(spec.name, spec)
+    groups: dict[str, list[str]] = {title: [] for title in GROUPS}
+    column = min(max(map(len, by_name)), 20) + 4
+    for spec in by_name.values():
+        line = textwrap.fill(
+            f"  {spec.name} ".ljust(column) + spec.help,
+            max(terminal_width() - 2, column + 20),
+            subsequent_indent=" " * column,
+        )
+        groups.setdefault(spec.group or WITHOUT_GROUP, []).append(line)
+    sections = (f"\n{title}:\n" + "\n".join(lines) for title, lines in groups.items() if lines)
+    return "\n".join((f"usage: bleepstore COMMAND ...\n\n{description}", *sections, ENDING, ""))
+
+
+def examples_section(examples: Sequence[str]) -> str:
+    """The last section of a command's help. Each comment is above its command."""
+    lines = []
+    for example in examples:
+        command, _, comment = example.partition("  # ")
+        lines += [f"  # {comment}"] if comment else []
+        lines += [f"  {command}"]
+    return "\n".join(("", "examples:", *lines, "")) if lines else ""
+
+
+def examples_for(command: str, examples: Sequence[str], *, has_actions: bool) -> Sequence[str]:
+    """The examples that run ``command``, such as ``bleepstore user add``."""
+    matching = [example for example in examples if f"{command} " in f"{example} "]
+    if not has_actions:
+        return matching
+    first_of_action: dict[str, str] = {}
+    for example in matching:
+        action = example.partition(command)[2].strip().partition(" ")[0]
+        first_of_action.setdefault(action, example)
+    return list(first_of_action.values())[:MAX_ACTIONS]
