@@ -293,10 +293,12 @@ def read_policy(document: bytes, statement: Callable[[dict[str, Any]], Statement
         raise malformed("Missing required field Statement")
     if not all(isinstance(item, dict) for item in statements):
         raise malformed("Statement must be a list of objects")
-    read = tuple(
-        replace(statement(item), origin=f"{_statement_name(number, item)} of {origin}")
-        for number, item in enumerate(statements, 1)
-    )
+    read = []
+    for number, item in enumerate(statements, 1):
+        try:
+            read.append(replace(statement(item), origin=f"{_statement_name(number, item)} of {origin}"))
+        except S3Error as error:
+            raise in_statement(error, number) from None
     if root.get("Version") != VERSIONS[1] and any(item.has_special_characters for item in read):
         # On AWS, ${*} is then a wildcard between literal braces, which no author intends.
         raise malformed(f'A policy with ${{*}}, ${{?}} or ${{$}} must have "Version": "{VERSIONS[1]}"')
@@ -304,7 +306,13 @@ def read_policy(document: bytes, statement: Callable[[dict[str, Any]], Statement
     names = [item["Sid"] for item in statements if item.get("Sid")]
     if len(set(names)) < len(names):
         raise malformed("Statement IDs (SID) in a single policy must be unique.")
-    return Policy(read)
+    return Policy(tuple(read))
+
+
+def in_statement(error: S3Error, number: int) -> S3Error:
+    """Add the element ``StatementNumber`` to an error. Its message stays that of AWS."""
+    error.elements["StatementNumber"] = str(number)
+    return error
 
 
 def _statement_name(number: int, item: Mapping[str, Any]) -> str:

@@ -19,6 +19,7 @@ from bleepstore.auth.policy_language import (
     EVERYONE,
     Policy,
     Statement,
+    in_statement,
     malformed,
     read_conditions_of,
     read_patterns,
@@ -133,7 +134,7 @@ def check_user_policy(document: str) -> None:
     This also rejects a condition on a key of S3 that none of the statement's actions has, if the statement
     would then deny nothing, or allow requests that it should exclude.
     """
-    for statement in read_user_policy(document, "name").statements:
+    for number, statement in enumerate(read_user_policy(document, "name").statements, 1):
         for condition in statement.conditions:
             having = KEYS[condition.name].actions if condition.name.startswith("s3:") else ()
             if (
@@ -141,7 +142,7 @@ def check_user_policy(document: str) -> None:
                 and condition.result_if_missing is statement.allow
                 and not any(statement.actions.has(action.lower()) for action in having)
             ):
-                raise malformed(f"{MISMATCH}: {condition.key[:128]}")
+                raise in_statement(malformed(f"{MISMATCH}: {condition.key[:128]}"), number)
 
 
 def needs_key_level(document: str) -> bool:

@@ -33,6 +33,11 @@ def configured_users(services: Services) -> Iterable[ConfiguredUser]:
         yield _configured(user.access_key, pair[0], id=pair[0].id, path=PATH)
 
 
+def is_listed(name: str, entries: Iterable[str]) -> bool:
+    """Whether the setting ``groups`` or ``policies`` has an entry. Names ignore case."""
+    return any(name.lower() == entry.lower() for entry in entries)
+
+
 def first_account(services: Services) -> ConfiguredUser:
     """The first account, for its own calls without a user name. Lists of users do not include it."""
     account = services.accounts.first

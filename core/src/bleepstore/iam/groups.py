@@ -11,6 +11,7 @@ from bleepstore.auth.iam_records import GroupRecord, UserRecord, all_of
 from bleepstore.http.dates import iso_time
 from bleepstore.iam import users
 from bleepstore.iam.call import Action, Call, Result, new_id
+from bleepstore.iam.configured_users import is_listed
 from bleepstore.iam.iam_errors import IamError
 
 
@@ -107,6 +108,7 @@ def to_reply(call: Call, group: GroupRecord) -> dict[str, Any]:
         "Arn": group.arn(call.account.number),
         "CreateDate": iso_time(group.created),
         "Disabled": group.disabled or None,
+        "Configured": is_listed(group.name, call.x.services.settings.groups) or None,
     }
 
 

@@ -64,6 +64,8 @@ def iam_error(fault: Exception) -> IamError:
         if code not in CODES:
             code = "ServiceFailure" if fault.status >= 500 else "ValidationError"
         error = IamError(code, None if code == "InvalidClientTokenId" else fault.message)
+        if code == "MalformedPolicyDocument":
+            error.elements = fault.elements
         for note in getattr(fault, "__notes__", ()):
             error.add_note(note)
         return error
@@ -74,7 +76,9 @@ def iam_error(fault: Exception) -> IamError:
 def error_document(error: IamError, namespace: str, request_id: str) -> bytes:
     """The XML document of an error."""
     kind = "Receiver" if error.status >= 500 else "Sender"
+    more = "".join(f"<{name}>{escape(text)}</{name}>" for name, text in error.elements.items())
     return (
         f'<ErrorResponse xmlns="{namespace}"><Error><Type>{kind}</Type><Code>{error.code}</Code>'
-        f"<Message>{escape(error.message)}</Message></Error><RequestId>{request_id}</RequestId></ErrorResponse>"
+        f"<Message>{escape(error.message)}</Message>{more}</Error>"
+        f"<RequestId>{request_id}</RequestId></ErrorResponse>"
     ).encode()

@@ -19,6 +19,7 @@ from bleepstore.auth.user_policy import check_user_policy
 from bleepstore.byte_order_marks import without_mark
 from bleepstore.http.dates import iso_time
 from bleepstore.iam.call import Action, Call, Result, new_id
+from bleepstore.iam.configured_users import is_listed
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.iam.iam_tags import remove_tags, set_tags, tag_list, tag_page
 from bleepstore.values import dataclass
@@ -181,6 +182,7 @@ def to_reply(call: Call, policy: PolicyRecord, usage: Usage) -> dict[str, Any]:
         "CreateDate": iso_time(policy.created),
         "UpdateDate": iso_time(max(version.created for version in policy.versions)),
         "Tags": tag_list(policy.tags),
+        "Configured": is_listed(policy.name, call.x.services.settings.policies) or None,
     }
 
 

@@ -18,6 +18,7 @@ ID = re.compile(r"v[1-9][0-9]{0,8}")
 
 async def create_policy_version(call: Call) -> Result:
     policy = await find_policy(call, change=True)
+    document = read_document(call)  # first, so that a client deletes no version for an invalid document
     if len(policy.versions) >= MAX_VERSIONS:
         text = (
             f"A managed policy can have up to {MAX_VERSIONS} versions. Before you create a new version, you "
@@ -25,7 +26,7 @@ async def create_policy_version(call: Call) -> Result:
         )
         raise IamError("LimitExceeded", text)
     policy.last += 1
-    version = VersionRecord(id=f"v{policy.last}", created=call.x.now, document=read_document(call))
+    version = VersionRecord(id=f"v{policy.last}", created=call.x.now, document=document)
     policy.versions.append(version)
     if call.parameters.get("SetAsDefault") == "true":
         policy.default = version.id

@@ -28,6 +28,7 @@ from bleepstore.byte_order_marks import without_mark
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange, Load, Operation
 from bleepstore.iam.call import Action, Call, Result
+from bleepstore.iam.draft_policies import BucketDrafts, with_draft
 from bleepstore.iam.fixed_rules import ALSO_DENIED_BY, ALSO_NEEDS, fixed_refusal
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.iam.simulated_callers import SimulatedCaller, simulated_caller
@@ -53,12 +54,14 @@ _WITHOUT_VERSION = {of_version: action for action, of_version in OF_VERSIONS.ite
 
 
 async def simulate_principal_policy(call: Call) -> Result:
-    """SimulatePrincipalPolicy. The call may add policies, and replace the permissions boundary."""
+    """SimulatePrincipalPolicy. The call may add policies, and replace the boundary or a saved policy."""
     caller = await simulated_caller(call)
     identity = caller.identity
-    if identity.user is not None:
+    if (user := identity.user) is not None:
         policies, boundary = _given(call)
-        user = replace(identity.user, policies=(*identity.user.policies, *policies))
+        if policies and (origin := call.parameters.get("ReplacedPolicy", "")[:MAX_VALUE]):
+            user, policies = with_draft(user, policies[0]._replace(origin=origin)), policies[1:]
+        user = replace(user, policies=(*user.policies, *policies))
         identity = replace(identity, user=user if boundary is None else replace(user, boundary=boundary))
     return await _results(call, caller._replace(identity=identity), whole=True)
 
@@ -94,7 +97,9 @@ def _given(call: Call) -> tuple[tuple[PolicyText, ...], PolicyText | None]:
         try:
             read_user_policy(text.document, "name")
         except S3Error as error:
-            raise IamError("InvalidInput", f"{text.origin}: {error.message}") from error
+            invalid = IamError("InvalidInput", f"{text.origin}: {error.message}")
+            invalid.elements = error.elements
+            raise invalid from error
     return tuple(policies), boundaries[0] if boundaries else None
 
 
@@ -107,12 +112,14 @@ async def _results(call: Call, caller: SimulatedCaller, *, whole: bool) -> Resul
     actions, resources = call.listed("ActionNames"), call.listed("ResourceArns") or ["*"]
     if len(actions) * len(resources) > MAX_PAIRS:
         raise IamError("ValidationError", f"ActionNames and ResourceArns may make at most {MAX_PAIRS} pairs.")
+    document = call.parameters.get("ResourcePolicy")
+    drafts = None if document is None else BucketDrafts(document)
     results = []
     for action in actions:
         for resource in resources:
             await next_turn()  # long policies take milliseconds: let other requests run
             if whole:
-                decision, rule = await _as_request(call, caller, action, resource, facts)
+                decision, rule = await _as_request(call, caller, action, resource, facts, drafts)
             else:
                 decision, rule = await _policies_alone(call, caller.identity, action, resource, facts)
             results.append(
@@ -138,15 +145,22 @@ def _facts(call: Call) -> dict[str, Any]:
 
 
 async def _as_request(
-    call: Call, caller: SimulatedCaller, action: str, resource: str, facts: dict[str, str | None]
+    call: Call,
+    caller: SimulatedCaller,
+    action: str,
+    resource: str,
+    facts: dict[str, str | None],
+    drafts: BucketDrafts | None,
 ) -> tuple[str, str]:
     """The decision about a real request of any service, and the rule that decided."""
     identity = caller.identity
     service, _, name = action.lower().partition(":")
     if caller.refusal is not None:
         return "explicitDeny", caller.refusal
-    evaluate = _request if resource.startswith(ARN) else _policies_alone
-    decision, rule = await evaluate(call, identity, action, resource, facts)
+    if resource.startswith(ARN):
+        decision, rule = await _request(call, identity, action, resource, facts, drafts)
+    else:
+        decision, rule = await _policies_alone(call, identity, action, resource, facts)
     if service == "sts" and not identity.anonymous:
         if name == "getcalleridentity":
             return "allowed", "all keys may ask for their identity"
@@ -182,7 +196,12 @@ async def _policies_alone(
 
 
 async def _request(
-    call: Call, identity: Identity, action: str, resource: str, facts: dict[str, str | None]
+    call: Call,
+    identity: Identity,
+    action: str,
+    resource: str,
+    facts: dict[str, str | None],
+    drafts: BucketDrafts | None,
 ) -> tuple[str, str]:
     """The decision about a request to S3, and the rule that decided."""
     # No operation only bypasses a lock. As for PutObjectRetention, the owner of the bucket can allow it.
@@ -194,6 +213,8 @@ async def _request(
         raise IamError("InvalidInput", f"{action[:128]} is not an action on buckets or objects.")
     access = await _access(call, identity, operation, resource)
     access.facts = facts
+    if drafts is not None:
+        await drafts.apply(access)
     if operation.scope is Scope.BUCKET and access.key is not None:
         # A request for the bucket has no key. For a listing, the rest of the resource is the prefix.
         if action.startswith("s3:ListBucket"):
