@@ -216,7 +216,7 @@ def test_unusual_access_key_signs_in_and_is_deleted(console, sign_in, iam, add_u
     assert httpx.URL(html.unescape(link)).params["key"] == access_key
     assert sign_in(Account(access_key, f" {SECRET} ")).get("/").status_code == 200
     for action in ("disable", "delete"):
-        (key,) = re.findall(r'name="key" value="([^"]*)"', console.get(f"/users?user={name}").text)
+        (key,) = set(re.findall(r'name="key" value="([^"]*)"', console.get(f"/users?user={name}").text))
         console.post("/users/keys", data={"user": name, "key": html.unescape(key), "action": action})
     assert iam.list_access_keys(UserName=name)["AccessKeyMetadata"] == []
 

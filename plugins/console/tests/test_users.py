@@ -98,7 +98,8 @@ def test_replaced_key_stops_working_when_it_is_disabled(console, server, s3, buc
         client(server, old).list_objects_v2(Bucket=bucket)
     console.post("/users/keys", data={"user": name, "key": old.access_key, "action": "delete"})
     page = console.get(f"/users?user={name}").text
-    assert (old.access_key in page, new.access_key in page) == (False, True)
+    assert f"Deleted the key {old.access_key}." in page
+    assert (f"<code>{old.access_key}" in page, f"<code>{new.access_key}" in page) == (False, True)
 
 
 def test_right_that_is_removed_ends_at_once(console, server, s3, bucket, name):
@@ -118,6 +119,7 @@ def test_user_is_deleted_only_after_its_name_was_typed(console, name):
     refused = console.post("/users/delete", data={"user": name, "typed": "another"})
     assert (refused.status_code, name in console.get("/users").text) == (400, True)
     console.post("/users/delete", data={"user": name, "typed": name})
+    assert f"Deleted the user {name}." in console.get("/users").text
     assert name not in console.get("/users").text
 
 

@@ -58,6 +58,14 @@ class JobCalls:
         reply = await self._call("POST", "", body=xml.write(request, namespace=CONTROL_NAMESPACE))
         return _read(shapes.CreateJobResult, reply).job_id or ""
 
+    async def check_may_create(self) -> None:
+        """Raises the error that :meth:`create` would raise for a missing right. It changes nothing."""
+        try:
+            await self._call("POST", "/none/tasks")  # the same action, for a job that does not exist
+        except ClientError as error:
+            if error.code != "NotFoundException":
+                raise
+
     async def describe(self, job_id: str) -> JobDescriptor:
         """The status, the progress and the request of a job."""
         return _read(shapes.DescribeJobResult, await self._call("GET", f"/{job_id}")).job or JobDescriptor()

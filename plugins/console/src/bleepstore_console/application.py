@@ -14,15 +14,17 @@ from bleepstore_console.console_server import ConsoleServer
 from bleepstore_console.folders import archive, ask_before_deletion, folder, object_changes, search
 from bleepstore_console.guards import Guards
 from bleepstore_console.history import past_folder, versions
+from bleepstore_console.jobs import job_pages, new_job
 from bleepstore_console.manual import manual_pages
 from bleepstore_console.objects import files, share
+from bleepstore_console.policies import policy_editor, policy_list
 from bleepstore_console.rendering import render
 from bleepstore_console.server import activity, server_page
 from bleepstore_console.signing_in import sign_in
 from bleepstore_console.signing_in.sessions import FailedSignIns, Sessions
 from bleepstore_console.thumbnails import requests as thumbnails
 from bleepstore_console.uploads import resumable_uploads, upload
-from bleepstore_console.users import user_keys, users
+from bleepstore_console.users import groups, user_keys, users
 
 SCREENS = (
     sign_in,
@@ -38,6 +40,11 @@ SCREENS = (
     archive,
     users,
     user_keys,
+    groups,
+    policy_list,
+    policy_editor,
+    new_job,  # before job_pages, whose /jobs/ID also matches /jobs/new
+    job_pages,
     settings,
     versions,
     past_folder,

@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple
 
 from bleepstore.client import Bucket, Client, ClientError
+from bleepstore.client.jobs import JobCalls
 
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.console_server import ConsoleServer
@@ -35,7 +36,12 @@ def admin_call(*path: str) -> Callable[[Client], Awaitable[object]]:
     return lambda client: client.admin("GET", *path)
 
 
+async def _may_create_jobs(client: Client) -> None:
+    await JobCalls(client).check_may_create()
+
+
 PLACES: tuple[SidebarLink, ...] = (
+    SidebarLink("Jobs", "/jobs", "jobs", feature="jobs", check=_may_create_jobs),
     SidebarLink("Users", "/users", "people"),
     SidebarLink("Activity", "/activity", "activity", check=admin_call("requests")),
     SidebarLink("Server", "/server", "server", for_administrators=True),

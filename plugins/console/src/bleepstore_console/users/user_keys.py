@@ -12,6 +12,7 @@ from bleepstore.client import Client, ClientError
 from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.notices import Undo
 from bleepstore_console.users.connection_lines import connection_lines, cyberduck_profile
 from bleepstore_console.users.named_rights import NamedRights, missing_buckets
 from bleepstore_console.users.user_list import Key, read_key
@@ -99,12 +100,16 @@ async def change_key(visitor: Visitor) -> Response:
                 created = await create_key(visitor.client, name, key_options(form))
             except (ClientError, ValueError) as error:
                 return await refuse(visitor, "key", form, "No key was created", error)
+            visitor.tell("Created the key.")
             return await show_next(visitor, created)
         case "delete":
             await visitor.client.iam("DeleteAccessKey", **named, AccessKeyId=access_key)
+            visitor.tell(f"Deleted the key {access_key}.")
         case "enable" | "disable" as action:
             status = "Active" if action == "enable" else "Inactive"
             await visitor.client.iam("UpdateAccessKey", **named, AccessKeyId=access_key, Status=status)
+            undo = {"user": name, "key": access_key, "action": "disable" if action == "enable" else "enable"}
+            visitor.tell(f"{action.title()}d the key {access_key}.", Undo("/users/keys", undo))
     return back_to(name)
 
 

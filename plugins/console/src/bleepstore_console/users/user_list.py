@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import csv
 import io
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import cached_property
@@ -28,13 +28,23 @@ REPORTED_KEYS = 2
 
 @dataclass(frozen=True)
 class Right:
-    """A policy or a group of a user."""
+    """A policy of a user or a group, or a group of a user."""
 
     text: str
     action: str
     """The IAM action that takes it away."""
     value: str
     named: tuple[NamedRights, ...] = ()
+
+    @property
+    def is_managed(self) -> bool:
+        """Whether ``value`` is the ARN of a managed policy."""
+        return self.action.startswith("Detach")
+
+    @property
+    def is_inline(self) -> bool:
+        """Whether ``value`` is the name of an inline policy."""
+        return self.action.startswith("Delete")
 
 
 @dataclass(frozen=True)
@@ -69,37 +79,44 @@ class KeyUse(NamedTuple):
 @dataclass(frozen=True)
 class User:
     name: str
+    arn: str
     created: datetime | None
     is_configured: bool = False
     is_disabled: bool = False
     rights: tuple[Right, ...] = ()
-    boundary: str = ""
-    """Name of the policy that limits the rights."""
+    boundary_arn: str = ""
+    """Of the policy that limits the rights."""
     active_keys: int = 0
     used: datetime | None = None
     """The day on which one of the keys was used last."""
 
+    @property
+    def boundary(self) -> str:
+        return self.boundary_arn.rpartition("/")[2]
 
-async def all_users(client: Client) -> list[User]:
-    """All users, by name. Raises ClientError."""
+    @property
+    def groups(self) -> list[str]:
+        return [right.value for right in self.rights if right.action == "RemoveUserFromGroup"]
+
+
+def read_user(detail: Element) -> User:
+    """A user in the reply to GetAccountAuthorizationDetails."""
+    return User(
+        name=_text(detail, "UserName"),
+        arn=_text(detail, "Arn"),
+        created=_time(_text(detail, "CreateDate")),
+        is_configured=_text(detail, "Path") == CONFIGURED,
+        is_disabled=_text(detail, "Disabled") == "true",
+        rights=tuple(read_rights(detail, "User")),
+        boundary_arn=_text(detail, "PermissionsBoundary/{*}PermissionsBoundaryArn"),
+    )
+
+
+async def with_use_of_keys(client: Client, users: Iterable[User]) -> list[User]:
+    """The users with ``active_keys`` and ``used``. Raises ClientError."""
     keys = await _use_of_keys(client)
-    users: list[User] = []
-    only_users = {"Filter.member.1": "User"}
-    async for detail in client.iam_members("GetAccountAuthorizationDetails", "UserDetailList", **only_users):
-        name = _text(detail, "UserName")
-        active, used = keys.get(name, KeyUse())
-        user = User(
-            name=name,
-            created=_time(_text(detail, "CreateDate")),
-            is_configured=_text(detail, "Path") == CONFIGURED,
-            is_disabled=_text(detail, "Disabled") == "true",
-            rights=tuple(_rights(detail)),
-            boundary=_text(detail, "PermissionsBoundary/{*}PermissionsBoundaryArn").rpartition("/")[2],
-            active_keys=active,
-            used=used,
-        )
-        users.append(user)
-    return sorted(users, key=lambda user: user.name.lower())
+    uses = ((user, keys.get(user.name, KeyUse())) for user in users)
+    return [replace(user, active_keys=use.active, used=use.used) for user, use in uses]
 
 
 async def listed_keys(client: Client, user: str | None) -> list[Key]:
@@ -136,14 +153,15 @@ async def _with_use(client: Client, key: Key) -> Key:
     return key
 
 
-def _rights(detail: Element) -> Iterator[Right]:
+def read_rights(detail: Element, kind: str) -> Iterator[Right]:
+    """``kind``: ``User`` or ``Group``."""
     for policy in detail.iterfind("{*}AttachedManagedPolicies/{*}member"):
-        yield Right(_text(policy, "PolicyName"), "DetachUserPolicy", _text(policy, "PolicyArn"))
-    for policy in detail.iterfind("{*}UserPolicyList/{*}member"):
+        yield Right(_text(policy, "PolicyName"), f"Detach{kind}Policy", _text(policy, "PolicyArn"))
+    for policy in detail.iterfind(f"{{*}}{kind}PolicyList/{{*}}member"):
         name = _text(policy, "PolicyName")
         named = rights_of_policy(unquote(_text(policy, "PolicyDocument")))
         text = ", ".join(map(str, named)) or name.replace("@", " in ", 1)
-        yield Right(text, "DeleteUserPolicy", name, named)
+        yield Right(text, f"Delete{kind}Policy", name, named)
     for group in detail.iterfind("{*}GroupList/{*}member"):
         name = group.text or ""
         yield Right(f"group {name}", "RemoveUserFromGroup", name)

@@ -9,9 +9,11 @@ from bleepstore.client.rights import call_to_grant
 from starlette.responses import Response
 
 from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.users.account_details import read_account
+from bleepstore_console.users.grants import add_rights, removed_rights
 from bleepstore_console.users.named_rights import NamedRights
 from bleepstore_console.users.user_keys import create_key, key_options, show_next
-from bleepstore_console.users.user_list import all_users, listed_keys
+from bleepstore_console.users.user_list import listed_keys
 from bleepstore_console.users.users_page import back_to, refuse, show
 from bleepstore_console.visitor import Visitor, screen
 
@@ -34,7 +36,8 @@ async def add(visitor: Visitor) -> Response:
         if place and rights is None:
             raise ValueError(f"choose the rights that the user has in {place}")
         grant, options = rights and call_to_grant(*rights), key_options(form)
-        await client.iam("CreateUser", UserName=name)
+        boundary = {"PermissionsBoundary": form["boundary"]} if form.get("boundary") else {}
+        await client.iam("CreateUser", UserName=name, **boundary)
     except (ClientError, ValueError) as error:
         return await refuse(visitor, "user", form, result, error)
     removals = []
@@ -51,6 +54,7 @@ async def add(visitor: Visitor) -> Response:
         except ClientError as remains:
             result = f"The user {name} was created without a key, and could not be deleted ({remains.code})"
         return await refuse(visitor, "user", form, result, error)
+    visitor.tell(f"Created the user {name}.")
     return await show_next(visitor, created, rights, has_no_rights=rights is None)
 
 
@@ -59,12 +63,15 @@ async def grant(visitor: Visitor) -> Response:
     form = await visitor.form()
     name = form.get("user", "")
     if form.get("action") in REMOVALS:
-        action = form["action"]
-        await visitor.client.iam(action, UserName=name, **{REMOVALS[action]: form.get("value", "")})
+        action, value = form["action"], form.get("value", "")
+        await visitor.client.iam(action, UserName=name, **{REMOVALS[action]: value})
+        is_group = action == "RemoveUserFromGroup"
+        visitor.tell(
+            f"Removed {name} from {value}." if is_group else f"Removed {removed_rights(value)} from {name}."
+        )
         return back_to(name)
     try:
-        action, parameters = call_to_grant(form.get("rights", ""), form.get("bucket", "").strip())
-        await visitor.client.iam(action, UserName=name, **parameters)
+        visitor.tell(f"Gave {name} {await add_rights(visitor.client, 'User', name, form)}.")
     except (ClientError, ValueError) as error:
         return await refuse(visitor, "rights", form, "Nothing was changed", error)
     return back_to(name)
@@ -77,9 +84,10 @@ async def delete(visitor: Visitor) -> Response:
     if form.get("typed", "").strip() != name:
         error = ValueError("type the name of the user to confirm")
         return await refuse(visitor, "", form, f"{name} was not deleted", error)
-    user = next((user for user in await all_users(visitor.client) if user.name == name), None)
+    user = (await read_account(visitor.client)).user(name)
     if user is not None:
         await _delete(visitor.client, name, [(right.action, right.value) for right in user.rights])
+        visitor.tell(f"Deleted the user {name}.")
     return back_to("")
 
 

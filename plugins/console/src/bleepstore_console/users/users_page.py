@@ -11,8 +11,9 @@ from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.client_calls import SIGNED_OUT, suppress_error
 from bleepstore_console.rendering import address
+from bleepstore_console.users.account_details import read_account
 from bleepstore_console.users.named_rights import missing_buckets
-from bleepstore_console.users.user_list import MAX_KEYS, Key, User, all_users, keys_of, listed_keys
+from bleepstore_console.users.user_list import MAX_KEYS, Key, User, keys_of, listed_keys, with_use_of_keys
 from bleepstore_console.visitor import Visitor
 
 
@@ -20,7 +21,7 @@ class Refusal(NamedTuple):
     """Why a form changed nothing."""
 
     form: str = ""
-    """``user``, ``key`` or ``rights``. If the page does not have the form, the message is at its top."""
+    """Such as ``user`` or ``key``. If the page does not have the form, the message is at its top."""
     message: str = ""
     status: int = 200
     typed: Mapping[str, str] = {}
@@ -32,22 +33,34 @@ async def refuse(
     visitor: Visitor, form: str, fields: Mapping[str, str], result: str, error: ClientError | ValueError
 ) -> Response:
     """The page with the cause at a form. ``result`` begins the message: ``No key was created``."""
+    return await show(visitor, refusal_of(form, fields, result, error))
+
+
+def refusal_of(form: str, fields: Mapping[str, str], result: str, error: ClientError | ValueError) -> Refusal:
+    status = error.status if isinstance(error, ClientError) else 400
+    typed = {name: text for name, text in fields.items() if name != "secret_key"}
+    return Refusal(form, f"{result}. {sentence_of(error)}", status, typed, bool(fields.get("secret_key")))
+
+
+def sentence_of(error: ClientError | ValueError) -> str:
+    """The cause of a refusal. An error that ends the session is raised again."""
     if isinstance(error, ClientError) and error.code in SIGNED_OUT:
         raise error
-    status, cause = (error.status, error.message) if isinstance(error, ClientError) else (400, str(error))
+    cause = (error.message or error.code) if isinstance(error, ClientError) else str(error)
     if isinstance(error, ClientError) and error.code == "MalformedPolicyDocument":
         cause = f"the policy is invalid: {cause}"
-    message = f"{result}. {cause[:1].upper()}{cause[1:].rstrip('.')}."
-    typed = {name: text for name, text in fields.items() if name != "secret_key"}
-    return await show(visitor, Refusal(form, message, status, typed, bool(fields.get("secret_key"))))
+    is_name = ":" in cause.partition(" ")[0]  # such as s3:GetObject
+    return f"{cause[:1] if is_name else cause[:1].upper()}{cause[1:].rstrip('.')}."
 
 
 async def show(visitor: Visitor, refusal: Refusal | None = None) -> Response:
     """All users, with the panel of one. People who may not list users see their own keys."""
     refusal, client = refusal or Refusal(), visitor.client
     users: list[User] | None = None
+    account = None
     with suppress_error(403):
-        users = await all_users(client)
+        account = await read_account(client)
+        users = await with_use_of_keys(client, account.users)
     chosen = refusal.typed.get("user") or visitor.query.get("user")
     user = next((user for user in users or () if user.name == chosen), None)
     keys: tuple[Key, ...] = ()
@@ -56,17 +69,20 @@ async def show(visitor: Visitor, refusal: Refusal | None = None) -> Response:
             keys = await keys_of(client, None)
     elif user is not None:
         keys = await keys_of(client, user.name)
-    is_limited = await _has_limited_key(visitor)
+    is_limited = await has_limited_key(visitor)
     is_editable = user is not None and not user.is_configured
     offered = {
         "user": users is not None,
         "rights": is_editable,
+        "groups": is_editable,
         "key": (bool(keys) if users is None else is_editable) and len(keys) < MAX_KEYS,
     }
     forms = set() if is_limited else {form for form, is_offered in offered.items() if is_offered}
     named = [each for right in (user.rights if user else ()) for each in right.named]
     named += [each for key in keys for each in key.named]
     values: dict[str, Any] = {
+        "account": account,
+        "is_editable": "rights" in forms,
         "users": users,
         "user": user,
         "keys": keys,
@@ -82,7 +98,7 @@ async def show(visitor: Visitor, refusal: Refusal | None = None) -> Response:
     )
 
 
-async def _has_limited_key(visitor: Visitor) -> bool:
+async def has_limited_key(visitor: Visitor) -> bool:
     """Whether the visitor's key has an expiry or a policy. Such a key cannot manage users or keys.
 
     If the visitor may not list the key, forms are offered, and the server refuses them with the reason.

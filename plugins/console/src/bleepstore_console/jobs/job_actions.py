@@ -1,0 +1,175 @@
+"""What a job can do: the operation for a form, and the words for the operation of a stored job."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from datetime import UTC, datetime
+from typing import Any, NamedTuple
+
+from bleepstore.client import job_requests
+from bleepstore.client.job_requests import JobOperation
+from bleepstore.client.rights import bucket_and_folder
+from bleepstore.kms import UnknownKey
+
+from bleepstore_console.rendering import utc
+
+Form = Mapping[str, str]
+MAX_TAGS = 10
+"""Of an object."""
+
+
+class JobAction(NamedTuple):
+    title: str
+    operation: Callable[[Form], JobOperation]
+    """Raises ValueError."""
+    needs_lock: bool = False
+    right: str = ""
+    """Without this right in the folder, the action is not offered."""
+
+
+class Effect(NamedTuple):
+    """What an operation does."""
+
+    sentence: str
+    """Without a final period, and with ``{objects}`` for their number."""
+    note: str = ""
+    is_destructive: bool = False
+
+    def on(self, objects: str) -> str:
+        return self.sentence.replace("{objects}", objects, 1)
+
+
+def bucket_and_folder_of(text: str) -> tuple[str, str]:
+    """Split ``archive/2026`` or ``s3://archive/2026``. Raises ValueError."""
+    return bucket_and_folder(text.strip().removeprefix("s3://"))
+
+
+def _tags(text: str) -> list[tuple[str, str]]:
+    tags = []
+    for number, line in enumerate(text.splitlines(), 1):
+        key, equals, value = line.partition("=")
+        if equals and key.strip() and line.isprintable():
+            tags.append((key.strip(), value.strip()))
+        elif line.strip():
+            raise ValueError(f"line {number} of the tags must have the form key=value")
+    if not 1 <= len(tags) <= MAX_TAGS:
+        raise ValueError(f"enter 1 to {MAX_TAGS} tags, such as kind=photo")
+    return tags
+
+
+def _copy(form: Form) -> JobOperation:
+    if not form.get("destination", "").strip():
+        raise ValueError("enter the bucket or folder for the copies")
+    return job_requests.copy_to(*bucket_and_folder_of(form["destination"]), form.get("storage_class") or None)
+
+
+def _acl(form: Form) -> JobOperation:
+    if form.get("acl") not in job_requests.ACLS:
+        raise ValueError("select an ACL")
+    return job_requests.set_acl(form["acl"])
+
+
+def _retention(form: Form) -> JobOperation:
+    mode, bypass = form.get("mode", ""), "bypass" in form
+    if mode == "none":
+        return job_requests.set_retention(None, None, bypass_governance=bypass)
+    try:
+        until = datetime.fromisoformat(form.get("until", ""))
+        until = until.replace(tzinfo=until.tzinfo or UTC).astimezone(UTC)
+    except (ValueError, OverflowError):
+        raise ValueError("enter the end of the retention, such as 2030-01-31 12:00") from None
+    if until <= datetime.now(UTC):
+        raise ValueError("the end of the retention must be in the future")
+    return job_requests.set_retention(mode, f"{until:%Y-%m-%dT%H:%M:%S}Z", bypass_governance=bypass)
+
+
+def _encrypt(form: Form) -> JobOperation:
+    try:
+        return job_requests.change_key(form.get("kms_key", "").strip())
+    except UnknownKey:
+        raise ValueError("enter the name or the ARN of a KMS key") from None
+
+
+ACTIONS = {
+    "add-tags": JobAction("Add tags", lambda form: job_requests.add_tags(_tags(form.get("added_tags", "")))),
+    "tag": JobAction("Replace all tags", lambda form: job_requests.replace_tags(_tags(form.get("tags", "")))),
+    "untag": JobAction("Remove all tags", lambda _: job_requests.remove_tags()),
+    "copy": JobAction("Copy", _copy),
+    "retention": JobAction("Lock until a date", _retention, needs_lock=True),
+    "legal-hold": JobAction(
+        "Legal hold",
+        lambda form: job_requests.set_legal_hold(is_on=form.get("hold") != "off"),
+        needs_lock=True,
+    ),
+    "acl": JobAction("Replace the ACL", _acl),
+    "encrypt": JobAction("Change the encryption key", _encrypt),
+    "delete": JobAction("Delete", lambda _: job_requests.delete(), right="s3:DeleteObject"),
+}
+"""The first is the default."""
+
+
+def effect_of(operation: JobOperation | None, *, keeps_versions: bool) -> Effect:
+    """``keeps_versions``: whether a deleted object is known to remain as an older version."""
+    operation = operation or JobOperation()
+    if operation.s3_delete_object:
+        note = 'You can restore them under "Deleted objects".' if keeps_versions else "This cannot be undone."
+        return Effect("Delete {objects}", note, is_destructive=True)
+    if copy := operation.s3_put_object_copy:
+        folder = f"{copy.target_key_prefix.removesuffix('/')}/" if copy.target_key_prefix else ""
+        place = f"{(copy.target_resource or '').rpartition(':')[2].removesuffix('/')}/{folder}"
+        kind = f", in the storage class {copy.storage_class}" if copy.storage_class else ""
+        note = "Each copy has the whole path of its source below this folder. It replaces an object there."
+        return Effect(f"Copy {{objects}} to {place}{kind}", note)
+    if acl := operation.s3_put_object_acl:
+        name = acl.access_control_policy and acl.access_control_policy.canned_access_control_list
+        note = "Everyone can then read them, without a key. " if str(name).startswith("public") else ""
+        sentence = f"Replace the ACL of {{objects}} with {name or 'a list of grants'}"
+        return Effect(sentence, f"{note}Their present grants are removed.", is_destructive=True)
+    if change := operation.s3_update_object_encryption:
+        kms = change.object_encryption and change.object_encryption.ssekms
+        key = (kms.kms_key_arn or "").rpartition("/")[2] if kms else ""
+        return Effect(f"Change {{objects}} to the key {key}", "It fails for objects that are not encrypted.")
+    return _of_tags(operation) or _of_lock(operation) or Effect("Change {objects}")
+
+
+def _of_tags(operation: JobOperation) -> Effect | None:
+    def listed(tags: Any) -> str:
+        return ", ".join(f"{tag.key}={tag.value or ''}" for tag in tags.tag_set or ()) or "no tags"
+
+    if added := operation.s3_add_object_tagging:
+        note = "They keep their other tags. A tag with the same key gets the new value."
+        return Effect(f"Tag {{objects}} with {listed(added)}", note)
+    if tags := operation.s3_put_object_tagging:
+        note = "They lose all other tags. This cannot be undone."
+        return Effect(f"Replace all tags of {{objects}} with {listed(tags)}", note, is_destructive=True)
+    if operation.s3_delete_object_tagging:
+        return Effect("Remove all tags of {objects}", "This cannot be undone.", is_destructive=True)
+    return None
+
+
+def _of_lock(operation: JobOperation) -> Effect | None:
+    if hold := operation.s3_put_object_legal_hold:
+        if hold.legal_hold and hold.legal_hold.status == "ON":
+            return Effect("Put {objects} on legal hold", "They cannot be deleted until the hold is removed.")
+        return Effect("Remove the legal hold of {objects}")
+    change = operation.s3_put_object_retention
+    if change is None or change.retention is None:
+        return None
+    bypass = (
+        "This also shortens a retention in governance mode." if change.bypass_governance_retention else ""
+    )
+    mode, until = change.retention.mode, change.retention.retain_until_date
+    if not mode or not until:
+        return Effect("Remove the retention of {objects}", is_destructive=True)
+    sentence = f"Lock {{objects}} until {_time(until)}, in {mode.lower()} mode"
+    if mode == "COMPLIANCE":
+        return Effect(sentence, "No account can shorten or remove this retention.", is_destructive=True)
+    return Effect(sentence, bypass)
+
+
+def _time(text: str) -> str:
+    try:
+        time = datetime.fromisoformat(text)
+        return utc(time.replace(tzinfo=time.tzinfo or UTC))
+    except (ValueError, OverflowError):
+        return text

@@ -1,0 +1,140 @@
+"""The list of jobs, and the page of a job with its confirmation, progress and failures."""
+
+from __future__ import annotations
+
+import re
+from urllib.parse import quote
+
+from bleepstore.client import ClientError
+from bleepstore.client.jobs import JobCalls, JobDescriptor, is_restored, report_folder, wait_cause
+from bleepstore.metadata.job_records import DRY_RUN, UPLOADED
+from starlette.responses import JSONResponse, RedirectResponse, Response
+
+from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.jobs.job_actions import effect_of
+from bleepstore_console.jobs.job_objects import counted
+from bleepstore_console.jobs.job_state import JobState
+from bleepstore_console.visitor import Visitor, screen
+
+SHOWN_JOBS, SHOWN_OBJECTS, SHOWN_FAILURES = 50, 10, 100
+_COLUMNS = ("bucket", "key", "version_id", "code", "message")
+_ID = re.compile(r"[\w-]{1,64}", re.ASCII)
+
+
+def job_calls(visitor: Visitor) -> JobCalls:
+    """Raises ClientError if the server has no jobs."""
+    if not visitor.server.has_feature("jobs"):
+        raise ClientError(404, "NotFound", "This server does not run jobs.")
+    return JobCalls(visitor.client)
+
+
+def _job_id(visitor: Visitor) -> str:
+    job_id = str(visitor.request.path_params["job"])
+    if not _ID.fullmatch(job_id):
+        raise ClientError(404, "NotFoundException", "There is no such job.")
+    return job_id
+
+
+async def show_all(visitor: Visitor) -> Response:
+    page, following = await job_calls(visitor).page_of_jobs(visitor.query.get("after", ""), SHOWN_JOBS)
+    jobs = [JobState.of(job) for job in page]
+    if visitor.wants_data():
+        return JSONResponse({"jobs": [job.for_script() for job in jobs]})
+    return await visitor.page("jobs/jobs.html", jobs=jobs, following=following)
+
+
+async def show(visitor: Visitor) -> Response:
+    """All words come from the stored job, so a person confirms exactly what the server will run."""
+    calls = job_calls(visitor)
+    stored = await calls.describe(_job_id(visitor))
+    job = JobState.of(stored)
+    if visitor.wants_data():
+        return JSONResponse({"jobs": [job.for_script()]})
+    is_asking = job.status == "Suspended"
+    tasks, following = await calls.page_of_tasks(
+        job.id,
+        visitor.query.get("after", ""),
+        SHOWN_OBJECTS if is_asking else SHOWN_FAILURES,
+        failed=not is_asking,
+    )
+    keeps_versions = is_asking and bool(tasks) and await _keeps_versions(visitor, stored, tasks[0]["bucket"])
+    effect = effect_of(stored.operation, keeps_versions=keeps_versions)
+    return await visitor.page(
+        "jobs/job.html",
+        job=job,
+        effect=effect,
+        sentence=effect.on(counted(job.total - (job.done if is_asking else 0)) if job.total else "objects"),
+        tasks=tasks,
+        following=following,
+        reasons=[reason.failure_reason or reason.failure_code for reason in stored.failure_reasons or ()],
+        wait_cause=wait_cause(stored),
+        is_restored=is_restored(stored),
+        is_dry_run=job.description.startswith(DRY_RUN),
+        report=report_folder(stored),
+    )
+
+
+async def _keeps_versions(visitor: Visitor, job: JobDescriptor, bucket: str | None) -> bool:
+    """A manifest in a bucket can name versions and several buckets, so nothing is promised for it."""
+    spec = job.manifest.spec if job.manifest else None
+    if (
+        not bucket
+        or not (job.operation and job.operation.s3_delete_object)
+        or (spec and spec.format != UPLOADED)
+    ):
+        return False
+    with suppress_error(403, 404):
+        versioning = await visitor.client.document("GET", f"/{bucket}", {"versioning": ""})
+        return versioning.findtext("{*}Status") == "Enabled"
+    return False
+
+
+async def confirm(visitor: Visitor) -> Response:
+    return await _request_status(visitor, "Ready", "Started the job. It continues if you leave this page.")
+
+
+async def cancel(visitor: Visitor) -> Response:
+    return await _request_status(visitor, "Cancelled", "Cancelled the job.")
+
+
+async def _request_status(visitor: Visitor, status: str, message: str) -> Response:
+    job_id = _job_id(visitor)
+    try:
+        await job_calls(visitor).request_status(job_id, status)
+    except ClientError as error:
+        if error.code != "JobStatusException":
+            raise
+        message = f"Nothing was changed. {error.message}"
+    visitor.tell(message)
+    return RedirectResponse(f"/jobs/{job_id}", 303)
+
+
+async def download_failures(visitor: Visitor) -> Response:
+    """A manifest for ``bleepstore batch``, encoded as the server's report: a spreadsheet finds no formula."""
+    calls, job_id = job_calls(visitor), _job_id(visitor)
+    content, token = bytearray(), ""
+    while True:
+        tasks, token = await calls.page_of_tasks(job_id, token, failed=True)
+        lines = "".join(
+            ",".join(_cell(task[name], is_key=name == "key") for name in _COLUMNS) + "\r\n" for task in tasks
+        )
+        visitor.memory.reserve(len(lines))
+        content += lines.encode()
+        if not token:
+            break
+    headers = {"content-disposition": f'attachment; filename="job-{job_id}-failures.csv"'}
+    return Response(bytes(content), headers=headers, media_type="text/csv")
+
+
+def _cell(text: str | None, *, is_key: bool) -> str:
+    encoded = quote(text or "", safe="/" if is_key else "/ :()'")
+    return f"%2D{encoded[1:]}" if encoded.startswith("-") else encoded
+
+
+routes = [
+    screen("/jobs", show_all),
+    screen("/jobs/{job}", show),
+    screen("/jobs/{job}/confirm", confirm, methods=["POST"]),
+    screen("/jobs/{job}/cancel", cancel, methods=["POST"]),
+    screen("/jobs/{job}/failures.csv", download_failures),
+]

@@ -1,0 +1,49 @@
+"""The page of all policies of users and groups, with a form that explains a request."""
+
+from __future__ import annotations
+
+from bleepstore.client import ClientError
+from starlette.responses import Response
+
+from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.policies.explanations import ACTIONS, Question, explain, may_ask
+from bleepstore_console.policies.stored_policies import LIST, PolicyPlace
+from bleepstore_console.users.account_details import ManagedPolicy, read_account
+from bleepstore_console.users.users_page import has_limited_key, sentence_of
+from bleepstore_console.visitor import Visitor, screen
+
+
+async def show(visitor: Visitor) -> Response:
+    account, built_in = await read_account(visitor.client), []
+    with suppress_error(403):
+        listed = visitor.client.iam_members("ListPolicies", "Policies", Scope="AWS")
+        built_in = [ManagedPolicy.of(each) async for each in listed]
+    holders = [("user", user.name, user.rights) for user in account.users]
+    holders += [("group", group.name, group.rights) for group in account.groups]
+    question, answer, cause = Question.of(visitor.query), None, ""
+    try:
+        answer = await explain(visitor, account, question) if any(question) else None
+    except (ClientError, ValueError) as error:
+        cause = sentence_of(error)
+    return await visitor.page(
+        "policies/policies.html",
+        account=account,
+        built_in=built_in,
+        holders=account.holders(),
+        # Rights such as "read-only in lake" are policies too. The pages of users and groups show them.
+        inline=[
+            PolicyPlace(kind, name, right.value)
+            for kind, name, rights in holders
+            for right in rights
+            if right.is_inline and not right.named
+        ],
+        is_limited=await has_limited_key(visitor),
+        may_ask=await may_ask(visitor),
+        actions=ACTIONS,
+        question=question,
+        answer=answer,
+        question_cause=cause,
+    )
+
+
+routes = [screen(LIST, show)]

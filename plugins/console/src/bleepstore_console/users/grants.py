@@ -1,0 +1,32 @@
+"""Gives rights to a user or a group, as the fields ``rights`` and ``bucket`` of a form name them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Literal
+
+from bleepstore.client import Client
+from bleepstore.client.rights import call_to_grant, granted_rights
+
+from bleepstore_console.users.named_rights import NamedRights
+
+
+async def add_rights(
+    client: Client, kind: Literal["User", "Group"], name: str, form: Mapping[str, str]
+) -> str:
+    """Returns the rights in words. ``rights`` can be the ARN of a policy. Raises ClientError, ValueError."""
+    rights, place = form.get("rights", ""), form.get("bucket", "").strip()
+    if not rights.startswith("arn:"):
+        (action, parameters), text = call_to_grant(rights, place), str(NamedRights(rights, place))
+    elif place:
+        raise ValueError("a policy names its buckets itself, so leave the bucket empty")
+    else:
+        action, parameters = "AttachUserPolicy", {"PolicyArn": rights}
+        text = f"the policy {rights.rpartition('/')[2]}"
+    await client.iam(action.replace("User", kind), **{f"{kind}Name": name}, **parameters)
+    return text
+
+
+def removed_rights(value: str) -> str:
+    """The words for the name of an inline policy, or the ARN of a managed one."""
+    return (granted_rights(value) or "").replace(":", " in ", 1) or f"the policy {value.rpartition('/')[2]}"
