@@ -150,8 +150,13 @@ async def test_only_one_session_of_a_person_remembers_a_large_deletion(scene, mo
     for browser in browsers:
         await scene.s3.put_object("bucket", "k", b"")
         await browser.post("/buckets/bucket/delete", data={"key": "k"})
-    pages = [(await browser.get("/buckets/bucket")).text for browser in browsers]
-    assert ['name="undo"' in page for page in pages] == [True, False, True]
+    restored = []
+    for browser in reversed(browsers):
+        await browser.post("/buckets/bucket/deleted", data={"undo": "1"})
+        restored += [bool((await scene.s3.list_objects("bucket")).objects)]
+        await scene.s3.put_object("bucket", "k", b"")
+        await scene.s3.delete_objects("bucket", ["k"])
+    assert restored == [True, False, True]
 
 
 @pytest.fixture

@@ -80,7 +80,7 @@ def test_objects_that_were_not_deleted_are_named(sign_in_with, s3, bucket):
 
 
 def form_action(page):
-    return page.split('id="objects"')[0].rsplit('action="', 1)[1].split('"')[0]
+    return page.split('id="objects"')[0].rsplit(' action="', 1)[1].split('"')[0]
 
 
 def test_deletion_that_cannot_be_undone_asks_first(console, s3, bucket):

@@ -2,7 +2,14 @@
 
 import pytest
 
-CHANGES = ('class="upload"', "Delete chosen", ">Delete<", "Save metadata", "Save tags", "Rename or move")
+CHANGES = (
+    'class="upload"',
+    'data-action="delete"',
+    '"danger">Delete<',
+    "Save metadata",
+    "Save tags",
+    "Rename or move",
+)
 
 
 @pytest.fixture
@@ -29,7 +36,7 @@ def test_writer_of_a_folder_is_offered_changes_there(sign_in_with, filled):
     rights = {"ListBucket": filled, "PutObject": f"{filled}/a/*", "DeleteObject": f"{filled}/a/*"}
     writer = sign_in_with(rights)
     pages = [writer.get(f"/buckets/{filled}", params={"prefix": prefix}) for prefix in ("a/", "b/")]
-    assert [offered(page) for page in pages] == [['class="upload"', "Delete chosen"], []]
+    assert [offered(page) for page in pages] == [['class="upload"', 'data-action="delete"'], []]
 
 
 def test_new_bucket_is_offered_to_those_who_may_create_one(sign_in_with, console, filled):

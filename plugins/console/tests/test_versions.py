@@ -48,12 +48,12 @@ def test_deletion_is_undone_with_one_click(console, s3, bucket, page, contents):
         s3.put_object(Bucket=bucket, Key=key, Body=key.encode())
     before = contents()
     console.post(f"/buckets/{bucket}/delete", data={"key": ["a/1", "a/2"], "prefix": "a/"})
-    assert "2 objects were deleted." in page(prefix="a/")
-    assert "were deleted" not in page()
+    assert "Deleted 2 objects." in (shown := page(prefix="a/"))
+    assert 'name="undo"' in shown
     s3.put_object(Bucket=bucket, Key="a/2", Body=b"written again")
     console.post(f"/buckets/{bucket}/deleted", data={"undo": "1", "prefix": "a/"})
     assert contents() == before | {"a/2": b"written again"}
-    assert "were deleted" not in page(prefix="a/")
+    assert 'name="undo"' not in page(prefix="a/")
 
 
 def test_undo_is_not_offered_if_the_bucket_keeps_nothing(console, s3):

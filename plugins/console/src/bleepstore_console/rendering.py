@@ -12,6 +12,7 @@ from bleepstore.client.pages import in_turns
 from bleepstore.terminal import format_bytes
 from starlette.responses import HTMLResponse, Response, StreamingResponse
 
+from bleepstore_console.file_types import file_type
 from bleepstore_console.static_files import STATIC, STYLE_SHEETS
 
 SPANS = ((86_400, "day"), (3600, "hour"), (60, "minute"))
@@ -23,6 +24,17 @@ PIECE = 1024 * 1024
 def size(count: int | None) -> str:
     """A number of bytes as the command line writes it: ``2.4 MiB``. Scripts have ``static/sizes.js``."""
     return "" if count is None else format_bytes(count)
+
+
+def counted(count: int, noun: str) -> str:
+    """``1 object``, ``1,200 objects``."""
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"
+
+
+def folders_and_objects(folders: int, objects: int, separator: str = ", ") -> str:
+    """``2 folders, 1 object``, without a part that is zero."""
+    counts = {"folder": folders, "object": objects}
+    return separator.join(counted(count, noun) for noun, count in counts.items() if count)
 
 
 def duration(seconds: float) -> str:
@@ -76,6 +88,8 @@ def _environment() -> jinja2.Environment:
     )
     environment.filters.update(size=size, ago=ago, day=day, utc=utc)
     environment.globals.update(address=address, static=STATIC, style_sheets=STYLE_SHEETS)
+    environment.filters.update(counted=counted, file_type=file_type)
+    environment.globals.update(folders_and_objects=folders_and_objects)
     return environment
 
 

@@ -1,33 +1,70 @@
-"""The question before objects are deleted that cannot be restored. Other deletions can be undone."""
+"""The question before a deletion of folders, or of objects that cannot be restored."""
 
 from __future__ import annotations
 
-from bleepstore.client import ClientError
+from dataclasses import dataclass
+
+from bleepstore.client import Client, ClientError
 from starlette.responses import Response
 
-from bleepstore_console.folders.folder import MAX_CHOSEN
+from bleepstore_console.disconnects import while_connected
+from bleepstore_console.folders.deletions import too_many_objects, versioning
+from bleepstore_console.folders.selection import MAX_CHOSEN, Selection
+from bleepstore_console.rendering import counted, size
 from bleepstore_console.rights import rights
 from bleepstore_console.visitor import Visitor, screen
 
+NAMED = 8
+"""Folders, and objects, that the question lists."""
+
+
+@dataclass
+class Contents:
+    """The objects in a folder and in all folders below it, without the markers of folders."""
+
+    objects: int = 0
+    size: int = 0
+
+    def __str__(self) -> str:
+        return f"{counted(self.objects, 'object')}, {size(self.size)}" if self.objects else "empty"
+
 
 async def ask(visitor: Visitor) -> Response:
-    """Name the chosen objects, with a button that deletes them."""
-    bucket = visitor.request.path_params["bucket"]
-    form = await visitor.large_form(MAX_CHOSEN)
-    keys, prefix = [str(key) for key in form.getlist("key")], str(form.get("prefix", ""))
-    folders = [str(folder) for folder in form.getlist("folder")]
-    search = form.get("search")
-    if not keys and not folders:
-        raise ClientError(400, "NothingChosen", "Choose at least one object or folder.")
+    return await question(visitor, await Selection.of(visitor))
+
+
+async def question(visitor: Visitor, selection: Selection) -> Response:
+    """Name the selection and the contents of its folders, with a button that deletes them."""
+    if not selection.keys and not selection.folders:
+        raise ClientError(400, "NothingChosen", "Select at least one object or folder.")
+    client, bucket = visitor.client, selection.bucket
+    contents = await while_connected(visitor.request.receive, _contents(client, selection))
+    folders = contents.values()
     return await visitor.page(
         "folders/ask_before_deletion.html",
-        bucket=bucket,
-        prefix=prefix,
-        keys=keys,
-        folders=folders,
-        search=search,
-        rights=await rights(visitor.client, bucket, prefix),
+        **selection._asdict(),
+        origin=selection.origin,
+        named=NAMED,
+        contents=contents,
+        total=Contents(sum(each.objects for each in folders), sum(each.size for each in folders)),
+        is_kept=await versioning(client, bucket) == "Enabled",
+        rights=await rights(client, bucket, selection.prefix),
     )
+
+
+async def _contents(client: Client, selection: Selection) -> dict[str, Contents]:
+    """By folder. Raises ClientError if there is more than can be deleted at once."""
+    contents, listed = {folder: Contents() for folder in selection.folders}, 0
+    for folder, counts in contents.items():
+        after = None
+        while after != "":
+            page = await client.list_objects(selection.bucket, prefix=folder, after=after or "")
+            counts.objects += sum(each.size > 0 or not each.key.endswith("/") for each in page.objects)
+            counts.size += sum(each.size for each in page.objects)
+            listed, after = listed + len(page.objects), page.following
+            if listed > MAX_CHOSEN:
+                raise too_many_objects(MAX_CHOSEN)
+    return contents
 
 
 routes = [screen("/buckets/{bucket}/ask-before-deletion", ask, methods=["POST"])]

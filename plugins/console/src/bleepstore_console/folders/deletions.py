@@ -45,21 +45,22 @@ def deletion_path(state: str) -> str:
     return "delete" if state == "Enabled" else "ask-before-deletion"
 
 
-async def remember_deletion(visitor: Visitor, bucket: str, prefix: str, keys: Sequence[str]) -> None:
-    """Let the page of the folder offer to undo a deletion, if the bucket has kept the objects."""
+async def remember_deletion(visitor: Visitor, bucket: str, prefix: str, keys: Sequence[str]) -> bool:
+    """Remember a deletion for an undo. Returns whether the bucket has kept the objects."""
     visitor.session.notes.pop(LAST_DELETION, None)
     try:
         is_kept = bool(keys) and await _marker(visitor.client, bucket, keys[0]) is not None
     except ClientError:  # the visitor may not list versions
-        return
+        return False
     if not is_kept:
-        return
+        return False
     if len(keys) > MAX_SMALL_DELETION:
         for session in visitor.session.person.sessions.values():
             last = session.notes.get(LAST_DELETION)
             if isinstance(last, Deletion) and len(last.keys) > MAX_SMALL_DELETION:
                 del session.notes[LAST_DELETION]
     visitor.session.notes[LAST_DELETION] = Deletion(bucket, prefix, keys)
+    return True
 
 
 def take_last_deletion(visitor: Visitor, bucket: str) -> Sequence[str]:
@@ -76,11 +77,13 @@ async def keys_below(visitor: Visitor, bucket: str, folders: Iterable[str], maxi
             visitor.memory.reserve(sum(len(key) + FIELD_MEMORY for key in page))
             keys += page
             if len(keys) > maximum:
-                message = (
-                    f"Nothing was deleted, because more than {maximum:,} objects are in the chosen folders."
-                )
-                raise ClientError(400, "TooManyObjects", message)
+                raise too_many_objects(maximum)
     return keys
+
+
+def too_many_objects(maximum: int) -> ClientError:
+    message = f"Nothing was deleted, because more than {maximum:,} objects are in the selected folders."
+    return ClientError(400, "TooManyObjects", message)
 
 
 async def undelete(client: Client, bucket: str, keys: Sequence[str]) -> None:

@@ -2,25 +2,32 @@
 
 from __future__ import annotations
 
-from urllib.parse import parse_qsl
+from collections.abc import Sequence
 
-from bleepstore.client import ClientError, Page
-from starlette.responses import RedirectResponse, Response
+from bleepstore.client import ClientError
+from starlette.responses import JSONResponse, RedirectResponse, Response
 
 from bleepstore_console.allowance import gather
 from bleepstore_console.disconnects import while_connected
+from bleepstore_console.folders.ask_before_deletion import question
 from bleepstore_console.folders.deletions import deletion_path, keys_below, remember_deletion, versioning
+from bleepstore_console.folders.entries import whole_folder
 from bleepstore_console.folders.object_search import Search
+from bleepstore_console.folders.ordering import MAX_SORTED, FolderPage, folder_page
+from bleepstore_console.folders.selection import MAX_CHOSEN as MAX_CHOSEN
+from bleepstore_console.folders.selection import Selection
+from bleepstore_console.notices import Undo
 from bleepstore_console.objects.object_panel import object_panel
-from bleepstore_console.rendering import address
+from bleepstore_console.rendering import address, counted, folders_and_objects
 from bleepstore_console.rights import may_upload, rights
+from bleepstore_console.thumbnails.requests import has_thumbnail
 from bleepstore_console.visitor import Visitor, screen
 
-PAGE = 200
-"""Entries of one page."""
 MAX_KEY = 1024
-MAX_CHOSEN = 100_000
-"""Objects that are deleted at once."""
+VIEWS = ("list", "grid")
+VIEW_COOKIE = "bleepstore-view"
+"""Keeps the choice of a view beyond the session."""
+VIEW_COOKIE_AGE = 365 * 86_400
 
 
 def parents(prefix: str) -> list[tuple[str, str]]:
@@ -41,12 +48,16 @@ async def show(visitor: Visitor) -> Response:
         versioning(visitor.client, bucket),
         rights(visitor.client, bucket, prefix),
     )
-    return await visitor.page(
+    view = query.get("view") if query.get("view") in VIEWS else visitor.request.cookies.get(VIEW_COOKIE)
+    response = await visitor.page(
         "folders/folder.html",
         bucket=bucket,
         prefix=prefix,
         parents=parents(prefix),
         listing=listing,
+        max_sorted=MAX_SORTED,
+        view=view if view in VIEWS else "list",
+        has_thumbnail=has_thumbnail,
         keeps_versions=versions != "",
         deletion_path=deletion_path(versions),
         rights=allowed,
@@ -55,42 +66,68 @@ async def show(visitor: Visitor) -> Response:
         after=None,
         **panel,
     )
+    if query.get("view") in VIEWS:
+        response.set_cookie(VIEW_COOKIE, query["view"], VIEW_COOKIE_AGE, httponly=True, samesite="strict")
+    return response
 
 
-async def _listing(visitor: Visitor, bucket: str, prefix: str) -> Page | None:
+async def _listing(visitor: Visitor, bucket: str, prefix: str) -> FolderPage | None:
     """A page of the folder, or ``None`` if the visitor may upload to it but not list it."""
-    client, after = visitor.client, visitor.query.get("after", "")
     try:
-        return await client.list_objects(bucket, prefix=prefix, delimiter="/", after=after, limit=PAGE)
+        return await folder_page(visitor, bucket, prefix)
     except ClientError as error:
-        if error.code == "AccessDenied" and await may_upload(client, bucket, prefix):
+        if error.code == "AccessDenied" and await may_upload(visitor.client, bucket, prefix):
             return None
         raise
 
 
+async def list_entries(visitor: Visitor) -> Response:
+    """The entries of all pages of a folder, for the script that selects them."""
+    entries = await whole_folder(visitor, visitor.bucket, visitor.query.get("prefix", ""), MAX_CHOSEN)
+    if entries is None:
+        message = f"At most {MAX_CHOSEN:,} entries can be selected, and this folder has more."
+        raise ClientError(400, "TooManyObjects", message)
+    folders = [entry.key for entry in entries if entry.is_folder]
+    return JSONResponse({"folder": folders, "key": [entry.key for entry in entries if not entry.is_folder]})
+
+
 async def delete(visitor: Visitor) -> Response:
-    """Delete the objects and folders that were chosen."""
-    bucket = visitor.bucket
-    form = await visitor.large_form(MAX_CHOSEN)
-    keys, prefix = [str(key) for key in form.getlist("key")], str(form.get("prefix", ""))
-    folders = [str(folder) for folder in form.getlist("folder") if folder]
-    search = form.get("search")
-    keys += await while_connected(visitor.request.receive, keys_below(visitor, bucket, folders, MAX_CHOSEN))
+    """Delete the selected objects and folders."""
+    bucket, selection = visitor.bucket, await Selection.of(visitor)
+    if selection.folders and selection.asks_first:
+        return await question(visitor, selection)
+    below = keys_below(visitor, bucket, selection.folders, MAX_CHOSEN)
+    keys = selection.keys + await while_connected(visitor.request.receive, below)
     failed = await visitor.client.delete_objects(bucket, keys)
     remaining = {one.key for one in failed}
-    await remember_deletion(visitor, bucket, prefix, [key for key in keys if key not in remaining])
+    deleted = [key for key in keys if key not in remaining]
+    is_kept = await remember_deletion(visitor, bucket, selection.prefix, deleted)
+    if deleted:
+        undo = Undo(address(f"/buckets/{bucket}/deleted"), {"prefix": selection.prefix, "undo": "1"})
+        text = f"Deleted {counted(len(deleted), 'object')}." if failed else _deletion_text(selection, deleted)
+        visitor.tell(text, undo if is_kept else None)
     if failed:
         message = (
             f"{len(failed):,} of {len(keys):,} objects were not deleted. {failed[0].key}: {failed[0].message}"
         )
         raise ClientError(403, failed[0].code, message)
-    if search is None:
-        return RedirectResponse(address(f"/buckets/{bucket}", prefix=prefix), 303)
-    query = dict(parse_qsl(str(search)))
-    return RedirectResponse(address(f"/buckets/{bucket}/search", **query), 303)
+    return RedirectResponse(selection.origin, 303)
+
+
+def _deletion_text(selection: Selection, deleted: Sequence[str]) -> str:
+    folders, keys = selection.folders, selection.keys
+    if len(folders) + len(keys) == 1:
+        what = (folders + keys)[0].removeprefix(selection.prefix) or selection.prefix
+    else:
+        what = folders_and_objects(len(folders), len(keys), " and ")
+    objects = sum(not key.endswith("/") for key in deleted)
+    if not folders or objects <= len(keys):
+        return f"Deleted {what}."
+    return f"Deleted {what} ({counted(objects, 'object')}{' in all' if keys else ''})."
 
 
 routes = [
     screen("/buckets/{bucket}", show),
+    screen("/buckets/{bucket}/entries", list_entries),
     screen("/buckets/{bucket}/delete", delete, methods=["POST"]),
 ]

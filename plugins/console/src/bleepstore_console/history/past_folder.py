@@ -8,7 +8,8 @@ from typing import Any
 from bleepstore.client import ClientError
 from starlette.responses import RedirectResponse, Response
 
-from bleepstore_console.folders.folder import PAGE, parents
+from bleepstore_console.folders.folder import parents
+from bleepstore_console.folders.ordering import PAGE
 from bleepstore_console.rendering import address
 from bleepstore_console.visitor import Visitor, screen
 
