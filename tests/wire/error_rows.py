@@ -366,4 +366,5 @@ def _principal(s: Scene) -> RawReply:
     return s.wire.ask("PUT", f"{s.bucket}?policy", json.dumps({"Statement": statement}).encode())
 
 
-row("MalformedPolicy", _principal, "Invalid principal in policy", Detail='"AWS" : "no"')
+# StatementNumber is an addition of BleepStore (specs/iam.md).
+row("MalformedPolicy", _principal, "Invalid principal in policy", Detail='"AWS" : "no"', StatementNumber="1")
