@@ -20,6 +20,7 @@ from bleepstore.metadata import ObjectProperties
 from bleepstore.metadata.commands import CommitObject, Content
 from bleepstore.settings import MetadataSettings, Settings
 from bleepstore.sqlite.plugin import SqliteSettings
+from bleepstore.terminal import NO_STORE
 from bleepstore.upkeep.cleanup import remove_garbage
 from bleepstore.upkeep.scrub import Finding, Scrub
 from bleepstore_backend_local.plugin import LocalSettings
@@ -307,7 +308,7 @@ def test_scrub_of_a_folder_without_a_store_creates_none(store: Store, tmp_path: 
         line = [*command(), "scrub", str(place)]
         done = subprocess.run(line, capture_output=True, text=True, env=environment(), cwd=tmp_path)
         assert (done.returncode, done.stdout) == (2, "")
-        assert done.stderr == f"bleepstore: {place}/metadata.db: there is no store\n"
+        assert done.stderr == f"bleepstore: {place}/metadata.db: {NO_STORE}\n"
     assert not (tmp_path / "nowhere").exists()
     assert list((tmp_path / "objects").iterdir()) == []
 

@@ -222,7 +222,7 @@ def test_import_accepts_only_a_source_if_the_file_sets_the_paths(run, empty_fold
     Path("pictures").mkdir()
     Path("pictures/cat.txt").write_text("meow")
     code, out, _ = run("import", "pictures", "--into", "photos", "--config", "c.yaml")
-    assert (code, out) == (0, "1 objects, 0.0 MiB read, 1 imported: clean\n")
+    assert (code, out) == (0, "1 object, 0.0 MiB read, 1 imported: clean\n")
     code, _, err = run("import", "--config", "c.yaml", "picturs", "--into", "photos")
     assert (code, "picturs" in err) == (2, True)
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "a")
@@ -252,7 +252,8 @@ def test_presign_uses_aws_endpoint_url_unless_an_endpoint_is_given(run, monkeypa
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        (["get", "bucket/key"], "bucket/key: expected s3://BUCKET/KEY"),
+        (["get"], "name the object: bleepstore presign [get|put] s3://BUCKET/KEY"),
+        (["delete", "bucket/key"], "delete: expected get or put before the object"),
         (["get", "s3://bucket"], "s3://bucket: expected s3://BUCKET/KEY"),
         (["put", "s3://bucket/key", "--expires", "604801"], "expires must be 1 to 604800 seconds"),
     ],

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from bleepstore import __version__
+from bleepstore.terminal import NO_STORE
 
 pytestmark = pytest.mark.usefixtures("empty_folder")
 
@@ -116,7 +117,7 @@ def test_command_on_a_store_warns_once_of_a_broken_plugin(distribution):
     assert warning.startswith(
         "bleepstore: plugin broken of shop-old: cannot be imported: ModuleNotFoundError"
     )
-    assert error == "bleepstore: data/metadata.db: there is no store"
+    assert error == f"bleepstore: data/metadata.db: {NO_STORE}"
 
 
 def test_plugins_reports_renamed_modules_that_a_plugin_imports(distribution):

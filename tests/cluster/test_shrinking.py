@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import json
 import random
 import threading
 from collections import Counter
@@ -143,16 +144,16 @@ def test_last_copies_are_removed_only_by_force_and_return_with_their_node(tmp_pa
         third.start()
         wait_until_green(first)
         assert ("no new files" in cluster(first, "status")[1], third.files()) == (True, [])
-        succeed(first, "drain", "--undo", name)
+        assert json.loads(succeed(first, "drain", "--undo", name, "--json"))["state"] == "keeping"
         until(lambda: len(third.files()) == 4 and copies(nodes) == {1}, "files back on the node")
 
         assert third.stop() == 0
         code, text = cluster(first, "remove", name)
         assert (code, "last copy of 4 files" in text) == (2, True), text
-        succeed(first, "remove", "--force", name)
+        assert json.loads(succeed(first, "remove", "--force", name, "--json"))["removed"] == name
         assert cluster(first, "status")[0] == 1
         assert wait_for_kind(first, "files-without-copy")["severity"] == "critical"
-        succeed(third, "join", str(third.directory / "data"))
+        assert json.loads(succeed(third, "join", str(third.directory / "data"), "--json"))["node"] == name
         third.start()
         wait_until_green(first)
         read_all(first, keys)

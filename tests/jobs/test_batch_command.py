@@ -223,7 +223,7 @@ def test_ctrl_c_cancels_only_an_unconfirmed_job(server, batch, monkeypatch, meth
     [
         (["delete", "s3://photos"], "--yes"),
         (["untag"], "either"),
-        (["untag", "photos"], "s3://BUCKET"),
+        (["untag", "./photos"], "s3://BUCKET"),
         (["untag", "s3://photos", "--suffix", ""], "empty"),
         (["untag", "s3://photos", "--older-than", "soon"], "not a time"),
         (["untag", "s3://photos", "--larger-than", "big"], "not a number of bytes"),

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 import yaml
 from bleepstore.cli.main import parser_of
-from command_lines import accepts, command_lines
+from command_lines import accepts, command_lines, command_of, meanings
 from jsonschema import Draft202012Validator
 from releases import read, read_json
 
@@ -114,6 +114,22 @@ def test_command_lines_of_a_release_parse(release):
     assert len(lines) > 60
     parser = parser_of(None)
     assert [line for line in lines if not accepts(parser, shlex.split(line))] == []
+
+
+def test_abbreviated_options_of_a_release_keep_their_meaning(release):
+    """If this fails, give the new option another name, or call ``keep_abbreviations``."""
+    root, released = parser_of(None), {}
+    for words in map(shlex.split, read(release, "command-lines.txt").splitlines()):
+        released.setdefault(command_of(root, words), {"--help"}).update(w for w in words if w[:2] == "--")
+    lost = [
+        f"{parser.prog} {short} for {option}"
+        for parser, options in released.items()
+        for option in options
+        for short in (option[:length] for length in range(3, len(option)))
+        if sum(other.startswith(short) for other in options) == 1
+        and meanings(parser, short) != meanings(parser, option)
+    ]
+    assert [text for text in lost if text != "bleepstore serve --json for --json-logs"] == []  # a full name
 
 
 @pytest.mark.parametrize("option", ["serve 1 --port 1", "admin quota", "plugin new backend 1 1 --native"])

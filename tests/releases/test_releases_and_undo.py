@@ -82,7 +82,7 @@ def test_release_undoes_an_import_and_keeps_objects_that_were_rekeyed_today(serv
     os.utime(file, (1e9, 1e9))
     server.run("import", then=[tmp_path / "files"])
     server.run("key", "rotate")
-    assert "1 versions rewritten" in server.run("rekey")
+    assert "1 version rewritten" in server.run("rekey")
     assert feature_level_of(server.directory / "data" / "metadata.db") < WRITE_TIME_LEVEL
     server.code = code
     undo(server.restart(), moment)

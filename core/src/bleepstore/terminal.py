@@ -1,4 +1,4 @@
-"""Output of commands to a terminal: exit codes, results, one-line errors and a progress line.
+"""Output of commands to a terminal: exit codes, results, one-line errors, questions and a progress line.
 
 Clients choose object keys, user names and policy ids. Commands print only with the functions of this module,
 which escape characters that start a line or control the terminal.
@@ -8,16 +8,23 @@ from __future__ import annotations
 
 import contextlib
 import sys
-from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from itertools import pairwise
-from typing import Any, TextIO
+from typing import TYPE_CHECKING, Any, TextIO
 
 from bleepstore.terminal_size import terminal_width
+
+if TYPE_CHECKING:
+    from argparse import ArgumentParser
 
 DONE, FOUND, FAILED, INTERRUPTED = 0, 1, 2, 130
 """Exit codes: success; the command found a problem; the command failed; Ctrl-C stopped it."""
 PROGRESS_INTERVAL = 0.5
 """Seconds between two updates of the progress line."""
+NO_STORE = (
+    "there is no store: name the data directory as the first argument, or its configuration with --config"
+)
+"""The error of a command that finds no database, after its path. Since API 2.5."""
 
 
 class CommandFailed(Exception):
@@ -64,6 +71,19 @@ def print_json_list(name: str, items: Iterable[Any]) -> None:
     print_result(*((last, "  ]") if comma else (f"{last}]",)), "}")
 
 
+def add_json_option(parser: ArgumentParser) -> None:
+    """Add ``--json``. With it, a command must write only JSON to standard output. Since API 2.5."""
+    parser.add_argument("--json", action="store_true", help="print JSON")
+
+
+def print_outcome(facts: Mapping[str, Any], *lines: str, as_json: bool) -> None:
+    """Write the lines, or one JSON object with the facts and the lines as ``messages``. Since API 2.5."""
+    if as_json:
+        print_json({**facts, "messages": lines}, indent=2)
+    else:
+        print_result(*lines)
+
+
 def print_line(text: str) -> None:
     """Write a text with several lines, for plugins that join lines themselves.
 
@@ -82,11 +102,33 @@ def print_error(text: str) -> None:
     _write(sys.stderr, f"bleepstore: {printable(' '.join(text.splitlines()))}\n")
 
 
+def can_ask() -> bool:
+    """Whether standard input is a terminal. Since API 2.5."""
+    return sys.stdin is not None and sys.stdin.isatty()
+
+
+def confirm(question: str, refusal: str) -> bool:
+    """Ask on standard error, and return whether the user agrees. Since API 2.5.
+
+    Without a terminal it reads nothing, and raises CommandFailed with ``refusal``. That text must name the
+    option with which a script agrees, usually ``--yes``.
+    """
+    if not can_ask():
+        raise CommandFailed(refusal)
+    print_error(f"{question} Type yes to continue:")
+    return sys.stdin.readline().strip().lower() in ("y", "yes")
+
+
 def _write(stream: TextIO, text: str) -> None:
     """Write and flush. Characters that the encoding of the stream does not have are escaped."""
     encoding = getattr(stream, "encoding", None) or "utf-8"
     stream.write(text.encode(encoding, "backslashreplace").decode(encoding))
     stream.flush()
+
+
+def counted(number: int, noun: str) -> str:
+    """``1 object``, ``2,000 objects``. Since API 2.5."""
+    return f"{number:,} {noun}{'' if number == 1 else 's'}"
 
 
 def format_bytes(count: float) -> str:
@@ -122,7 +164,9 @@ def table(rows: Sequence[Sequence[str]]) -> list[str]:
 class Line:
     """A progress line on standard error. Without a terminal it is not shown."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, as_json: bool = False) -> None:
+        """``as_json``: standard output is for JSON, so :meth:`say` uses standard error. Since API 2.5."""
+        self._as_json = as_json
         self.shown = sys.stderr.isatty()
         """Whether standard error is a terminal."""
 
@@ -135,7 +179,7 @@ class Line:
     def say(self, text: str) -> None:
         """Clear the progress line and write one line of a result to standard output."""
         self.show("")
-        print_result(text)
+        (print_error if self._as_json else print_result)(text)
 
     @contextlib.asynccontextmanager
     async def ticking(self, text: Callable[[], str]) -> AsyncIterator[None]:

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from bleepstore.cli.main import main
 from bleepstore.sqlite import compacting, directory_locks
+from bleepstore.terminal import NO_STORE
 from releases import unpack
 
 MIB = 1024 * 1024
@@ -94,7 +95,7 @@ def test_disk_without_room_for_twice_the_size_is_refused_with_both_numbers(old, 
 
 def test_folder_without_a_store_is_refused_and_left_empty(tmp_path, capsys):
     assert main(["compact", str(tmp_path / "typo")]) == 2
-    assert capsys.readouterr().err == f"bleepstore: {tmp_path / 'typo' / 'metadata.db'}: there is no store\n"
+    assert capsys.readouterr().err == f"bleepstore: {tmp_path / 'typo' / 'metadata.db'}: {NO_STORE}\n"
     assert list(tmp_path.iterdir()) == []
 
 

@@ -127,14 +127,14 @@ def test_existing_row_is_kept_without_overwrite(cloud, upstream):
     ran = cloud.run("import")
     assert (ran.code, ran.lines[0].split(":")[0]) == (1, "changed photos/a")
     assert cloud.row("photos", "a").size == 3
-    assert cloud.run("import", "--overwrite").out == "1 objects, 1 imported: clean\n"
+    assert cloud.run("import", "--overwrite").out == "1 object, 1 imported: clean\n"
     assert cloud.data("photos", "a") == b"newer"
 
 
 def test_object_removed_during_its_import_has_no_row(cloud, upstream):
     upstream.put("photos", "a", b"x")
     upstream.when("stat", lambda: upstream.remove("photos", "a"))
-    assert cloud.run("import").out == "1 objects, 1 deleted during the import: clean\n"
+    assert cloud.run("import").out == "1 object, 1 deleted during the import: clean\n"
     assert cloud.keys("photos") == []
 
 
@@ -175,8 +175,8 @@ def test_lost_metadata_is_created_again_only_with_claim(make_place, upstream):
     assert ran.code == 2
     assert "upstream belongs to store" in ran.err
     assert "`bleepstore import --claim` to create it again" in ran.err
-    assert second.run("import", "--claim").out == "1 objects, 1 imported: clean\n"
-    assert second.run("import", "--claim").out == "1 objects, 1 here already: clean\n"
+    assert second.run("import", "--claim").out == "1 object, 1 imported: clean\n"
+    assert second.run("import", "--claim").out == "1 object, 1 here already: clean\n"
     ran = make_place("first").run("import", "--claim")
     assert ran.code == 2  # its metadata is not lost, so it cannot claim objects
     assert "upstream belongs to store" in ran.err

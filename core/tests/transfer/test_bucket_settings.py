@@ -77,7 +77,7 @@ def test_import_lists_what_it_leaves_behind_and_is_not_clean(run, place, s3, buc
             f"not copied {bucket}: older versions: --replica imports them",
             f"not copied {bucket}: versioning, CORS, lifecycle, policy: --settings copies them",
             f"not copied {bucket}: ACL: set them again, with the accounts and targets of this server",
-            "1 objects, 0.0 MiB read, 1 imported: 6 not copied",
+            "1 object, 0.0 MiB read, 1 imported: 6 not copied",
         ],
     )
     assert documents(place, bucket) == {}
@@ -85,13 +85,13 @@ def test_import_lists_what_it_leaves_behind_and_is_not_clean(run, place, s3, buc
 
 def test_settings_are_copied_once_and_the_policy_gets_the_new_name(run, place):
     ran = run("--settings", "--replica", "--into", "renamed")
-    assert (ran.code, ran.out.splitlines()[-1]) == (0, "1 objects, 0.0 MiB read, 1 imported, 3 set: clean")
+    assert (ran.code, ran.out.splitlines()[-1]) == (0, "1 object, 0.0 MiB read, 1 imported, 3 set: clean")
     stored = documents(place, "renamed")
     assert json.loads(stored["policy"]) == json.loads(policy("renamed"))
     assert stored["versioning"] == b"Enabled"
     assert b"tmp/" in stored["lifecycle"]
     assert b"https://example.com" in stored["cors"]
-    assert run("--replica", "--into", "renamed").out == "1 objects, 1 here already: clean\n"
+    assert run("--replica", "--into", "renamed").out == "1 object, 1 here already: clean\n"
 
 
 def test_different_setting_is_replaced_only_with_overwrite(run, place, s3, bucket):
@@ -138,7 +138,7 @@ def test_settings_that_the_keys_may_not_read_are_named(run, s3, bucket):
 
 def test_dry_run_needs_no_store_and_creates_none(run, place, bucket):
     ran = run("--dry-run", "--settings", "--replica")
-    assert (ran.code, ran.out.splitlines()[-1]) == (0, "1 objects, 3 to set, 1 to import: clean")
+    assert (ran.code, ran.out.splitlines()[-1]) == (0, "1 object, 3 to set, 1 to import: clean")
     assert "has no store yet" in ran.err
     assert not place.folder.exists()
 

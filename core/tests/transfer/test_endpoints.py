@@ -289,7 +289,7 @@ def test_export_keeps_existing_objects_without_overwrite(filled, s3, url):
     arguments = ("export", "s3://", "--endpoint", url, "--bucket", "music")
     assert filled.run(*arguments).code == 1
     assert s3.get_object(Bucket="music", Key="song")["Body"].read() == b"lo"
-    assert filled.run(*arguments, "--dry-run", "--overwrite").out == "1 objects, 1 to export: clean\n"
+    assert filled.run(*arguments, "--dry-run", "--overwrite").out == "1 object, 1 to export: clean\n"
     assert filled.run(*arguments, "--overwrite").code == 0
     assert s3.get_object(Bucket="music", Key="song")["Body"].read() == b"la"
 

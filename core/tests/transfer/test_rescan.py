@@ -87,7 +87,7 @@ def test_rescan_finds_deleted_and_new_buckets(filled, upstream):
 def test_rescan_of_one_bucket_leaves_the_others_alone(filled, upstream):
     upstream.remove("photos", "a")
     upstream.put("music", "song", b"la")
-    assert filled.run("rescan", "--bucket", "music", "--fix").lines[-1] == "1 objects: 1 unknown"
+    assert filled.run("rescan", "--bucket", "music", "--fix").lines[-1] == "1 object: 1 unknown"
     assert filled.keys("photos") == ["a", "b", "c"]
 
 

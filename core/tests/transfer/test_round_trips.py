@@ -244,7 +244,7 @@ def test_object_whose_file_name_changed_is_imported_in_its_new_state(make_place,
     assert ran.code == 1  # the old file has the name of the new folder, and is kept
     told = {line.split(":")[0] for line in ran.lines[:-1]}
     assert told == {"escaped photos/a", "unwritable photos/a/b"}
-    assert second.run("import", out).lines[-1] == "1 objects, 0.0 MiB read, 1 imported: clean"
+    assert second.run("import", out).lines[-1] == "1 object, 0.0 MiB read, 1 imported: clean"
     assert second.data("photos", "a") == b"newer"
     (out / "photos/a").unlink()
     assert first.run("export", out).code == 0

@@ -83,7 +83,7 @@ from bleepstore.s3.router import OperationTable, RouteConflict
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.shared_memory import SharedMemory
 from bleepstore.storage import StorageBackend, StorageFault
-from bleepstore.terminal import CommandFailed
+from bleepstore.terminal import NO_STORE, CommandFailed
 from bleepstore.upkeep.event_delivery import NewSinks, delivery
 
 if TYPE_CHECKING:
@@ -214,7 +214,7 @@ class App:
         engine = self._settings.metadata.engine
         path = getattr(self._settings.sections.get(f"metadata.{engine}"), "path", None)
         if path is not None and not create and not path.exists():
-            raise StartFailed(f"{path}: there is no store")  # a mistyped path must not create one
+            raise StartFailed(f"{path}: {NO_STORE}")  # a mistyped path must not create one
         async with self._stopped_on_failure():
             # record=False: the shell of a command may lack the environment variables of the server.
             self.services = await self._open_engines(claim=claim, shared=shared, record=False)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from bleepstore.cli.options import add_config_option, check_exposure, configuration, discover_plugins
 from bleepstore.config.loader import Choices
-from bleepstore.terminal import DONE, CommandFailed, print_json, print_result
+from bleepstore.terminal import DONE, CommandFailed, add_json_option, print_json, print_outcome, print_result
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -21,6 +21,7 @@ def configure(parser: ArgumentParser) -> None:
     ):
         parser = actions.add_parser(name, help=text)
         parser.set_defaults(action=action)
+        add_json_option(parser)
         if action in (_check, _show):
             parser.add_argument(
                 "file", nargs="?", type=Path, metavar="FILE", help="the same as --config FILE"
@@ -44,15 +45,23 @@ def _check(options: Namespace) -> None:
 
     loaded, _ = configuration(options.config)
     check_exposure(loaded)
-    for warning in (*loaded.warnings, *check_files(loaded.settings)):
-        print_result(f"warning: {warning}")
-    print_result(f"{loaded.path or 'no file'}: ok")
+    warnings = [*loaded.warnings, *check_files(loaded.settings)]
+    print_outcome(
+        {"file": loaded.path and str(loaded.path), "warnings": warnings},
+        *(f"warning: {warning}" for warning in warnings),
+        f"{loaded.path or 'no file'}: ok",
+        as_json=options.json,
+    )
 
 
 def _show(options: Namespace) -> None:
-    from bleepstore.config.schema_and_sample import show
+    from bleepstore.config.schema_and_sample import show, shown_document
 
-    print_result(*show(configuration(options.config)[0].settings).removesuffix("\n").split("\n"))
+    settings = configuration(options.config)[0].settings
+    if options.json:
+        print_json(shown_document(settings), indent=2)
+    else:
+        print_result(*show(settings).removesuffix("\n").split("\n"))
 
 
 def _schema(_: Namespace) -> None:
@@ -76,7 +85,7 @@ def _init(options: Namespace) -> None:
         raise CommandFailed(f"{options.file}: already exists: delete it or give another name") from None
     except OSError as error:
         raise CommandFailed(f"{options.file}: {error.strerror}") from error
-    print_result(f"{options.file}: written")
+    print_outcome({"file": str(options.file)}, f"{options.file}: written", as_json=options.json)
 
 
 def _choices() -> Choices:

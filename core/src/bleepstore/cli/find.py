@@ -8,6 +8,7 @@ from itertools import chain, islice
 from operator import itemgetter
 
 from bleepstore.admin_calls import Json
+from bleepstore.arguments.bucket_addresses import address
 from bleepstore.cli.options import add_server_options, admin_client
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.terminal import DONE, FOUND, CommandFailed, format_bytes, print_json_list, print_result
@@ -21,7 +22,7 @@ PAGE = 1000
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("bucket", metavar="BUCKET")
+    parser.add_argument("bucket", type=address, metavar="BUCKET[/PREFIX]")
     text = "a part of the object's key, in upper or lower case (default: find all objects)"
     parser.add_argument("text", nargs="?", default="", metavar="TEXT", help=text)
     parser.add_argument("--prefix", default="", help="only objects whose keys start with PREFIX")
@@ -39,6 +40,7 @@ def run(options: Namespace) -> int:
     """The exit code is FOUND if no object is found, as that of ``grep``."""
     if options.limit is not None and options.limit < 1:
         raise CommandFailed("--limit must be at least 1")
+    options.bucket, options.prefix = options.bucket.with_key(options.prefix)
     with admin_client(options) as server:
         objects = _sorted(server, options) if options.by else _matching(server, options)
         first = [*islice(objects, 1)]

@@ -19,7 +19,14 @@ from bleepstore.config.run_file import read_run_file
 from bleepstore.http.outgoing_tls import connection_fault
 from bleepstore.secret import SecretUrl
 from bleepstore.settings import ServerSettings, TlsSettings
-from bleepstore.terminal import DONE, FOUND, CommandFailed, print_error, print_result
+from bleepstore.terminal import (
+    DONE,
+    FOUND,
+    CommandFailed,
+    add_json_option,
+    print_error,
+    print_outcome,
+)
 
 TIMEOUT = 10.0
 """Seconds."""
@@ -30,6 +37,7 @@ def configure(parser: ArgumentParser) -> None:
     parser.add_argument(
         "--endpoint", metavar="URL", help="URL of the server (default: from the configuration)"
     )
+    add_json_option(parser)
     add_config_option(parser)
 
 
@@ -46,13 +54,16 @@ def run(options: Namespace) -> int:
     opener = build_opener(ProxyHandler({}), HTTPSHandler(context=context))
     try:
         with opener.open(f"{url.rstrip('/')}/_bleepstore/health/ready", timeout=TIMEOUT):
-            print_result(f"{url}: ready")
+            print_outcome(
+                {"endpoint": url, "ready": True, "reason": None}, f"{url}: ready", as_json=options.json
+            )
             return DONE
     except HTTPError as error:
         reason = error.read(1000).decode(errors="replace")
     except (OSError, HTTPException, ValueError) as error:
         reason = connection_fault(error.reason if isinstance(error, URLError) else error)
     print_error(f"{url}: not ready: {reason}")
+    print_outcome({"endpoint": url, "ready": False, "reason": reason}, as_json=options.json)
     return FOUND
 
 

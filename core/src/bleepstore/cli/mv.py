@@ -6,6 +6,7 @@ import asyncio
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 
+from bleepstore.arguments.bucket_addresses import address
 from bleepstore.cli.options import add_server_options, s3_client
 from bleepstore.cli.prefix_renamer import Outcome, Renamer
 from bleepstore.client.signed_client import Client
@@ -15,9 +16,9 @@ from bleepstore.terminal import DONE, FOUND, CommandFailed, print_error, print_j
 
 def configure(parser: ArgumentParser) -> None:
     text = "s3://BUCKET/KEY, or s3://BUCKET/PREFIX/ for all objects with this prefix"
-    parser.add_argument("source", metavar="SOURCE", help=text)
+    parser.add_argument("source", type=address, metavar="SOURCE", help=text)
     parser.add_argument(
-        "destination", metavar="DESTINATION", help="the new key or prefix, in the same bucket"
+        "destination", type=address, metavar="DESTINATION", help="the new key or prefix, in the same bucket"
     )
     parser.add_argument("--overwrite", action="store_true", help="replace existing objects")
     parser.add_argument("--dry-run", action="store_true", help="show the renames, but change nothing")
@@ -57,7 +58,7 @@ async def _require_bleepstore(client: Client) -> None:
 
 def _names(options: Namespace) -> tuple[str, str, str]:
     """The bucket, and the old and the new key or prefix. Raises CommandFailed."""
-    (bucket, old), (other, new) = _address(options.source), _address(options.destination)
+    (bucket, old), (other, new) = options.source, options.destination
     if bucket != other:
         raise CommandFailed("objects can only be renamed within a bucket: use `aws s3 mv` for two buckets")
     old_is_prefix, new_is_prefix = old[-1:] in ("", "/"), new[-1:] in ("", "/")
@@ -70,13 +71,6 @@ def _names(options: Namespace) -> tuple[str, str, str]:
     if options.overwrite and old_is_prefix and new.startswith(old):
         raise CommandFailed("--overwrite would replace objects of the source, which contains the destination")
     return bucket, old, new
-
-
-def _address(text: str) -> tuple[str, str]:
-    bucket, _, key = text.removeprefix("s3://").partition("/")
-    if not text.startswith("s3://") or not bucket:
-        raise CommandFailed(f"{text!r} does not have the form s3://BUCKET/KEY")
-    return bucket, key
 
 
 def _outcomes(runner: asyncio.Runner, renamer: Renamer) -> Iterator[Outcome]:

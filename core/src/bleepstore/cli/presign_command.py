@@ -2,37 +2,36 @@
 
 from __future__ import annotations
 
-from argparse import ArgumentParser, Namespace
+from argparse import ArgumentParser, ArgumentTypeError, Namespace
 
+from bleepstore.arguments.bucket_addresses import Address, address
+from bleepstore.arguments.time_arguments import whole_seconds
 from bleepstore.auth.presign import presign
 from bleepstore.auth.regions import default_region
 from bleepstore.cli.options import add_server_options, server_address, session_token, signing_settings
-from bleepstore.terminal import DONE, CommandFailed, print_result
+from bleepstore.terminal import DONE, CommandFailed, add_json_option, print_json, print_result
+
+METHODS = ("get", "put")
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("method", choices=("get", "put"), help="get to download the object, put to upload it")
-    parser.add_argument("object", metavar="s3://BUCKET/KEY")
-    parser.add_argument(
-        "--expires",
-        type=int,
-        default=3600,
-        metavar="SECONDS",
-        help="how long the URL is valid, up to 604800 (default: 3600)",
-    )
+    text = "get to download the object (default), put to upload it"
+    method = parser.add_argument("method", metavar="[get|put]", help=text)
+    name = parser.add_argument("object", type=address, metavar="s3://BUCKET/KEY")
+    method.required = name.required = False  # with nargs="?", no option could stand between the two
+    text = "how long the URL is valid: seconds, or a duration such as 12h, up to 7d (default: 1h)"
+    parser.add_argument("--expires", type=whole_seconds, default=3600, metavar="DURATION", help=text)
+    add_json_option(parser)
     add_server_options(parser)
 
 
 def run(options: Namespace) -> int:
+    method, (bucket, key) = _request(options)
     settings = signing_settings(options)
-    name: str = options.object
-    bucket, _, key = name.removeprefix("s3://").partition("/")
-    if not name.startswith("s3://") or not bucket or not key:
-        raise CommandFailed(f"{name}: expected s3://BUCKET/KEY")
     token = session_token(settings)
     try:
         url = presign(
-            options.method.upper(),
+            method,
             bucket,
             key,
             access_key=settings.auth.access_key,
@@ -44,5 +43,22 @@ def run(options: Namespace) -> int:
         )
     except ValueError as error:
         raise CommandFailed(str(error)) from error
-    print_result(url)
+    if options.json:
+        print_json({"url": url, "method": method, "expires_in": options.expires}, indent=2)
+    else:
+        print_result(url)
     return DONE
+
+
+def _request(options: Namespace) -> tuple[str, Address]:
+    """The method and the object. A single argument is the object. Raises CommandFailed."""
+    if options.object is not None:
+        if options.method not in METHODS:
+            raise CommandFailed(f"{options.method}: expected get or put before the object")
+        return options.method.upper(), options.object.of_object()
+    if options.method in (None, *METHODS):
+        raise CommandFailed("name the object: bleepstore presign [get|put] s3://BUCKET/KEY")
+    try:
+        return "GET", address(options.method).of_object()
+    except ArgumentTypeError as error:
+        raise CommandFailed(str(error)) from None

@@ -8,6 +8,8 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Sequence
 from dataclasses import replace
 
+from bleepstore.arguments.abbreviations import keep_abbreviations
+from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.auth.regions import default_region
 from bleepstore.cli.console_port import OPTION
 from bleepstore.cli.launcher import Launcher, Sources, run_server
@@ -31,6 +33,7 @@ def configure(parser: ArgumentParser) -> None:
     parser.add_argument(
         "--bucket",
         action="append",
+        type=whole_bucket,
         default=[],
         metavar="NAME[:public-read]",
         help="create this bucket if it does not exist (repeatable)",
@@ -41,6 +44,8 @@ def configure(parser: ArgumentParser) -> None:
         help="when ready, print one line of JSON: endpoint, console, access_key, secret_key, region, pid",
     )
     parser.add_argument("--json-logs", action="store_true", help="write the log as JSON, one object per line")
+    keep_abbreviations(parser, "--config", "--c", "--co", "--con")
+    keep_abbreviations(parser, "--json-logs", "--j", "--js", "--jso")
 
 
 def run(options: Namespace) -> int:

@@ -11,6 +11,8 @@ from contextlib import aclosing
 from http import HTTPStatus
 from typing import Literal
 
+from bleepstore.arguments.abbreviations import keep_abbreviations
+from bleepstore.arguments.bucket_addresses import address
 from bleepstore.cli.options import add_server_options, s3_client
 from bleepstore.client import (
     Client,
@@ -35,7 +37,7 @@ NOT_INSTALLED = "the server cannot run queries: install the package bleepstore-s
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("object", metavar="s3://BUCKET/KEY")
+    parser.add_argument("object", type=address, metavar="s3://BUCKET/KEY")
     text = f"a query in the SQL of S3 Select (default: show the first {FIRST_ROWS} rows)"
     parser.add_argument("query", nargs="?", metavar="QUERY", help=text)
     text = "json is one document, jsonl a value in each line (default: by extension or content type)"
@@ -54,12 +56,11 @@ def configure(parser: ArgumentParser) -> None:
     output.add_argument("--csv", action="store_true", help="print CSV, without a header line")
     output.add_argument("--json", action="store_true", help="print a JSON object in each line")
     add_server_options(parser)
+    keep_abbreviations(parser, "--endpoint", "--e", "--en")
 
 
 def run(options: Namespace) -> int:
-    bucket, _, key = options.object.removeprefix("s3://").partition("/")
-    if not bucket or not key or ":" in bucket:
-        raise CommandFailed(f"expected an object as s3://BUCKET/KEY, found {options.object}")
+    bucket, key = options.object.of_object()
     if options.delimiter in ("tab", r"\t"):
         options.delimiter = "\t"
     if options.delimiter is not None and (len(options.delimiter) != 1 or options.delimiter in '"\r\n'):

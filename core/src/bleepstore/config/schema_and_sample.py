@@ -193,18 +193,32 @@ def _yaml(shape: Any, at: str, sections: Mapping[str, type], lines: Callable[...
 
 def show(settings: Settings) -> str:
     """All settings as YAML, secrets as ``***``."""
-    plugins = {f"{name}.": section for name, section in settings.sections.items()}
 
     def lines(path: str, name: str, kind: Any, _: Field[Any] | None) -> Iterator[str]:
         if is_dataclass(kind):
             yield f"{name}:"
             return
-        prefix, holder = next((one for one in plugins.items() if path.startswith(one[0])), ("", settings))
-        text = _text(settings.shown(attrgetter(path.removeprefix(prefix))(holder)))
+        text = _text(_shown(settings, path))
         # A value that starts with ${ is escaped, so that the output can be read again.
         yield f"{name}: " + re.sub(r'(^|[ \[])"\$\{', r'\1"$${', text)
 
     return _yaml(Settings, "", {name: type(section) for name, section in settings.sections.items()}, lines)
+
+
+def shown_document(settings: Settings, shape: Any = Settings, at: str = "") -> dict[str, Any]:
+    """All settings as values of JSON, secrets as ``***``. ``shape`` and ``at`` select a section."""
+    sections, document = {name: type(section) for name, section in settings.sections.items()}, {}
+    for name, kind, _ in _entries(shape, at, sections):
+        path = f"{at}.{name}".lstrip(".")
+        is_section = is_dataclass(kind)
+        document[name] = shown_document(settings, kind, path) if is_section else plain(_shown(settings, path))
+    return document
+
+
+def _shown(settings: Settings, path: str) -> Any:
+    plugins = ((f"{name}.", section) for name, section in settings.sections.items())
+    prefix, holder = next((plugin for plugin in plugins if path.startswith(plugin[0])), ("", settings))
+    return settings.shown(attrgetter(path.removeprefix(prefix))(holder))
 
 
 def sample(sections: Mapping[str, type]) -> str:

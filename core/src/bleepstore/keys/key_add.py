@@ -8,11 +8,12 @@ from pathlib import Path
 from bleepstore.auth.key_file import write_key_file
 from bleepstore.kms import KeyUnavailable
 from bleepstore.objects.encryption.root_keys import key_file_text, new_key, read_key_file
-from bleepstore.terminal import DONE, CommandFailed, print_result
+from bleepstore.terminal import DONE, CommandFailed, add_json_option, print_outcome
 
 
 def configure(parser: ArgumentParser) -> None:
     parser.add_argument("file", metavar="FILE", type=Path, help="the file of encryption.root_key_file")
+    add_json_option(parser)
 
 
 def run(options: Namespace) -> int:
@@ -25,8 +26,10 @@ def run(options: Namespace) -> int:
         raise CommandFailed(str(fault)) from None
     except OSError as error:
         raise CommandFailed(f"{file}: {error.strerror}") from error
-    print_result(
+    print_outcome(
+        {"file": str(file), "keys": count},
         f"{file}: has {count} keys now, and the new one is first.",
         "Save a copy of the file, copy it to all nodes of a cluster, and then run `bleepstore key rotate`.",
+        as_json=options.json,
     )
     return DONE

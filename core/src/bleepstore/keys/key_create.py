@@ -7,13 +7,14 @@ from pathlib import Path
 
 from bleepstore.auth.key_file import write_key_file
 from bleepstore.objects.encryption.root_keys import new_key
-from bleepstore.terminal import DONE, CommandFailed, print_result
+from bleepstore.terminal import DONE, CommandFailed, add_json_option, print_outcome
 
 LOST_KEY = "If this file is lost, all objects that it protects are lost. Keep a copy apart from your backups."
 
 
 def configure(parser: ArgumentParser) -> None:
     parser.add_argument("file", metavar="FILE", type=Path, help="the new file, outside of the data directory")
+    add_json_option(parser)
 
 
 def run(options: Namespace) -> int:
@@ -27,5 +28,10 @@ def run(options: Namespace) -> int:
         ) from None
     except OSError as error:
         raise CommandFailed(f"{file}: {error.strerror}") from error
-    print_result(f"{file}: created. To use it, set encryption.root_key_file: {file.absolute()}", LOST_KEY)
+    print_outcome(
+        {"file": str(file)},
+        f"{file}: created. To use it, set encryption.root_key_file: {file.absolute()}",
+        LOST_KEY,
+        as_json=options.json,
+    )
     return DONE

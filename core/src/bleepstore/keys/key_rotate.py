@@ -4,13 +4,20 @@ from __future__ import annotations
 
 import asyncio
 from argparse import ArgumentParser, Namespace
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from bleepstore.exchange import Services
 from bleepstore.metadata import DataKey, MetadataBusy
 from bleepstore.objects.encryption.keyring import Keyring, root_key_of
-from bleepstore.terminal import DONE, FOUND, CommandFailed, print_error, print_result
+from bleepstore.terminal import (
+    DONE,
+    FOUND,
+    CommandFailed,
+    add_json_option,
+    print_error,
+    print_outcome,
+)
 
 MAX_ATTEMPTS = 4
 
@@ -20,6 +27,7 @@ def configure(parser: ArgumentParser) -> None:
     parser.add_argument("--force", action="store_true", help=text)
     text = "in a cluster: continue although nodes do not answer; give them the root key before they start"
     parser.add_argument("--skip-silent-nodes", action="store_true", help=text)
+    add_json_option(parser)
 
 
 def run(options: Namespace) -> int:
@@ -32,17 +40,20 @@ async def _run(options: Namespace) -> int:
         keyring = keyring_of(services)
         await _check_nodes(services, keyring, skip_silent=options.skip_silent_nodes)
         count, failed = await _rotate(keyring, force=options.force)
-    for key, reason in failed:
-        print_result(f"generation {key.generation} of {key.kms_key or 'SSE-S3'} {reason}")
-    if failed:
-        return FOUND
+    lines = [f"generation {key.generation} of {key.kms_key or 'SSE-S3'} {reason}" for key, reason in failed]
+    facts = {"data_keys": count, "failed": len(failed)}
+    print_outcome(facts, *(lines or _success(keyring, count)), as_json=options.json)
+    return FOUND if failed else DONE
+
+
+def _success(keyring: Keyring, count: int) -> Iterator[str]:
     if not count:
-        print_result("The store has no data keys: nothing is encrypted yet.")
-    else:
-        print_result("New objects get new data keys. `bleepstore rekey` encrypts existing objects with them.")
-        if keyring.settings.has_root_key:
-            print_result(f"All {count} data keys are wrapped with the present keys.")
-    return DONE
+        yield "The store has no data keys: nothing is encrypted yet."
+        return
+    yield "New objects get new data keys. `bleepstore rekey` encrypts existing objects with them."
+    if keyring.settings.has_root_key:
+        keys = "The data key is" if count == 1 else f"All {count} data keys are"
+        yield f"{keys} wrapped with the present keys."
 
 
 async def _check_nodes(services: Services, keyring: Keyring, *, skip_silent: bool) -> None:

@@ -12,6 +12,7 @@ from argparse import ArgumentParser, Namespace
 from collections import Counter
 from collections.abc import AsyncIterator
 
+from bleepstore.arguments.bucket_addresses import address, merge_prefixes
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.keys.key_rotate import keyring_of
@@ -20,7 +21,16 @@ from bleepstore.metadata.encryption import SSE_C
 from bleepstore.metadata.version_ids import NULL_VERSION, place_id
 from bleepstore.objects.store import CHANGED
 from bleepstore.storage import OutOfSpace, StorageFault
-from bleepstore.terminal import DONE, FOUND, CommandFailed, Line, format_bytes
+from bleepstore.terminal import (
+    DONE,
+    FOUND,
+    CommandFailed,
+    Line,
+    add_json_option,
+    counted,
+    format_bytes,
+    print_outcome,
+)
 from bleepstore.upkeep.store_listing import all_buckets
 
 PAGE = 1000
@@ -36,13 +46,18 @@ OUTCOMES = {
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("--bucket", action="append", metavar="NAME", help="only this bucket; can be repeated")
+    text = "only this bucket; can be repeated"
+    parser.add_argument(
+        "--bucket", action="append", type=address, default=[], metavar="BUCKET[/PREFIX]", help=text
+    )
     parser.add_argument("--prefix", default="", help="only keys that begin with this text")
     parser.add_argument("--dry-run", action="store_true", help="count the versions, and rewrite none")
+    add_json_option(parser)
 
 
 def run(options: Namespace) -> int:
     """Raises CommandFailed."""
+    merge_prefixes(options)
     return asyncio.run(_run(options))
 
 
@@ -50,12 +65,12 @@ async def _run(options: Namespace) -> int:
     async with options.open_store(shared=True) as services:
         await keyring_of(services).check()
         await services.metadata.current()  # the keys may have been rotated on another node
-        line = Line()
+        line = Line(as_json=options.json)
         rekey = Rekey(services, line, dry_run=options.dry_run)
         async with line.ticking(rekey.summary):
             async for bucket in _buckets(services, options.bucket):
                 await rekey.bucket(bucket, options.prefix)
-        line.say(rekey.summary())
+        print_outcome(rekey.facts(), rekey.summary(), as_json=options.json)
     return FOUND if rekey.counts["failed"] else DONE
 
 
@@ -82,9 +97,13 @@ class Rekey:
         self.counts = Counter[str]()
         """Versions by outcome: ``rewritten``, or one of OUTCOMES."""
 
+    def facts(self) -> dict[str, int]:
+        counts = {name: self.counts[name] for name in ("rewritten", *OUTCOMES)}
+        return {**counts, "bytes": self._bytes, "dry_run": self._dry_run}
+
     def summary(self) -> str:
         verb = "would be rewritten" if self._dry_run else "rewritten"
-        done = f"{self.counts['rewritten']:,} versions {verb} ({format_bytes(self._bytes)})"
+        done = f"{counted(self.counts['rewritten'], 'version')} {verb} ({format_bytes(self._bytes)})"
         others = (f"{self.counts[name]:,} {text}" for name, text in OUTCOMES.items() if self.counts[name])
         return ", ".join((done, *others))
 

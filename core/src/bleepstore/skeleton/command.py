@@ -5,7 +5,7 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from pathlib import Path
 
-from bleepstore.terminal import DONE, print_result
+from bleepstore.terminal import DONE, add_json_option, print_outcome
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -19,6 +19,7 @@ def configure(parser: ArgumentParser) -> None:
     )
     text = "store each object under its bucket and key (for clouds); otherwise the server chooses names"
     backend.add_argument("--native", action="store_true", help=text)
+    add_json_option(backend)
 
 
 def run(options: Namespace) -> int:
@@ -26,7 +27,8 @@ def run(options: Namespace) -> int:
 
     skeleton = Skeleton(options.name, native=options.native)
     folder = options.directory or Path(skeleton.distribution)
-    for file in skeleton.write(folder):
-        print_result(f"  {folder / file}")
-    print_result("", f"  cd {folder}", "  pip install -e '.[test]' && pytest")
+    files = [str(folder / file) for file in skeleton.write(folder)]
+    steps = ("", f"  cd {folder}", "  pip install -e '.[test]' && pytest")
+    facts = {"directory": str(folder), "files": files}
+    print_outcome(facts, *(f"  {file}" for file in files), *steps, as_json=options.json)
     return DONE

@@ -16,13 +16,13 @@ from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.sqlite.schema import connect
 from bleepstore.sqlite.snapshot import why_read_only
 from bleepstore.sqlite.statement_threads import in_thread
-from bleepstore.terminal import DONE, CommandFailed, print_result
+from bleepstore.terminal import DONE, NO_STORE, CommandFailed, add_json_option, print_outcome
 
 MIB = 1024 * 1024
 
 
-def configure(_: ArgumentParser) -> None:
-    """The command has no arguments except ``DIR`` and ``--config``."""
+def configure(parser: ArgumentParser) -> None:
+    add_json_option(parser)
 
 
 def run(options: Namespace) -> int:
@@ -32,7 +32,7 @@ def run(options: Namespace) -> int:
         raise CommandFailed(f"metadata.engine: 'compact' works with sqlite, not with {metadata.engine}")
     path: Path = options.settings.sections["metadata.sqlite"].path
     if not path.exists():
-        raise CommandFailed(f"{path}: there is no store")
+        raise CommandFailed(f"{path}: {NO_STORE}")
     if why := why_read_only(path):
         raise CommandFailed(why)
     try:
@@ -40,7 +40,11 @@ def run(options: Namespace) -> int:
     except (MetadataFailed, sqlite3.Error, OSError) as error:
         text = str(error)
         raise CommandFailed(text if text.startswith(str(path.parent)) else f"{path}: {text}") from error
-    print_result(f"{path}: {before / MIB:.1f} MiB before, {after / MIB:.1f} MiB now")
+    print_outcome(
+        {"database": str(path), "bytes_before": before, "bytes": after},
+        f"{path}: {before / MIB:.1f} MiB before, {after / MIB:.1f} MiB now",
+        as_json=options.json,
+    )
     return DONE
 
 

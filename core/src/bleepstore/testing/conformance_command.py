@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
+from bleepstore.arguments.time_arguments import seconds
 from bleepstore.terminal import DONE, FOUND, CommandFailed, Line, print_json, print_result
 from bleepstore.testing.s3.target import DOCUMENTED, Account, Target
 
@@ -50,13 +51,19 @@ def configure(parser: ArgumentParser) -> None:
         help="run only matching tests, such as -k 'listing and not v1'",
     )
     parser.add_argument(
-        "--timeout", type=float, default=120.0, metavar="SECONDS", help="timeout of one test (default: 120)"
+        "--timeout",
+        type=seconds,
+        default=120.0,
+        metavar="DURATION",
+        help="timeout of one test: seconds, or a duration such as 5m (default: 120)",
     )
     parser.add_argument(
         "--json",
+        nargs="?",
+        const=Path("-"),
         type=Path,
         metavar="FILE",
-        help="write all results to this file (-: print them instead of the table)",
+        help="print all results as JSON instead of the table, or write them to FILE",
     )
 
 

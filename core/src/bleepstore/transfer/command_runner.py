@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import AbstractAsyncContextManager
 from typing import TypeVar
 
+from bleepstore.arguments.bucket_addresses import address, whole_bucket
 from bleepstore.storage import StorageFault
 from bleepstore.terminal import CommandFailed, Line, print_error
 from bleepstore.transfer.run_report import Report
@@ -40,9 +41,10 @@ class CircuitBreaker:
 
 
 def add_options(parser: ArgumentParser, *, copies: bool = True) -> None:
-    """``copies``: also add the options for commands that copy objects."""
+    """``copies``: also add the options for commands that copy objects. They call ``merge_prefixes``."""
+    kind, name = (address, "BUCKET[/PREFIX]") if copies else (whole_bucket, "BUCKET")
     text = "only this bucket (repeatable)"
-    parser.add_argument("--bucket", action="append", default=[], metavar="NAME", help=text)
+    parser.add_argument("--bucket", action="append", type=kind, default=[], metavar=name, help=text)
     parser.add_argument(
         "--json", action="store_true", help="print a JSON object for each finding, and a summary"
     )

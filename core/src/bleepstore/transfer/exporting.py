@@ -12,6 +12,7 @@ from contextlib import aclosing, nullcontext
 from functools import partial
 from pathlib import Path
 
+from bleepstore.arguments.bucket_addresses import merge_prefixes
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, ObjectEntry, ObjectRecord
 from bleepstore.objects.store import CHANGED
@@ -36,6 +37,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
+    merge_prefixes(options)
     store = partial(options.open_store, shared=True)
     return asyncio.run(run_on_store(options, store, partial(_export, options)))
 

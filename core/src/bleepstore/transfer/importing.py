@@ -14,15 +14,17 @@ from contextlib import asynccontextmanager, nullcontext
 from functools import partial
 from pathlib import Path
 
+from bleepstore.arguments.abbreviations import keep_abbreviations
+from bleepstore.arguments.bucket_addresses import merge_prefixes, whole_bucket
 from bleepstore.config import minio_volumes
-from bleepstore.config.data_directory import missing_database
+from bleepstore.config.data_directory import local_objects, missing_database
 from bleepstore.exchange import Services
 from bleepstore.imports import ImportSource, Unreadable
 from bleepstore.metadata import BucketRecord
 from bleepstore.objects.gateway.writes import Gateway
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.storage.native import UpstreamObject
-from bleepstore.terminal import CommandFailed, Line, print_error
+from bleepstore.terminal import NO_STORE, CommandFailed, Line, print_error
 from bleepstore.transfer import s3_endpoint
 from bleepstore.transfer.command_runner import add_options, counting, for_each, run_on_store
 from bleepstore.transfer.import_sources import Item, Source
@@ -35,13 +37,16 @@ from bleepstore.transfer.upstream import Upstream, gateway_of, is_same
 from bleepstore.transfer.verifying import verify_stored
 from bleepstore.upkeep.missing_buckets import find_bucket
 
+NEEDS_SOURCE = "only a gateway can import without a SOURCE: name a directory or s3://..."
 NO_SETTINGS = "--settings needs whole buckets of another S3 server as SOURCE: s3://[BUCKET]"
 
 
 def configure(parser: ArgumentParser) -> None:
     text = "a directory of buckets, or s3://[BUCKET[/PREFIX]] (default: the cloud behind a gateway)"
     parser.add_argument("source", nargs="?", metavar="SOURCE", help=text)
-    parser.add_argument("--into", metavar="NAME", help="import all of SOURCE into this bucket")
+    parser.add_argument(
+        "--into", type=whole_bucket, metavar="BUCKET", help="import all of SOURCE into this bucket"
+    )
     s3_endpoint.add_options(parser)
     text = "import all versions and delete markers of an S3 server, as replicas: the later write wins"
     parser.add_argument("--replica", action="store_true", help=text)
@@ -50,6 +55,7 @@ def configure(parser: ArgumentParser) -> None:
     text = "take over the objects of a gateway whose metadata.db is lost"
     parser.add_argument("--claim", action="store_true", help=text)
     add_options(parser)
+    keep_abbreviations(parser, "--region", "--r", "--re")
     parser.set_defaults(arrange=_arrange)
 
 
@@ -63,6 +69,7 @@ def _arrange(options: Namespace) -> None:
 
 
 def run(options: Namespace) -> int:
+    merge_prefixes(options)
     _check(options)
     work, preview = partial(_import, options), partial(_preview, options)
     if options.source is not None and not _is_from_server(options):
@@ -77,6 +84,9 @@ def run(options: Namespace) -> int:
         else:
             work = preview = partial(_import_from_plugin, options, source)
     database = missing_database(options.settings)
+    adopts = options.source is None and not options.claim
+    if database is not None and adopts and local_objects(options.settings) is not None:
+        raise CommandFailed(f"{database}: {NO_STORE}; {NEEDS_SOURCE}")
     if database is not None and options.dry_run and options.source is not None:
         print_error(f"{database.parent} has no store yet: the import would create one")
         return asyncio.run(run_on_store(options, nullcontext, preview))
@@ -175,7 +185,7 @@ async def _import(options: Namespace, services: Services, report: Report) -> Non
         async with _settings(options, services, report):
             await _copy(options, services, report)
     elif gateway is None:
-        raise CommandFailed("only a gateway can import without a SOURCE: name a directory or s3://...")
+        raise CommandFailed(NEEDS_SOURCE)
     elif options.into is not None:
         raise CommandFailed("--into needs a SOURCE: objects in the cloud behind a gateway keep their buckets")
     else:

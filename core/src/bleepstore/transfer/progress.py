@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 from dataclasses import field
 
-from bleepstore.terminal import format_bar, format_duration
+from bleepstore.terminal import counted, format_bar, format_duration
 from bleepstore.values import dataclass
 
 MIB = 1024 * 1024
@@ -56,7 +56,9 @@ class Progress:
     def __str__(self) -> str:
         spent, fraction = self.clock() - self._began, self.fraction
         words = [
-            f"{self.objects:,} objects" if fraction is None else f"{self.objects:,} of {self.objects_of:,}"
+            counted(self.objects, "object")
+            if fraction is None
+            else f"{self.objects:,} of {self.objects_of:,}"
         ]
         if self.moved:
             words.append(f"{self.moved / MIB:,.1f} MiB")

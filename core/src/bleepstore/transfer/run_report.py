@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import field
 from typing import Any
 
-from bleepstore.terminal import DONE, FOUND, Line, printable
+from bleepstore.terminal import DONE, FOUND, Line, counted, printable
 from bleepstore.transfer.progress import MIB, Progress
 from bleepstore.values import dataclass
 
@@ -75,7 +75,9 @@ class Report:
     def __str__(self) -> str:
         """The summary."""
         moved = self.progress.moved
-        done = [f"{self.progress.objects:,} objects"] + ([f"{moved / MIB:,.1f} MiB read"] if moved else [])
+        done = [counted(self.progress.objects, "object")] + (
+            [f"{moved / MIB:,.1f} MiB read"] if moved else []
+        )
         done += [f"{number:,} {kind}" for kind, number in self.counts.items()]
         omitted = f"{self.omitted:,} not copied" if self.omitted else ""
         return f"{', '.join(done)}: {', '.join(filter(None, (self._findings(), omitted))) or 'clean'}"

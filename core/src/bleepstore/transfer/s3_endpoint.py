@@ -12,11 +12,12 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
+from bleepstore.arguments.bucket_addresses import SCHEME as SCHEME
+from bleepstore.arguments.bucket_addresses import split_address
 from bleepstore.terminal import CommandFailed
 from bleepstore.transfer.run_report import ObjectFault
 from bleepstore.values import dataclass
 
-SCHEME = "s3://"
 AT_ONCE = 8
 """How many objects are copied in parallel."""
 
@@ -75,7 +76,7 @@ def add_options(parser: ArgumentParser) -> None:
 
 
 def parse_url(text: str) -> BucketPrefix:
-    bucket, _, prefix = text.removeprefix(SCHEME).partition("/")
+    bucket, prefix = split_address(text)
     return BucketPrefix(bucket or None, prefix)
 
 

@@ -59,8 +59,9 @@ def test_server_with_its_data_becomes_a_cluster(nodes: list[Node]) -> None:
 @pytest.mark.system
 def test_single_server_serves_exported_cluster(nodes: list[Node], tmp_path: Path) -> None:
     single = ServerProcess(tmp_path / "single")
-    code, text = cluster(nodes[1], "export", str(single.directory / "data"))
+    code, text = cluster(nodes[1], "export", str(single.directory / "data"), "--json")
     assert code == 0, text
+    assert json.loads(text)["directory"] == str(single.directory / "data")
     single.start()
     try:
         assert read_all(single) == BODIES
@@ -252,4 +253,7 @@ def test_cluster_status_of_single_server_is_refused(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     assert main(["cluster", "status"]) == 2
-    assert capsys.readouterr().err == "bleepstore: metadata.engine: is sqlite; this command needs raft\n"
+    assert capsys.readouterr().err == (
+        "bleepstore: metadata.engine: is sqlite; this command needs raft: "
+        "name the configuration of a node with --config\n"
+    )

@@ -6,12 +6,13 @@ import os
 import re
 from argparse import ArgumentParser, Namespace
 
+from bleepstore.arguments.bucket_addresses import SCHEME
 from bleepstore.auth.actions import ARN
 from bleepstore.auth.session_tokens import PREFIX
 from bleepstore.cli.options import add_server_options, admin_client
 from bleepstore.cli.text_files import read_text
 from bleepstore.client.blocking import BlockingClient, Refusal, text
-from bleepstore.terminal import DONE, FOUND, CommandFailed, print_result
+from bleepstore.terminal import DONE, FOUND, CommandFailed, add_json_option, print_outcome
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -19,22 +20,25 @@ def configure(parser: ArgumentParser) -> None:
     parser.add_argument("who", metavar="WHO", help=help_)
     parser.add_argument("action", metavar="ACTION", help="action as in policies: s3:GetObject, or GetObject")
     help_ = "or an ARN or '*' for actions such as iam:CreateUser, which only the user's policies allow"
-    parser.add_argument("resource", metavar="s3://BUCKET[/KEY]", help=help_)
+    parser.add_argument("resource", type=_arn, metavar="s3://BUCKET[/KEY]", help=help_)
     parser.add_argument("--source-ip", metavar="ADDRESS", help="assume that the client has this address")
     help_ = "WHO is an access key, even if a user has the same name"
     parser.add_argument("--as-key", action="store_true", help=help_)
     help_ = "read the session token from this file, or with - from standard input"
     parser.add_argument("--token-file", metavar="FILE", help=help_)
+    add_json_option(parser)
     add_server_options(parser)
+
+
+def _arn(resource: str) -> str:
+    """A slash after the bucket is kept, because policies distinguish it."""
+    return resource if resource == "*" or resource.startswith("arn:") else ARN + resource.removeprefix(SCHEME)
 
 
 def run(options: Namespace) -> int:
     """Print the decision and the rule, and the owner of an access key. Exit code 0: allowed, 1: denied."""
     action: str = options.action if ":" in options.action else f"s3:{options.action}"
-    resource: str = options.resource
-    if resource != "*" and not resource.startswith("arn:"):
-        resource = ARN + resource.removeprefix("s3://")
-    question = {"ActionNames.member.1": action, "ResourceArns.member.1": resource}
+    question = {"ActionNames.member.1": action, "ResourceArns.member.1": options.resource}
     if options.source_ip:
         entry = "ContextEntries.member.1.ContextKey"
         question |= {f"{entry}Name": "aws:SourceIp", f"{entry}Values.member.1": options.source_ip}
@@ -47,9 +51,13 @@ def run(options: Namespace) -> int:
                 raise _unknown(options.who) from refusal
             raise
     allowed = text(result, ".//{*}EvalDecision") == "allowed"
-    print_result(f"{'allowed' if allowed else 'denied'}: {text(result, './/{*}SourcePolicyId')}")
-    if description := text(result, "{*}Caller"):
-        print_result(f"caller: {description}")
+    rule, description = text(result, ".//{*}SourcePolicyId"), text(result, "{*}Caller")
+    print_outcome(
+        {"allowed": allowed, "rule": rule, "caller": description or None},
+        f"{'allowed' if allowed else 'denied'}: {rule}",
+        *([f"caller: {description}"] if description else ()),
+        as_json=options.json,
+    )
     return DONE if allowed else FOUND
 
 

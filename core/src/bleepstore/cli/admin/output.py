@@ -18,7 +18,15 @@ from rich.text import Text
 
 from bleepstore.cli.options import add_server_options, admin_client
 from bleepstore.client.blocking import BlockingClient
-from bleepstore.terminal import DONE, format_bar, print_json, print_json_list, print_styled, printable
+from bleepstore.terminal import (
+    DONE,
+    add_json_option,
+    format_bar,
+    print_json,
+    print_json_list,
+    print_styled,
+    printable,
+)
 
 Json: TypeAlias = "dict[str, Any]"
 Shown: TypeAlias = str | Text | Table
@@ -29,7 +37,7 @@ NO_TERMINAL = 10_000
 
 
 def add_options(parser: ArgumentParser) -> None:
-    parser.add_argument("--json", action="store_true", help="print JSON")
+    add_json_option(parser)
     add_server_options(parser)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 
+from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer, table
 from bleepstore.cli.admin.usage_command import HEAD, cells
 from bleepstore.client.blocking import BlockingClient
@@ -16,7 +17,7 @@ NONE = "none"
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("bucket", nargs="?", metavar="BUCKET", help="the bucket")
+    parser.add_argument("bucket", nargs="?", type=whole_bucket, metavar="BUCKET", help="the bucket")
     parser.add_argument(
         "--account", metavar="ACCESS_KEY", help="quota of all buckets of this account together"
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Sequence
 
+from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.cli.admin.output import Json, Shown, add_options, print_shown, styled
 from bleepstore.cli.options import admin_client
 from bleepstore.terminal import DONE, format_bytes, print_error, print_json
@@ -27,7 +28,7 @@ def configure(parser: ArgumentParser) -> None:
     )
     parser.add_argument("--follow", "-f", action="store_true", help="show new requests until Ctrl-C")
     parser.add_argument("--errors", action="store_true", help="only failed requests")
-    parser.add_argument("--bucket", metavar="NAME", help="only requests to this bucket")
+    parser.add_argument("--bucket", type=whole_bucket, metavar="NAME", help="only requests to this bucket")
     help_ = "only requests of this user or account; '-' for requests without a valid signature"
     parser.add_argument("--user", metavar="NAME", help=help_)
     add_options(parser)

@@ -16,6 +16,7 @@ from bleepstore.terminal import (
     DONE,
     FOUND,
     CommandFailed,
+    counted,
     format_bytes,
     format_duration,
     print_error,
@@ -83,7 +84,7 @@ def _show(status: Json) -> Iterator[Shown]:
     if not any(node["answers"] for node in nodes):
         return
     is_cluster, objects = nodes[0]["name"] is not None, status["objects"]
-    size = "unknown" if objects is None else f"{objects:,} objects, {format_bytes(status['bytes'])}"
+    size = "unknown" if objects is None else f"{counted(objects, 'object')}, {format_bytes(status['bytes'])}"
     rows = [("size", size), *(() if is_cluster else [("free space", _free(nodes[0]))])]
     rows += [("last backup", _ago(status["last_backup"])), ("last scrub", _ago(status["last_scrub"]))]
     yield ""

@@ -5,13 +5,15 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator, Sequence
 
+from bleepstore.arguments.bucket_addresses import Address, address
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer, answer_list, table
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.terminal import CommandFailed, format_bytes
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("bucket", nargs="?", metavar="BUCKET", help="only uploads to this bucket")
+    text = "only uploads to this bucket, or to its keys with this prefix"
+    parser.add_argument("bucket", nargs="?", type=address, metavar="BUCKET[/PREFIX]", help=text)
     parser.add_argument("--abort", metavar="ID", help="abort the upload with this id and delete its parts")
     add_options(parser)
 
@@ -32,11 +34,13 @@ def run(options: Namespace) -> int:
     return answer(options, abort, lambda reply: ("aborted:", *_show([reply["aborted"]])))
 
 
-def _uploads(server: BlockingClient, bucket: str | None) -> Iterator[Json]:
-    """The uploads of one bucket or of all."""
-    buckets = [bucket] if bucket else [entry["name"] for entry in server.pages("buckets", "buckets")]
+def _uploads(server: BlockingClient, place: Address | None) -> Iterator[Json]:
+    """The uploads to one bucket or prefix, or to all buckets."""
+    buckets = [place.bucket] if place else [entry["name"] for entry in server.pages("buckets", "buckets")]
     for name in buckets:
-        yield from server.pages("uploads", "buckets", name, "uploads")
+        for upload in server.pages("uploads", "buckets", name, "uploads"):
+            if place is None or upload["key"].startswith(place.key):
+                yield upload
 
 
 def _show(uploads: Sequence[Json]) -> Iterator[Shown]:

@@ -160,6 +160,7 @@ _shtab_bleepstore_replication_commands() {
   local _commands=(
     add:'Add a rule that copies a bucket to a target.'
     check:'Compare a bucket with its targets, version by version.'
+    remove:'Remove a rule; the copies stay.'
     status:'Show the lag and the last error of each rule.'
   )
   _describe 'bleepstore replication commands' _commands
@@ -225,6 +226,7 @@ _shtab_bleepstore_admin_explain_options=(
   "--source-ip[assume that the client has this address]:ADDRESS:"
   "--as-key[WHO is an access key, even if a user has the same name]"
   "--token-file[read the session token from this file, or with - from standard input]:FILE:_files"
+  "--json[print JSON]"
   "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":a user, an access key, a temporary access key with its token in \$AWS_SESSION_TOKEN, or anonymous:"
@@ -342,7 +344,7 @@ _shtab_bleepstore_admin_uploads_options=(
   "--json[print JSON]"
   "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":only uploads to this bucket:"
+  ":only uploads to this bucket, or to its keys with this prefix:"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -362,6 +364,7 @@ _shtab_bleepstore_backup_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--verify[read all data in DEST, and copy damaged files again]"
+  "--json[print JSON]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
   ":the folder of the backup\: a new one, or an earlier backup to update:_files -/"
 )
@@ -663,6 +666,7 @@ _shtab_bleepstore_cluster_drain_options=(
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--no-wait[return when the drain has begun]"
   "--undo[end the drain\: the node gets its files back]"
+  "--json[print JSON]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
   ":id or address of the node, see \`bleepstore cluster status\`:"
 )
@@ -673,6 +677,7 @@ _shtab_bleepstore_cluster_drain_defaults_added=0
 _shtab_bleepstore_cluster_export_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  "--json[print JSON]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
 )
 
@@ -684,6 +689,7 @@ _shtab_bleepstore_cluster_join_options=(
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--replace[also remove the node OLD, which must be stopped and must not return]:OLD:"
   "--force[with --replace\: remove the node even if files lose their last copy]"
+  "--json[print JSON]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
 )
 
@@ -693,6 +699,7 @@ _shtab_bleepstore_cluster_join_defaults_added=0
 _shtab_bleepstore_cluster_leave_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  "--json[print JSON]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
 )
 
@@ -703,6 +710,7 @@ _shtab_bleepstore_cluster_remove_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--force[remove the node even if files lose their last copy]"
+  "--json[print JSON]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
   ":id or address of the node, see \`bleepstore cluster status\`:"
 )
@@ -714,6 +722,7 @@ _shtab_bleepstore_cluster_restart_log_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--force[continue if only most nodes answer, or if the log elects no leader\; writes that are in the metadata of none of these nodes are lost]"
+  "--json[print JSON]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
 )
 
@@ -733,6 +742,7 @@ _shtab_bleepstore_cluster_status_defaults_added=0
 _shtab_bleepstore_compact_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  "--json[print JSON]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
 )
 
@@ -756,6 +766,7 @@ _shtab_bleepstore_config_defaults_added=0
 
 _shtab_bleepstore_config_check_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--json[print JSON]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":the same as --config FILE:_files"
 )
@@ -765,6 +776,7 @@ _shtab_bleepstore_config_check_defaults_added=0
 
 _shtab_bleepstore_config_init_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--json[print JSON]"
   ":file:"
 )
 
@@ -773,6 +785,7 @@ _shtab_bleepstore_config_init_defaults_added=0
 
 _shtab_bleepstore_config_schema_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--json[print JSON]"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -780,6 +793,7 @@ _shtab_bleepstore_config_schema_defaults_added=0
 
 _shtab_bleepstore_config_show_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--json[print JSON]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":the same as --config FILE:_files"
 )
@@ -798,8 +812,8 @@ _shtab_bleepstore_conformance_options=(
   "--alt-secret-key[SECRET]:SECRET:"
   "--ca-bundle[CA certificates that the client trusts (default\: \$AWS_CA_BUNDLE)]:FILE:_files"
   "-k[run only matching tests, such as -k \'listing and not v1\']:EXPR:"
-  "--timeout[timeout of one test (default\: 120)]:SECONDS:"
-  "--json[write all results to this file (-\: print them instead of the table)]:FILE:_files"
+  "--timeout[timeout of one test\: seconds, or a duration such as 5m (default\: 120)]:DURATION:"
+  "--json[print all results as JSON instead of the table, or write them to FILE]:FILE:_files"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -849,7 +863,7 @@ _shtab_bleepstore_export_options=(
   "--endpoint[URL of the S3 server (default\: AWS_ENDPOINT_URL or the profile of boto3, otherwise AWS)]:URL:"
   "--profile[profile of the AWS configuration with the credentials (default\: the credentials that boto3 finds)]:NAME:"
   "--region[region of the S3 server]:NAME:"
-  "*--bucket[only this bucket (repeatable)]:NAME:"
+  "*--bucket[only this bucket (repeatable)]:BUCKET[/PREFIX]:"
   "--json[print a JSON object for each finding, and a summary]"
   "--prefix[only keys with this prefix]:TEXT:"
   "--overwrite[replace objects that differ]"
@@ -871,7 +885,7 @@ _shtab_bleepstore_find_options=(
   "--json[print JSON]"
   "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":BUCKET:"
+  ":BUCKET\[\/PREFIX\]:"
   ":a part of the object\'s key, in upper or lower case (default\: find all objects):"
 )
 
@@ -881,6 +895,7 @@ _shtab_bleepstore_find_defaults_added=0
 _shtab_bleepstore_health_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--endpoint[URL of the server (default\: from the configuration)]:URL:"
+  "--json[print JSON]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":the same as --endpoint URL:"
 )
@@ -891,14 +906,14 @@ _shtab_bleepstore_health_defaults_added=0
 _shtab_bleepstore_import_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--into[import all of SOURCE into this bucket]:NAME:"
+  "--into[import all of SOURCE into this bucket]:BUCKET:"
   "--endpoint[URL of the S3 server (default\: AWS_ENDPOINT_URL or the profile of boto3, otherwise AWS)]:URL:"
   "--profile[profile of the AWS configuration with the credentials (default\: the credentials that boto3 finds)]:NAME:"
   "--region[region of the S3 server]:NAME:"
   "--replica[import all versions and delete markers of an S3 server, as replicas\: the later write wins]"
   "--settings[also copy policy, versioning, lifecycle rules and the other settings of an S3 server\'s buckets]"
   "--claim[take over the objects of a gateway whose metadata.db is lost]"
-  "*--bucket[only this bucket (repeatable)]:NAME:"
+  "*--bucket[only this bucket (repeatable)]:BUCKET[/PREFIX]:"
   "--json[print a JSON object for each finding, and a summary]"
   "--prefix[only keys with this prefix]:TEXT:"
   "--overwrite[replace objects that differ]"
@@ -920,6 +935,7 @@ _shtab_bleepstore_key_defaults_added=0
 
 _shtab_bleepstore_key_add_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--json[print JSON]"
   ":the file of encryption.root_key_file:_files"
 )
 
@@ -928,6 +944,7 @@ _shtab_bleepstore_key_add_defaults_added=0
 
 _shtab_bleepstore_key_create_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--json[print JSON]"
   ":the new file, outside of the data directory:_files"
 )
 
@@ -939,6 +956,7 @@ _shtab_bleepstore_key_rotate_options=(
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--force[continue although the root key is lost\: new objects can be written, old ones stay unreadable]"
   "--skip-silent-nodes[in a cluster\: continue although nodes do not answer\; give them the root key before they start]"
+  "--json[print JSON]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
 )
 
@@ -947,12 +965,12 @@ _shtab_bleepstore_key_rotate_defaults_added=0
 
 _shtab_bleepstore_lifecycle_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
-  "--days[what is deleted within N days (default\: 1)]:N:"
+  "--days[what is deleted within N days, or within a duration such as 36h, rounded up to days (default\: 1)]:N:"
   "--disabled[treat disabled rules as enabled]"
   "--json[print JSON]"
   "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":BUCKET:"
+  ":BUCKET\[\/KEY\]:"
   ":show what each rule does to this object:"
 )
 
@@ -990,6 +1008,7 @@ _shtab_bleepstore_plugin_new_defaults_added=0
 _shtab_bleepstore_plugin_new_backend_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--native[store each object under its bucket and key (for clouds)\; otherwise the server chooses names]"
+  "--json[print JSON]"
   ":name for the setting storage.backend\: a-z, 0-9 and _:"
   ":new folder (default\: bleepstore-backend-NAME):_files -/"
 )
@@ -1008,10 +1027,11 @@ _shtab_bleepstore_plugins_defaults_added=0
 
 _shtab_bleepstore_presign_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
-  "--expires[how long the URL is valid, up to 604800 (default\: 3600)]:SECONDS:"
+  "--expires[how long the URL is valid\: seconds, or a duration such as 12h, up to 7d (default\: 1h)]:DURATION:"
+  "--json[print JSON]"
   "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":get to download the object, put to upload it:(get put)"
+  ":get to download the object (default), put to upload it:"
   ":s3\:\/\/BUCKET\/KEY:"
 )
 
@@ -1021,9 +1041,10 @@ _shtab_bleepstore_presign_defaults_added=0
 _shtab_bleepstore_rekey_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "*--bucket[only this bucket\; can be repeated]:NAME:"
+  "*--bucket[only this bucket\; can be repeated]:BUCKET[/PREFIX]:"
   "--prefix[only keys that begin with this text]:prefix:"
   "--dry-run[count the versions, and rewrite none]"
+  "--json[print JSON]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
 )
 
@@ -1042,6 +1063,8 @@ _shtab_bleepstore_replication_add_options=(
   "--prefix[copy only keys that start with this text]:prefix:"
   "--no-existing[copy only versions written from now on]"
   "--no-delete-markers[do not copy delete markers]"
+  "--versioning[enable versioning of the buckets of this server that lack it, without asking]"
+  "--json[print JSON]"
   "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":the bucket that is copied:"
@@ -1062,11 +1085,27 @@ _shtab_bleepstore_replication_check_options=(
   "--json[print JSON]"
   "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":BUCKET:"
+  ":BUCKET\[\/PREFIX\]:"
 )
 
 # guard to ensure default positional specs are added only once per session
 _shtab_bleepstore_replication_check_defaults_added=0
+
+_shtab_bleepstore_replication_remove_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--prefix[only rules with exactly this prefix\; \'\' for rules without one]:prefix:"
+  "--rule[only the rule with this id]:ID:"
+  "--all[remove all matching rules, if there are several]"
+  "--yes[do not ask for a confirmation]"
+  "--json[print JSON]"
+  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  ":the bucket that is copied\; with a prefix, only rules with exactly this prefix:"
+  ":only rules with this target:"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_replication_remove_defaults_added=0
 
 _shtab_bleepstore_replication_status_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
@@ -1084,7 +1123,7 @@ _shtab_bleepstore_rescan_options=(
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--fix[update the metadata to match the cloud]"
   "--verify[also compare headers and metadata, read all data, and compare digests]"
-  "*--bucket[only this bucket (repeatable)]:NAME:"
+  "*--bucket[only this bucket (repeatable)]:BUCKET:"
   "--json[print a JSON object for each finding, and a summary]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
 )
@@ -1096,6 +1135,7 @@ _shtab_bleepstore_restore_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--verify[read and check all restored data]"
+  "--json[print JSON]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
   ":the folder of the backup:"
 )
@@ -1199,7 +1239,7 @@ _shtab_bleepstore_undo_options=(
   "--json[print JSON]"
   "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":BUCKET:"
+  ":BUCKET\[\/PREFIX\]:"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1264,6 +1304,7 @@ _shtab_bleepstore_user_list_defaults_added=0
 
 _shtab_bleepstore_user_remove_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--json[print JSON]"
   "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   ":NAME:"
@@ -1632,6 +1673,7 @@ _shtab_bleepstore_replication() {
       case $line[1] in
         add) _arguments -C -s $_shtab_bleepstore_replication_add_options ;;
         check) _arguments -C -s $_shtab_bleepstore_replication_check_options ;;
+        remove) _arguments -C -s $_shtab_bleepstore_replication_remove_options ;;
         status) _arguments -C -s $_shtab_bleepstore_replication_status_options ;;
       esac
   esac

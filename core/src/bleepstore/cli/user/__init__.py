@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from argparse import ArgumentParser, Namespace
 
+from bleepstore.arguments.abbreviations import keep_abbreviations
 from bleepstore.cli.options import add_server_options, admin_client
 from bleepstore.cli.user import add_user, list_users, remove_user, user_key, user_session
 from bleepstore.terminal import DONE
@@ -26,6 +27,7 @@ def configure(parser: ArgumentParser) -> None:
         action = actions.add_parser(name, help=help_)
         module.configure(action)
         add_server_options(action)
+        keep_abbreviations(action, "--endpoint", "--e")
         action.set_defaults(act=module.run)
 
 

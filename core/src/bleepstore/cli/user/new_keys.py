@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 import os
-import sys
-from argparse import SUPPRESS, ArgumentParser, ArgumentTypeError, Namespace
-from datetime import UTC, datetime, timedelta
+from argparse import SUPPRESS, ArgumentParser, Namespace
 from getpass import getpass
 
+from bleepstore.arguments.time_arguments import FUTURE, utc_moment
 from bleepstore.auth.chosen_keys import check_access_key, check_secret_key
 from bleepstore.cli.text_files import STANDARD_INPUT, read_text
 from bleepstore.cli.user.printed_keys import Keys
 from bleepstore.client.blocking import BlockingClient, Refusal, text
 from bleepstore.secret import Secret
-from bleepstore.settings import Duration
-from bleepstore.terminal import CommandFailed, print_error
+from bleepstore.terminal import CommandFailed, can_ask, print_error
 
-KEY_OPTIONS = ("access_key", "secret_key", "secret_file", "secret_env", "generate_secret", "expires", "json")
+KEY_OPTIONS = ("access_key", "secret_key", "secret_file", "secret_env", "generate_secret", "expires")
 
 
 def add_key_options(parser: ArgumentParser) -> None:
@@ -38,14 +36,7 @@ def add_key_options(parser: ArgumentParser) -> None:
 
 def _expiry(value: str) -> str:
     """ISO 8601 in UTC."""
-    try:
-        try:
-            moment = datetime.now(UTC) + timedelta(milliseconds=Duration.parse(value))
-        except ValueError:
-            moment = datetime.fromisoformat(value).astimezone(UTC)
-    except (ValueError, OverflowError):
-        raise ArgumentTypeError(f"{value!r} is not a time, such as 90d, 12h or 2030-01-31T12:00") from None
-    return moment.isoformat(timespec="seconds")
+    return utc_moment(value, FUTURE).isoformat(timespec="seconds")
 
 
 def requested_key(options: Namespace) -> dict[str, str]:
@@ -80,7 +71,7 @@ def _chosen_secret(options: Namespace) -> str | None:
     elif file is None and (options.access_key is None or options.generate_secret):
         return None
     else:
-        source, content = "standard input", _typed_secret() if _is_terminal() else read_text(STANDARD_INPUT)
+        source, content = "standard input", _typed_secret() if can_ask() else read_text(STANDARD_INPUT)
     line = content.removeprefix("\ufeff").strip("\r\n")
     secret = line.strip()
     if not secret:
@@ -92,10 +83,6 @@ def _chosen_secret(options: Namespace) -> str | None:
     if secret != line:
         print_error(f"{source}: white space around the secret key was removed")
     return secret
-
-
-def _is_terminal() -> bool:
-    return sys.stdin is not None and sys.stdin.isatty()
 
 
 def _typed_secret() -> str:

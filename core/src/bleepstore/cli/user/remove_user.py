@@ -5,7 +5,7 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 
 from bleepstore.client.blocking import BlockingClient, Refusal, text
-from bleepstore.terminal import print_error
+from bleepstore.terminal import add_json_option, print_error, print_outcome
 
 RETURNS = "came from the setting `users`: remove it there too, or the next start creates it again"
 _PARTS = (
@@ -19,6 +19,7 @@ _PARTS = (
 
 def configure(parser: ArgumentParser) -> None:
     parser.add_argument("name", metavar="NAME")
+    add_json_option(parser)
 
 
 def run(server: BlockingClient, options: Namespace) -> None:
@@ -26,6 +27,7 @@ def run(server: BlockingClient, options: Namespace) -> None:
     remove_user(server, options.name)
     if configured:
         print_error(f"{options.name} {RETURNS}")
+    print_outcome({"user": options.name, "change": "removed"}, as_json=options.json)
 
 
 def configured_keys(server: BlockingClient, name: str) -> list[str]:

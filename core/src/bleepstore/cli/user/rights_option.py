@@ -9,6 +9,7 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import Any
 
+from bleepstore.arguments.bucket_addresses import SCHEME
 from bleepstore.auth.built_in_policies import (
     MANAGED,
     MANAGED_ARN,
@@ -43,7 +44,13 @@ def add_limit_options(parser: ArgumentParser, subject: str, more: str = "") -> N
 
 def split_rights(value: str) -> list[str]:
     """Split at commas. A comma in the name of a folder follows a backslash."""
-    return [item.replace("\\,", ",") for item in re.split(r"(?<!\\),", value)]
+    return [_without_scheme(item.replace("\\,", ",")) for item in re.split(r"(?<!\\),", value)]
+
+
+def _without_scheme(rights: str) -> str:
+    """``read-only:s3://lake`` is ``read-only:lake``."""
+    name, colon, place = rights.partition(":")
+    return name + colon + place.removeprefix(SCHEME)
 
 
 def _parsed(rights: str) -> tuple[str, str]:

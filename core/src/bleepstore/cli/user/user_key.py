@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from argparse import ArgumentParser, Namespace
 
+from bleepstore.arguments.abbreviations import keep_abbreviations
 from bleepstore.auth.built_in_policies import RIGHTS
 from bleepstore.cli.user.new_keys import KEY_OPTIONS, add_key_options, create_key, requested_key
 from bleepstore.cli.user.printed_keys import print_keys
 from bleepstore.cli.user.remove_user import RETURNS, configured_keys
 from bleepstore.cli.user.rights_option import add_limit_options, limiting_policy, note_places
 from bleepstore.client.blocking import BlockingClient
-from bleepstore.terminal import CommandFailed, print_error
+from bleepstore.terminal import CommandFailed, print_error, print_outcome
 
 _CHANGES = ("disable", "enable", "remove")
 
@@ -24,6 +25,7 @@ def configure(parser: ArgumentParser) -> None:
         )
     add_limit_options(parser, "key")
     add_key_options(parser)
+    keep_abbreviations(parser, "--remove", "--r")
 
 
 def run(server: BlockingClient, options: Namespace) -> None:
@@ -44,6 +46,8 @@ def run(server: BlockingClient, options: Namespace) -> None:
             print_error(f"the access key {options.remove} {RETURNS}")
     else:
         server.iam("UpdateAccessKey", **key, Status="Inactive" if change == "disable" else "Active")
+    facts = {"user": options.name, "access_key": key["AccessKeyId"], "change": f"{change}d"}
+    print_outcome(facts, as_json=options.json)
 
 
 def _create(server: BlockingClient, options: Namespace) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 
+from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer, table
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.terminal import DONE, FAILED, format_bytes
@@ -16,7 +17,7 @@ TIMEOUT = 3600.0
 def configure(parser: ArgumentParser) -> None:
     actions = parser.add_subparsers(metavar="ACTION", required=True)
     now = actions.add_parser("run", help="write the storage class analyses of a bucket now")
-    now.add_argument("bucket", metavar="BUCKET", help="the bucket that is analysed")
+    now.add_argument("bucket", type=whole_bucket, metavar="BUCKET", help="the bucket that is analysed")
     add_options(now)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator, Sequence
 
+from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer_list, table
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.terminal import CommandFailed, format_bytes
@@ -19,7 +20,9 @@ def configure(parser: ArgumentParser) -> None:
     listing.set_defaults(act=_list)
     now = actions.add_parser("run", help="write inventory reports now, and wait until they are complete")
     now.set_defaults(act=_run)
-    now.add_argument("bucket", metavar="BUCKET", help="the bucket that the reports describe")
+    now.add_argument(
+        "bucket", type=whole_bucket, metavar="BUCKET", help="the bucket that the reports describe"
+    )
     now.add_argument("id", nargs="?", metavar="ID", help="only this configuration (default: all enabled)")
     for action in (listing, now):
         add_options(action)

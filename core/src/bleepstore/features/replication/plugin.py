@@ -58,6 +58,11 @@ class ReplicationPlugin(_SettingsAndCleanup, Feature):
                     help="add a rule that copies a bucket to a target",
                     module="bleepstore.features.replication.commands.add",
                 ),
+                CommandSpec(
+                    name="remove",
+                    help="remove a rule; the copies stay",
+                    module="bleepstore.features.replication.commands.remove",
+                ),
             ),
             group="Buckets",
             examples=(

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
-from contextlib import suppress
 from datetime import datetime, timedelta
 
+from bleepstore.arguments.bucket_addresses import address
+from bleepstore.arguments.time_arguments import PAST, read_moment
 from bleepstore.cli.admin.output import Json, Shown, add_options, facts, print_shown
 from bleepstore.cli.options import admin_client
-from bleepstore.settings import Duration
 from bleepstore.terminal import DONE, CommandFailed, format_bytes, print_json
 
 TIMEOUT = 24 * 3600.0
@@ -21,7 +21,7 @@ UNDATED = "an earlier release has rekeyed or imported them"
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("bucket", metavar="BUCKET")
+    parser.add_argument("bucket", type=address, metavar="BUCKET[/PREFIX]")
     parser.add_argument("--to", required=True, metavar="TIME", help=f"the time to go back to: {EXPECTED}")
     parser.add_argument("--prefix", default="", help="only objects whose keys begin with this")
     parser.add_argument("--dry-run", action="store_true", help="show what would change, and change nothing")
@@ -30,13 +30,15 @@ def configure(parser: ArgumentParser) -> None:
 
 def run(options: Namespace) -> int:
     moment = read_time(options.to, datetime.now().astimezone())
-    content: Json = {"to": moment.isoformat(), "prefix": options.prefix, "dry_run": True}
-    path = ("buckets", options.bucket, "undo")
+    bucket, prefix = options.bucket.with_key(options.prefix)
+    content: Json = {"to": moment.isoformat(), "prefix": prefix, "dry_run": True}
+    path = ("buckets", bucket, "undo")
     with admin_client(options) as server:
         server.wait(TIMEOUT)
         reply = server.call("POST", *path, content=content)
         if not options.json:
-            print_shown(f"{options.bucket} at {shown_time(moment)}:", *_show(reply, done=False))
+            place = f"{bucket}/{prefix}" if prefix else bucket
+            print_shown(f"{place} at {shown_time(moment)}:", *_show(reply, done=False))
         if not options.dry_run:
             reply = server.call("POST", *path, content={**content, "dry_run": False})
             if not options.json:
@@ -55,10 +57,8 @@ def read_time(text: str, now: datetime) -> datetime:
     """The time that ``--to`` names, by default in the local time zone. Raises CommandFailed."""
     today = _TODAY.fullmatch(text)
     try:
-        with suppress(ValueError):
-            return now - timedelta(milliseconds=Duration.parse(text.removesuffix(" ago")))
         named = f"{now:%Y-%m-%d}T{'0' if text[1] == ':' else ''}{text}" if today else text
-        moment = datetime.fromisoformat(named).astimezone()
+        moment = read_moment(named, PAST, now)
     except (ValueError, OverflowError) as error:
         raise CommandFailed(f"--to {text}: expected {EXPECTED}") from error
     if moment > now:

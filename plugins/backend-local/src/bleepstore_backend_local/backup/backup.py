@@ -22,7 +22,14 @@ from bleepstore.problems import Problems
 from bleepstore.sqlite.copying import copy_database, first_damage, garbage_kept
 from bleepstore.sqlite.integrity import damaged_metadata
 from bleepstore.sqlite.snapshot import SnapshotEngine, why_read_only
-from bleepstore.terminal import DONE, CommandFailed, print_error, print_result
+from bleepstore.terminal import (
+    DONE,
+    NO_STORE,
+    CommandFailed,
+    add_json_option,
+    print_error,
+    print_outcome,
+)
 
 from bleepstore_backend_local.backend import BACKED_UP, LocalBackend
 from bleepstore_backend_local.backup.blobs import BlobCopy, remove_others, started
@@ -69,13 +76,14 @@ def configure(parser: ArgumentParser) -> None:
     parser.add_argument("destination", metavar="DEST", type=Path, help=text)
     text = "read all data in DEST, and copy damaged files again"
     parser.add_argument("--verify", action="store_true", help=text)
+    add_json_option(parser)
 
 
 def run(options: Namespace) -> int:
     """Back up, print, and return the exit code. Raises CommandFailed."""
     database, objects = places_of(options.settings)
     if not database.exists():
-        raise CommandFailed(f"{database}: there is no store")
+        raise CommandFailed(f"{database}: {NO_STORE}")
     if database.stat().st_uid != os.geteuid():  # the server must be able to read the files of this process
         raise CommandFailed(f"{database}: belongs to another user: run this as the user of the server")
     with failures(options.destination):
@@ -121,7 +129,9 @@ async def _run(options: Namespace, database: Path, objects: Path | None) -> int:
         elif is_node:
             source = source._replace(node=await stack.enter_async_context(options.open_store(shared=True)))
         files = partial(needed_files, database.parent, options.settings, options.configuration_file)
-        copied = await back_up(source, options.destination, files, verify=options.verify)
+        copied = await back_up(
+            source, options.destination, files, verify=options.verify, as_json=options.json
+        )
         if copied.damaged_blobs and not source.is_read_only:
             try:
                 await _record_damage(options, source.node, copied.damaged_blobs)
@@ -145,7 +155,12 @@ def _remove_unfinished(database: Path) -> None:
 
 
 async def back_up(
-    source: Source, folder: Path, files_for: Callable[[Path], Mapping[str, str]], *, verify: bool = False
+    source: Source,
+    folder: Path,
+    files_for: Callable[[Path], Mapping[str, str]],
+    *,
+    verify: bool = False,
+    as_json: bool = False,
 ) -> Copied:
     """Update a backup folder to the current state of the store.
 
@@ -169,7 +184,7 @@ async def back_up(
             except BaseException:
                 _remove_unfinished(new)
                 raise
-            copied = await _copy_blobs(source, folder, new, verify=verify)
+            copied = await _copy_blobs(source, folder, new, verify=verify, as_json=as_json)
         files = await asyncio.to_thread(files_for, new)
         write_notes(folder, Notes(files, copied.damaged_blobs))
         new.replace(backup)
@@ -178,8 +193,15 @@ async def back_up(
             await remove_others(backup, folder / OBJECTS)
     if copied.code == DONE and not source.is_read_only:
         _note_time(source, began)
-    print_result(f"{folder}: {await asyncio.to_thread(summary, backup)}{copied.changes}", *copied.lines)
-    print_result(*await asyncio.to_thread(key_reminders, backup), *files_to_save(files))
+    contents = await asyncio.to_thread(summary, backup)
+    print_outcome(
+        {"directory": str(folder), **contents._asdict(), "intact": copied.code == DONE},
+        f"{folder}: {contents}{copied.changes}",
+        *copied.lines,
+        *await asyncio.to_thread(key_reminders, backup),
+        *files_to_save(files),
+        as_json=as_json,
+    )
     return copied
 
 
@@ -195,7 +217,7 @@ def _check_same_store(backup: Path, store: str) -> None:
             raise CommandFailed(f"{backup.parent}: holds the backup of another store")
 
 
-async def _copy_blobs(source: Source, folder: Path, new: Path, *, verify: bool) -> Copied:
+async def _copy_blobs(source: Source, folder: Path, new: Path, *, verify: bool, as_json: bool) -> Copied:
     """Copy the blobs of the database ``new``."""
     if source.objects is None:
         return Copied(DONE, "", ["This is only the metadata of a gateway. The objects are in the cloud."], ())
@@ -209,6 +231,7 @@ async def _copy_blobs(source: Source, folder: Path, new: Path, *, verify: bool) 
             is_update=earlier.exists(),
             suspects=read_notes(folder).damaged_blobs,
             elsewhere=None if source.node is None else source.node.storage,
+            as_json=as_json,
         )
         code = await copy.run()
     if copy.damaged and earlier.exists() and await asyncio.to_thread(first_damage, earlier) is None:

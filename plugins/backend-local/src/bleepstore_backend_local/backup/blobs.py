@@ -13,10 +13,10 @@ from pathlib import Path
 from bleepstore.metadata import Holder
 from bleepstore.sqlite.scan import Scan
 from bleepstore.storage import ENDINGS, Blob, BlobMissing, StorageBackend, StorageFault, Target
-from bleepstore.terminal import DONE, FOUND, Line, format_bytes
+from bleepstore.terminal import DONE, FOUND, Line, counted, format_bytes
 
 from bleepstore_backend_local.backend import LocalBackend
-from bleepstore_backend_local.backup.folder import copy_file, counted
+from bleepstore_backend_local.backup.folder import copy_file
 from bleepstore_backend_local.file_removal import FileRemover
 from bleepstore_backend_local.format import trailer_size
 from bleepstore_backend_local.staging import sync_folder
@@ -41,16 +41,18 @@ class BlobCopy:
         is_update: bool = False,
         suspects: Collection[str] = (),
         elsewhere: StorageBackend | None = None,
+        as_json: bool = False,
     ) -> None:
         """``verify``: read all blobs in ``target``, and copy damaged ones again.
 
         ``is_update``: the copy replaces an earlier one, so verify new files and the data in the database.
         ``suspects``: names of blobs to verify in any case.
         ``elsewhere``: the backend of a cluster, for blobs that are missing in ``source``.
+        ``as_json``: standard output is for JSON, so damaged objects are printed on standard error.
         """
         self._scan = Scan(database)
         self._source, self._target = source, target
-        self._elsewhere = elsewhere
+        self._elsewhere, self._as_json = elsewhere, as_json
         self._verify, self._is_update, self._suspects = verify, is_update, set(suspects)
         self.damaged: Sequence[Holder] = ()
         """The objects with damaged or missing data, after :meth:`run`."""
@@ -65,14 +67,16 @@ class BlobCopy:
         return f"{new}; {counted(self._mended, 'damaged file')} replaced" if self._mended else new
 
     def _progress(self) -> str:
-        return f"{self._blobs:,} files checked, {self._new:,} copied ({format_bytes(self._new_bytes)})"
+        return (
+            f"{counted(self._blobs, 'file')} checked, {self._new:,} copied ({format_bytes(self._new_bytes)})"
+        )
 
     async def run(self) -> int:
         """Copy all blobs, print the objects with missing or damaged data, and return the exit code.
 
         Raises OSError, MetadataUnavailable.
         """
-        line, batch = Line(), list[Blob]()
+        line, batch = Line(as_json=self._as_json), list[Blob]()
         with ThreadPoolExecutor(AT_ONCE) as pool:
             async with line.ticking(self._progress):
                 async for blob in self._scan.blobs(ENDINGS):

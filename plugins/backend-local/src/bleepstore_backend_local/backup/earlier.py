@@ -12,6 +12,7 @@ from pathlib import Path
 from bleepstore.metadata import Holder
 from bleepstore.sqlite.scan import Scan
 from bleepstore.sqlite.schema import connect
+from bleepstore.terminal import counted
 
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.backup.blobs import BlobCopy, started
@@ -19,7 +20,6 @@ from bleepstore_backend_local.backup.folder import (
     DATABASE,
     OBJECTS,
     copy_file,
-    counted,
     make_backup_folder,
     store_id,
 )

@@ -8,6 +8,7 @@ import shutil
 import sqlite3
 from collections.abc import Iterator
 from pathlib import Path
+from typing import NamedTuple
 
 from bleepstore.metadata import MetadataBusy, MetadataFailed, MetadataUnavailable
 from bleepstore.metadata.commands import ENCRYPTION_LEVEL
@@ -15,7 +16,7 @@ from bleepstore.settings import Settings
 from bleepstore.sqlite.moved_database import BACKUP_MARKER, make_folder
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage import StorageFault
-from bleepstore.terminal import CommandFailed, format_bytes
+from bleepstore.terminal import CommandFailed, counted, format_bytes
 
 from bleepstore_backend_local.backend import STORE_ID
 from bleepstore_backend_local.label_attribute import copy_label
@@ -82,14 +83,22 @@ def check_objects(objects: Path, store: str) -> None:
         )
 
 
-def summary(database: Path) -> str:
-    """Number and total size of the objects in a database, including old versions. Raises sqlite3.Error."""
+class Contents(NamedTuple):
+    """Number and total size of the objects in a database, including old versions."""
+
+    objects: int
+    bytes: int
+
+    def __str__(self) -> str:
+        return f"{counted(self.objects, 'object')}, {format_bytes(self.bytes)}"
+
+
+def summary(database: Path) -> Contents:
+    """Raises sqlite3.Error."""
     versions = "SELECT size FROM current UNION ALL SELECT size FROM history WHERE NOT marker"
     with contextlib.closing(connect(database, read_only=True)) as connection:
-        count, size = connection.execute(
-            f"SELECT count(*), coalesce(sum(size), 0) FROM ({versions})"  # noqa: S608 - constants
-        ).fetchone()
-    return f"{counted(count, 'object')}, {format_bytes(size)}"
+        query = f"SELECT count(*), coalesce(sum(size), 0) FROM ({versions})"  # noqa: S608 - constants
+        return Contents(*connection.execute(query).fetchone())
 
 
 def key_reminders(database: Path) -> list[str]:
@@ -104,11 +113,6 @@ def key_reminders(database: Path) -> list[str]:
         "local": f"The root key is {lost}",
     }
     return [known.get(name, f"The keys of the provider {name} are {lost}") for name in providers]
-
-
-def counted(number: int, noun: str) -> str:
-    """``1 file``, ``2 files``."""
-    return f"{number:,} {noun}{'' if number == 1 else 's'}"
 
 
 def check_names(database: Path) -> None:

@@ -27,7 +27,7 @@ from bleepstore.sqlite.unused_store import (
     lock_path,
     remove_store,
 )
-from bleepstore.terminal import DONE, CommandFailed, print_result
+from bleepstore.terminal import DONE, CommandFailed, add_json_option, print_outcome
 
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.backup.blobs import BlobCopy, started
@@ -46,6 +46,7 @@ from bleepstore_backend_local.backup.folder import (
 from bleepstore_backend_local.backup.notes import read_notes
 from bleepstore_backend_local.staging import sync_folder
 
+RESCAN = "Before you start the gateway, update it from the cloud: bleepstore rescan --fix"
 SHOWN = 20
 """Maximum number of users in the output."""
 
@@ -54,6 +55,7 @@ def configure(parser: ArgumentParser) -> None:
     parser.add_argument("backup", metavar="BACKUP", type=Path, help="the folder of the backup")
     text = "read and check all restored data"
     parser.add_argument("--verify", action="store_true", help=text)
+    add_json_option(parser)
 
 
 def run(options: Namespace) -> int:
@@ -65,7 +67,14 @@ def run(options: Namespace) -> int:
     database, objects = places_of(options.settings)
     with failures(database.parent):
         return asyncio.run(
-            restore(options.backup, database, objects, options.settings, verify=options.verify)
+            restore(
+                options.backup,
+                database,
+                objects,
+                options.settings,
+                verify=options.verify,
+                as_json=options.json,
+            )
         )
 
 
@@ -99,7 +108,13 @@ def _check_backup(folder: Path, *, for_gateway: bool) -> None:
 
 
 async def restore(
-    folder: Path, database: Path, objects: Path | None, settings: Settings, *, verify: bool = False
+    folder: Path,
+    database: Path,
+    objects: Path | None,
+    settings: Settings,
+    *,
+    verify: bool = False,
+    as_json: bool = False,
 ) -> int:
     """Create a store from a backup. Returns the exit code. ``objects``: ``None`` for a gateway.
 
@@ -122,17 +137,24 @@ async def restore(
             if objects is not None:
                 async with started(objects, store_id(backup)) as target:
                     source = LocalBackend(folder / OBJECTS)
-                    copy = BlobCopy(backup, source, target, verify=verify, suspects=notes.damaged_blobs)
+                    copy = BlobCopy(
+                        backup, source, target, verify=verify, suspects=notes.damaged_blobs, as_json=as_json
+                    )
                     code, changes = await copy.run(), copy.changes
             precautions = await asyncio.to_thread(_put_database, backup, database)
             lock_path(database).unlink()
-        print_result(f"{database.parent}: {await asyncio.to_thread(summary, backup)}{changes}")
-        if objects is None:
-            print_result("Before you start the gateway, update it from the cloud: bleepstore rescan --fix")
-        print_result(*await asyncio.to_thread(key_reminders, backup))
-        print_result(*files_to_bring_back(notes.needed_files, backup, database.parent, settings))
-        print_result(*precautions.lines(), *rules)
-        print_result(*_restored_keys(await asyncio.to_thread(active_keys, backup)))
+        contents = await asyncio.to_thread(summary, backup)
+        print_outcome(
+            {"directory": str(database.parent), **contents._asdict(), "intact": code == DONE},
+            f"{database.parent}: {contents}{changes}",
+            *([RESCAN] if objects is None else ()),
+            *await asyncio.to_thread(key_reminders, backup),
+            *files_to_bring_back(notes.needed_files, backup, database.parent, settings),
+            *precautions.lines(),
+            *rules,
+            *_restored_keys(await asyncio.to_thread(active_keys, backup)),
+            as_json=as_json,
+        )
     return code
 
 

@@ -16,8 +16,8 @@ from bleepstore.settings import Settings
 from bleepstore.sqlite.rows import KEY_COLUMNS, data_key_record
 from bleepstore.sqlite.salvaging.findings import FOUND, LOST, Finding
 from bleepstore.sqlite.salvaging.row_import import Import
+from bleepstore.terminal import counted
 
-from bleepstore_backend_local.backup.folder import counted
 from bleepstore_backend_local.salvage.file_examiner import Examined, FileExaminer, Unusable
 from bleepstore_backend_local.salvage.found_bucket import FoundBucket
 from bleepstore_backend_local.salvage.found_files import FoundFile, find_files, has_lost_versions, upload_of

@@ -61,8 +61,8 @@ def _id_of(objects: Path) -> str:
         if is_name(store := (objects / STORE_ID).read_bytes().partition(b" ")[0]):
             return store.decode()
     raise CommandFailed(
-        f"{objects}: holds no objects of a store: mount its disk, or give the configuration that names their "
-        "directory with --config"
+        f"{objects}: holds no objects of a store: mount its disk, name the data directory as the first "
+        "argument, or give the configuration that names their directory with --config"
     )
 
 

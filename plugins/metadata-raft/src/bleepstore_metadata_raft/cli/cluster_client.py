@@ -26,7 +26,10 @@ NO_SPARE = "no other node may fail: writes would stop until it returns"
 def check_engine(settings: Settings) -> None:
     """Raises CommandFailed for the configuration of a single server."""
     if settings.metadata.engine != "raft":
-        raise CommandFailed(f"metadata.engine: is {settings.metadata.engine}; this command needs raft")
+        raise CommandFailed(
+            f"metadata.engine: is {settings.metadata.engine}; this command needs raft: "
+            "name the configuration of a node with --config"
+        )
 
 
 @contextlib.contextmanager

@@ -11,7 +11,14 @@ from typing import Any
 
 from bleepstore.settings import Settings
 from bleepstore.storage import Unavailable
-from bleepstore.terminal import DONE, CommandFailed, Line, print_result
+from bleepstore.terminal import (
+    DONE,
+    CommandFailed,
+    Line,
+    add_json_option,
+    counted,
+    print_outcome,
+)
 
 from bleepstore_metadata_raft.cli.cluster_client import POLL_INTERVAL, client_of, find_node, status_in_service
 from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus
@@ -20,6 +27,11 @@ from bleepstore_metadata_raft.internal_http.faults import OtherRelease
 
 SILENCE = 60.0
 """Seconds for which the node may be away, for example for a restart, before the command ends."""
+STATES = {
+    "keeping": "keeps files again",
+    "draining": "is being drained; `bleepstore cluster status` shows the progress",
+    "drained": "drained; stop it, then run `bleepstore cluster remove {node}`",
+}
 TOO_FEW = (
     "{node}: cannot be drained, because fewer nodes than storage.replicas would remain; add a node first"
 )
@@ -36,15 +48,19 @@ def configure(parser: ArgumentParser) -> None:
     )
     parser.add_argument("--no-wait", action="store_true", help="return when the drain has begun")
     parser.add_argument("--undo", action="store_true", help="end the drain: the node gets its files back")
+    add_json_option(parser)
 
 
 def run(options: Namespace) -> int:
     """Raises CommandFailed."""
-    print_result(asyncio.run(_run(options.settings, options)))
+    node, state = asyncio.run(_run(options.settings, options))
+    text = f"{node}: {STATES[state].format(node=node)}"
+    print_outcome({"node": node, "state": state}, text, as_json=options.json)
     return DONE
 
 
-async def _run(settings: Settings, options: Namespace) -> str:
+async def _run(settings: Settings, options: Namespace) -> tuple[str, str]:
+    """Returns the id of the node, and one of STATES."""
     with client_of(settings) as (client, known):
         status = await status_in_service(client, known)
         node = find_node(status, options.node)
@@ -55,10 +71,10 @@ async def _run(settings: Settings, options: Namespace) -> str:
             await client.ask(node.member, "DELETE", "/drain")
             async with aclosing(_states(client, node, is_requested=False)) as states:
                 await anext(states)
-            return f"{node.id}: keeps files again"
+            return node.id, "keeping"
         await _check_others(client, status, node, settings.storage.replicas)
         await client.ask(node.member, "PUT", "/drain")
-        return await _wait(client, node, until_empty=not options.no_wait)
+        return node.id, await _wait(client, node, until_empty=not options.no_wait)
 
 
 async def _check_release(client: Client, node: NodeStatus) -> None:
@@ -87,11 +103,11 @@ async def _wait(client: Client, node: NodeStatus, *, until_empty: bool) -> str:
         async with aclosing(_states(client, node, is_requested=True)) as states:
             while (state := await anext(states))["is_possible"]:
                 if state["files"] == 0:
-                    return f"{node.id}: drained; stop it, then run `bleepstore cluster remove {node.id}`"
+                    return "drained"
                 if not until_empty:
-                    return f"{node.id}: is being drained; `bleepstore cluster status` shows the progress"
+                    return "draining"
                 if state["files"] is not None:
-                    line.show(f"{node.id}: {state['files']} files left. {state['progress']}")
+                    line.show(f"{node.id}: {counted(state['files'], 'file')} left. {state['progress']}")
     finally:
         line.show("")
     raise CommandFailed(TOO_FEW.format(node=node.id))

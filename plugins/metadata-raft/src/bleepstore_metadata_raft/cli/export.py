@@ -19,7 +19,14 @@ from bleepstore.sqlite.after_restore import after_restore
 from bleepstore.sqlite.copying import leave_cluster
 from bleepstore.sqlite.scan import Scan
 from bleepstore.storage import ENDINGS, BlobMissing
-from bleepstore.terminal import DONE, CommandFailed, Line, print_result
+from bleepstore.terminal import (
+    DONE,
+    CommandFailed,
+    Line,
+    add_json_option,
+    counted,
+    print_outcome,
+)
 
 from bleepstore_metadata_raft.cli.cluster_client import client_of, status_in_service
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
@@ -36,6 +43,7 @@ def configure(parser: ArgumentParser) -> None:
         "`bleepstore serve DIR`, with `metadata.engine: sqlite`. The cluster continues to work, but the copy "
         "may lack what is written after the start of this command."
     )
+    add_json_option(parser)
 
 
 def run(options: Namespace) -> int:
@@ -77,8 +85,8 @@ async def _export(options: Namespace, directory: Path) -> None:
             precautions = after_restore(connection)  # the cluster continues with its jobs and events
         copy.replace(database)
         shutil.rmtree(incoming)
-        line.say(f"{directory}: ready for a single server with metadata.engine: sqlite")
-        print_result(*precautions.lines())
+        text = f"{directory}: ready for a single server with metadata.engine: sqlite"
+        print_outcome({"directory": str(directory)}, text, *precautions.lines(), as_json=options.json)
 
 
 async def _fetch_files(copy: Path, disk: SpreadBackend, line: Line) -> bool:
@@ -86,7 +94,7 @@ async def _fetch_files(copy: Path, disk: SpreadBackend, line: Line) -> bool:
     fetched, names = 0, set(await disk.backend.names(ENDINGS))
     scan = Scan(copy)
     try:
-        async with line.ticking(lambda: f"{fetched} files copied"):
+        async with line.ticking(lambda: f"{counted(fetched, 'file')} copied"):
             async for blob in scan.blobs(ENDINGS):
                 if blob.name in names:
                     continue

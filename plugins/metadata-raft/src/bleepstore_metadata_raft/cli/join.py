@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from bleepstore.settings import Settings
-from bleepstore.terminal import DONE, CommandFailed, print_result
+from bleepstore.terminal import DONE, CommandFailed, Line, add_json_option, print_outcome
 
 from bleepstore_metadata_raft.cli.cluster_client import client_of, status_in_service
 from bleepstore_metadata_raft.cli.leave import stopped_node
@@ -26,6 +26,7 @@ def configure(parser: ArgumentParser) -> None:
     text = "also remove the node OLD, which must be stopped and must not return"
     parser.add_argument("--replace", metavar="OLD", help=text)
     parser.add_argument("--force", action="store_true", help=f"with --replace: {FORCE}")
+    add_json_option(parser)
 
 
 def run(options: Namespace) -> int:
@@ -33,15 +34,18 @@ def run(options: Namespace) -> int:
     settings: Settings = options.settings
     asyncio.run(_check(settings, options.replace))
     path = settings.sections["metadata.raft"].path
+    removed = None
     if options.replace is not None:
-        print_result(f"{asyncio.run(remove(settings, options.replace, force=options.force))}: removed")
+        removed = asyncio.run(remove(settings, options.replace, force=options.force))
+        Line(as_json=options.json).say(f"{removed}: removed")
     if path.exists():
         with stopped_node(path):
             created = renew(identity_path(path))
     else:
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         created = identity(identity_path(path), settings.sections["cluster"].node_id)
-    print_result(f"{created.id}: can join; start it with `bleepstore serve`")
+    text = f"{created.id}: can join; start it with `bleepstore serve`"
+    print_outcome({"node": created.id, "removed": removed}, text, as_json=options.json)
     return DONE
 
 

@@ -16,7 +16,7 @@ from bleepstore.settings import Settings
 from bleepstore.sqlite import directory_locks
 from bleepstore.sqlite.after_restore import after_restore
 from bleepstore.sqlite.copying import leave_cluster
-from bleepstore.terminal import DONE, CommandFailed, print_result
+from bleepstore.terminal import DONE, NO_STORE, CommandFailed, add_json_option, print_outcome
 
 from bleepstore_metadata_raft.cli.cluster_client import check_engine
 from bleepstore_metadata_raft.node_identity import drain_path, identity_path, removal_path
@@ -29,20 +29,21 @@ def configure(parser: ArgumentParser) -> None:
         "can start with it. The data consists of all metadata that this node has applied, all small objects, "
         "and the files on this node. While most nodes work, use `bleepstore cluster export`."
     )
+    add_json_option(parser)
 
 
 def run(options: Namespace) -> int:
     """Raises CommandFailed."""
     settings: Settings = options.settings
     check_engine(settings)
-    leave(settings.sections["metadata.raft"].path)
+    leave(settings.sections["metadata.raft"].path, as_json=options.json)
     return DONE
 
 
-def leave(database: Path) -> None:
+def leave(database: Path, *, as_json: bool = False) -> None:
     """Remove all data about the cluster from a database. Raises CommandFailed."""
     if not database.exists():
-        raise CommandFailed(f"{database}: there is no store")
+        raise CommandFailed(f"{database}: {NO_STORE}")
     with stopped_node(database):
         try:
             with contextlib.closing(sqlite3.connect(database)) as connection:
@@ -51,8 +52,8 @@ def leave(database: Path) -> None:
         except sqlite3.Error as error:
             raise CommandFailed(f"{database}: {error}") from error
         identity_path(database).unlink(missing_ok=True)
-    print_result(f"{database.parent}: ready for a single server with metadata.engine: sqlite")
-    print_result(*precautions.lines())
+    text = f"{database.parent}: ready for a single server with metadata.engine: sqlite"
+    print_outcome({"directory": str(database.parent)}, text, *precautions.lines(), as_json=as_json)
 
 
 @contextlib.contextmanager

@@ -9,7 +9,7 @@ from urllib.parse import urlencode
 
 from bleepstore.settings import Settings
 from bleepstore.storage import Unavailable
-from bleepstore.terminal import DONE, CommandFailed, print_error, print_result
+from bleepstore.terminal import DONE, CommandFailed, add_json_option, print_error, print_outcome
 
 from bleepstore_metadata_raft.cli.cluster_client import (
     SERVICE_TIMEOUT,
@@ -38,19 +38,22 @@ def configure(parser: ArgumentParser) -> None:
         "node", metavar="NODE", help="id or address of the node, see `bleepstore cluster status`"
     )
     parser.add_argument("--force", action="store_true", help=FORCE)
+    add_json_option(parser)
 
 
 def run(options: Namespace) -> int:
     """Raises CommandFailed."""
-    print_result(*asyncio.run(_remove(options.settings, options.node, force=options.force)))
+    removed, warned = asyncio.run(_remove(options.settings, options.node, force=options.force))
+    facts = {"removed": removed, "warnings": warned}
+    print_outcome(facts, f"{removed}: removed", *warned, as_json=options.json)
     return DONE
 
 
-async def _remove(settings: Settings, name: str, *, force: bool) -> list[str]:
-    """Remove a member, and return lines for the operator."""
+async def _remove(settings: Settings, name: str, *, force: bool) -> tuple[str, list[str]]:
+    """Remove a member, and return its id and warnings for the operator."""
     removed = await remove(settings, name, force=force)
     with client_of(settings) as (client, known):
-        return [f"{removed}: removed", *warnings(await status_of(client, known), settings)]
+        return removed, warnings(await status_of(client, known), settings)
 
 
 async def remove(settings: Settings, name: str, *, force: bool) -> str:

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 
 from bleepstore.settings import Settings
-from bleepstore.terminal import DONE, CommandFailed, print_result
+from bleepstore.terminal import DONE, CommandFailed, Line, add_json_option, print_outcome
 
 from bleepstore_metadata_raft.cli.cluster_client import POLL_INTERVAL, client_of, status_of
 from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus
@@ -35,15 +35,17 @@ def configure(parser: ArgumentParser) -> None:
         "of none of these nodes are lost"
     )
     parser.add_argument("--force", action="store_true", help=text)
+    add_json_option(parser)
 
 
 def run(options: Namespace) -> int:
     """Raises CommandFailed."""
-    asyncio.run(_restart(options.settings, force=options.force))
+    asyncio.run(_restart(options.settings, force=options.force, as_json=options.json))
     return DONE
 
 
-async def _restart(settings: Settings, *, force: bool) -> None:
+async def _restart(settings: Settings, *, force: bool, as_json: bool) -> None:
+    line = Line(as_json=as_json)
     with client_of(settings) as (client, known):
         status = await status_of(client, known)
         nodes = _answering(status, force=force)
@@ -58,9 +60,14 @@ async def _restart(settings: Settings, *, force: bool) -> None:
         await client.ask(source.member, "POST", "/log", asdict(generation))
         for node, position in positions.items():
             role = "begins the new log" if node is source else f"copies the metadata of {source.id}"
-            print_result(f"{node.id}: has {position.seq} changes up to entry {position.applied}, {role}")
-        await _wait_for_service(client, nodes)
-    print_result("the cluster accepts writes again")
+            line.say(f"{node.id}: has {position.seq} changes up to entry {position.applied}, {role}")
+        failed = await _wait_for_service(client, nodes)
+    print_outcome(
+        {"source": source.id, "generation": generation.number, "not_in_service": failed},
+        *(f"{node}: is not in service; `bleepstore status` names the remedy" for node in failed),
+        "the cluster accepts writes again",
+        as_json=as_json,
+    )
 
 
 def _answering(status: ClusterStatus, *, force: bool) -> Sequence[NodeStatus]:
@@ -114,8 +121,8 @@ def choose_source(positions: Mapping[NodeStatus, LogPosition], *, force: bool) -
     return source
 
 
-async def _wait_for_service(client: Client, nodes: Sequence[NodeStatus]) -> None:
-    """Wait until a node is in service, and each of the others is too or has failed."""
+async def _wait_for_service(client: Client, nodes: Sequence[NodeStatus]) -> list[str]:
+    """Wait until a node is in service, and each of the others is too or has failed. Returns the failed."""
     end = time.monotonic() + SERVICE_TIMEOUT
     while True:
         answers = await asyncio.gather(*(_position(client, node) for node in nodes), return_exceptions=True)
@@ -123,9 +130,7 @@ async def _wait_for_service(client: Client, nodes: Sequence[NodeStatus]) -> None
         waiting = {node.id for node in nodes} - {position.id for position in positions if position.in_service}
         failed = [position.id for position in positions if position.has_failed]
         if len(waiting) < len(nodes) and waiting.issubset(failed):
-            for node in sorted(waiting):
-                print_result(f"{node}: is not in service; `bleepstore status` names the remedy")
-            return
+            return sorted(waiting)
         if time.monotonic() > end:
             raise CommandFailed(
                 f"the new log has begun, but {', '.join(sorted(waiting))} did not enter service yet; "

@@ -7,7 +7,6 @@ confirmed.
 from __future__ import annotations
 
 import re
-import sys
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from collections.abc import Iterator
 from contextlib import suppress
@@ -39,6 +38,8 @@ from bleepstore.terminal import (
     DONE,
     FOUND,
     CommandFailed,
+    can_ask,
+    confirm,
     print_error,
     print_json_list,
     print_result,
@@ -46,6 +47,7 @@ from bleepstore.terminal import (
 )
 from bleepstore.xml.job_shapes import CreateJobRequest, JobDescriptor, JobOperation
 
+NEEDS_YES = "this cannot be undone: check the objects with --dry-run, and confirm with --yes"
 MANAGING = {
     "list": "list the jobs, the newest first",
     "show": "show the status of a job and its first failures",
@@ -128,8 +130,8 @@ def _run_job(options: Namespace) -> int:
     check_selection(options)
     operation = ACTIONS[options.action].operation(options)
     asked = None if options.yes or options.dry_run else question(options)
-    if asked and not (sys.stdin and sys.stdin.isatty()):
-        raise CommandFailed("this cannot be undone: check the objects with --dry-run, and confirm with --yes")
+    if asked and not can_ask():  # before a job lists its objects
+        raise CommandFailed(NEEDS_YES)
     if text := warning(options):
         print_error(text)
     keys = read_keys(options.keys) if options.keys else None
@@ -152,7 +154,7 @@ def _run_job(options: Namespace) -> int:
             matching = objects(counts(job)["total"])
             if not options.json:
                 print_result(f"{options.action}: {matching}")
-            if asked and not _agrees(asked.format(matching)):
+            if asked and not confirm(asked.format(matching), NEEDS_YES):
                 print_error("cancelled; no object was changed")
                 return FOUND
             jobs.request_status(job_id, "Ready")
@@ -196,12 +198,6 @@ def _request(jobs: JobClient, options: Namespace, operation: JobOperation) -> Cr
         report=options.report,
         priority=options.priority,
     )
-
-
-def _agrees(text: str) -> bool:
-    """Ask on standard error, because standard output may be JSON."""
-    print_error(f"{text} Type yes to continue:")
-    return sys.stdin.readline().strip().lower() in ("y", "yes")
 
 
 def _print_tasks(jobs: JobClient, job: JobDescriptor, *, as_json: bool) -> int:

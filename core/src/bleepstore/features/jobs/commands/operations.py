@@ -6,6 +6,7 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Callable
 from typing import NamedTuple
 
+from bleepstore.arguments.abbreviations import keep_abbreviations
 from bleepstore.client import job_requests
 from bleepstore.client.job_requests import ACLS
 from bleepstore.features.jobs.commands import values
@@ -104,6 +105,7 @@ def _hold(options: Namespace) -> JobOperation:
 
 def _encrypt_options(parser: ArgumentParser) -> None:
     parser.add_argument("--key", required=True, type=values.text, help="name or ARN of the KMS key")
+    keep_abbreviations(parser, "--key", "--k", "--ke")
 
 
 def _encrypt(options: Namespace) -> JobOperation:

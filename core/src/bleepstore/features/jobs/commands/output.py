@@ -15,6 +15,7 @@ from bleepstore.terminal import (
     FOUND,
     PROGRESS_INTERVAL,
     Line,
+    counted,
     format_bar,
     print_error,
     print_json,
@@ -38,7 +39,7 @@ def summary(job: JobDescriptor | JobListDescriptor) -> dict[str, Any]:
 
 
 def objects(count: int) -> str:
-    return f"{count:,} object{'' if count == 1 else 's'}"
+    return counted(count, "object")
 
 
 def task_name(task: Task) -> str:

@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from statistics import mode
 
+from bleepstore.arguments.bucket_addresses import Address
 from bleepstore.client.job_requests import uploaded_keys
 from bleepstore.features.jobs.commands import values
 from bleepstore.features.jobs.commands.client import JobClient
@@ -79,7 +80,7 @@ def generator_of(options: Namespace) -> shapes.JobManifestGenerator:
     return shapes.JobManifestGenerator(s3_job_manifest_generator=generator)
 
 
-def manifest_of(jobs: JobClient, address: values.Address) -> shapes.JobManifest:
+def manifest_of(jobs: JobClient, address: Address) -> shapes.JobManifest:
     """Raises CommandFailed."""
     if not address.key:
         raise CommandFailed("--manifest needs the key of an object: s3://BUCKET/KEY")
@@ -128,7 +129,7 @@ def read_keys(file: str) -> list[str]:
     return list(dict.fromkeys(filter(None, lines)))
 
 
-def uploaded_manifest(source: values.Address) -> shapes.JobManifest:
+def uploaded_manifest(source: Address) -> shapes.JobManifest:
     """Raises CommandFailed."""
     if not is_bucket_name(source.bucket):
         raise CommandFailed(f"{source.bucket!r} is not the name of a bucket")

@@ -4,21 +4,12 @@ from __future__ import annotations
 
 import re
 from argparse import ArgumentTypeError
-from datetime import UTC, datetime, timedelta
-from typing import NamedTuple
 
-from bleepstore.settings import ByteSize, Duration
+from bleepstore.arguments import bucket_addresses
+from bleepstore.arguments.bucket_addresses import Address
+from bleepstore.arguments.time_arguments import FUTURE, PAST, utc_moment
+from bleepstore.settings import ByteSize
 from bleepstore.xml.job_shapes import S3Tag
-
-
-class Address(NamedTuple):
-    bucket: str
-    key: str
-    """A key or a prefix."""
-
-    @property
-    def bucket_arn(self) -> str:
-        return f"arn:aws:s3:::{self.bucket}"
 
 
 def text(value: str) -> str:
@@ -31,10 +22,7 @@ def text(value: str) -> str:
 
 
 def address(value: str) -> Address:
-    bucket, _, key = text(value).removeprefix("s3://").partition("/")
-    if not value.startswith("s3://") or not bucket:
-        raise ArgumentTypeError(f"{value!r} does not begin with s3://BUCKET")
-    return Address(bucket, key)
+    return bucket_addresses.address(text(value))
 
 
 def tag(value: str) -> S3Tag:
@@ -52,20 +40,13 @@ def size(value: str) -> int:
 
 
 def past_time(value: str) -> str:
-    return _time(value, -1)
+    return _time(value, PAST)
 
 
 def future_time(value: str) -> str:
-    return _time(value, 1)
+    return _time(value, FUTURE)
 
 
 def _time(value: str, direction: int) -> str:
     """ISO 8601 in UTC for a time span from now, or for a date that is by default in the local time zone."""
-    try:
-        try:
-            moment = datetime.now(UTC) + timedelta(milliseconds=direction * Duration.parse(value))
-        except ValueError:
-            moment = datetime.fromisoformat(value).astimezone(UTC)
-    except (ValueError, OverflowError):
-        raise ArgumentTypeError(f"{value!r} is not a time, such as 30d, 12h or 2026-01-31T10:05") from None
-    return moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    return utc_moment(value, direction).isoformat(timespec="milliseconds").replace("+00:00", "Z")

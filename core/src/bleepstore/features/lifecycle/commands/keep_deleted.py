@@ -5,6 +5,7 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 
+from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.config.setting_values import Place, convert
@@ -15,7 +16,7 @@ OFF = "off"
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("bucket", metavar="BUCKET")
+    parser.add_argument("bucket", type=whole_bucket, metavar="BUCKET")
     parser.add_argument("time", nargs="?", metavar="TIME", help=f"number of days, such as 30d, or {OFF}")
     add_options(parser)
 

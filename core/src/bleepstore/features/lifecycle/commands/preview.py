@@ -5,6 +5,8 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 
+from bleepstore.arguments.bucket_addresses import address
+from bleepstore.arguments.time_arguments import whole_days
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer, facts, table
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.terminal import format_bytes
@@ -14,17 +16,19 @@ SHOWN = 3
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("bucket", metavar="BUCKET")
+    parser.add_argument("bucket", type=address, metavar="BUCKET[/KEY]")
     parser.add_argument("key", nargs="?", metavar="KEY", help="show what each rule does to this object")
-    parser.add_argument("--days", type=int, metavar="N", help="what is deleted within N days (default: 1)")
+    text = "what is deleted within N days, or within a duration such as 36h, rounded up to days (default: 1)"
+    parser.add_argument("--days", type=whole_days, metavar="N", help=text)
     parser.add_argument("--disabled", action="store_true", help="treat disabled rules as enabled")
     add_options(parser)
 
 
 def run(options: Namespace) -> int:
-    path = ("buckets", options.bucket, "lifecycle")
-    if options.key is not None:
-        return answer(options, lambda server: server.call("GET", *path, "object", key=options.key), _explain)
+    bucket, key = options.bucket.with_key(options.key, "KEY")
+    path = ("buckets", bucket, "lifecycle")
+    if key or options.key is not None:
+        return answer(options, lambda server: server.call("GET", *path, "object", key=key), _explain)
 
     def ask(server: BlockingClient) -> Json:
         totals: dict[tuple[str, str], Json] = {}

@@ -1,70 +1,62 @@
-"""``bleepstore replication add``: adds a rule to the replication configuration of a bucket.
-
-It uses GetBucketReplication and PutBucketReplication, so the server checks the rule and the rights as usual.
-"""
+"""``bleepstore replication add``: adds a rule to the replication configuration of a bucket."""
 
 from __future__ import annotations
 
-import base64
-import hashlib
 import re
 from argparse import ArgumentParser, Namespace
 
-from defusedxml.ElementTree import fromstring
-
 from bleepstore import xml
+from bleepstore.arguments.bucket_addresses import address
 from bleepstore.cli.options import add_server_options, admin_client
 from bleepstore.client.blocking import BlockingClient, Refusal
-from bleepstore.client.replication import NO_RULES, ReplicationRules
-from bleepstore.errors import S3Error
-from bleepstore.metadata.replication_rules import target_name
-from bleepstore.terminal import DONE, CommandFailed, print_result
-from bleepstore.xml import shapes
+from bleepstore.features.replication.commands import stored_rules
+from bleepstore.features.replication.commands.versioning_offer import lacks_versioning, offer_versioning
+from bleepstore.terminal import DONE, CommandFailed, add_json_option, print_outcome
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("bucket", metavar="BUCKET", help="the bucket that is copied")
-    parser.add_argument("target", metavar="TARGET", help="a name in replication.targets, or another bucket")
+    parser.add_argument("bucket", type=address, metavar="BUCKET[/PREFIX]", help="the bucket that is copied")
+    text = "a name in replication.targets, or another bucket"
+    parser.add_argument("target", type=stored_rules.target, metavar="TARGET", help=text)
     parser.add_argument("--prefix", default="", help="copy only keys that start with this text")
     parser.add_argument("--no-existing", action="store_true", help="copy only versions written from now on")
     parser.add_argument("--no-delete-markers", action="store_true", help="do not copy delete markers")
+    text = "enable versioning of the buckets of this server that lack it, without asking"
+    parser.add_argument("--versioning", action="store_true", help=text)
+    add_json_option(parser)
     add_server_options(parser)
 
 
 def run(options: Namespace) -> int:
-    if not xml.is_plain(re.sub('[&<>"]', "", options.prefix)):
+    bucket, prefix = options.bucket.with_key(options.prefix)
+    if not xml.is_plain(re.sub('[&<>"]', "", prefix)):
         raise CommandFailed("--prefix has a control character, or is not valid Unicode text")
-    path = "/" + options.bucket.encode(errors="replace").decode().replace("/", "%2F")
+    versioned = []
     with admin_client(options) as server:
-        rules = _read(server, path)
-        rules.convert()
-        existing = rules.find(target_name(options.target), options.prefix)
-        rule = (existing or rules.add(target_name(options.target), options.prefix))._replace(
-            is_enabled=True,
-            copies_existing=not options.no_existing,
-            copies_markers=not options.no_delete_markers,
-        )
-        rules.replace(rule)
-        _write(server, path, rules)
-    print_result(f"{options.bucket}: {'replaced' if existing else 'added'} the rule {rule.id}")
+        try:
+            rule, change = _add(server, bucket, prefix, options)
+        except Refusal as refusal:
+            if not lacks_versioning(refusal):
+                raise
+            versioned = offer_versioning(
+                server, bucket, options.target, refusal, is_agreed=options.versioning
+            )
+            rule, change = _add(server, bucket, prefix, options)
+    facts = {"bucket": bucket, "rule": rule, "change": change, "versioning_enabled": versioned}
+    print_outcome(facts, f"{bucket}: {change} the rule {rule}", as_json=options.json)
     return DONE
 
 
-def _read(server: BlockingClient, path: str) -> ReplicationRules:
-    try:
-        document = server.request("GET", path, {"replication": ""})
-        xml.read(shapes.ReplicationConfiguration, document)
-    except Refusal as error:
-        if error.code != NO_RULES:
-            raise
-        return ReplicationRules()
-    except S3Error as error:
-        raise CommandFailed(f"{server.endpoint} did not answer with replication rules") from error
-    return ReplicationRules(fromstring(document))
-
-
-def _write(server: BlockingClient, path: str, rules: ReplicationRules) -> None:
-    body = rules.document()
-    digest = base64.b64encode(hashlib.md5(body, usedforsecurity=False).digest()).decode()
-    headers = {"content-type": "application/xml", "content-md5": digest}
-    server.request("PUT", path, {"replication": ""}, headers, body)
+def _add(server: BlockingClient, bucket: str, prefix: str, options: Namespace) -> tuple[str, str]:
+    """Returns the id of the rule, and whether it was ``added`` or ``replaced``. Raises CommandFailed."""
+    rules = stored_rules.read_rules(server, bucket)
+    rules.convert()
+    existing = rules.find(options.target, prefix)
+    rule = (existing or rules.add(options.target, prefix))._replace(
+        is_enabled=True,
+        copies_existing=not options.no_existing,
+        copies_markers=not options.no_delete_markers,
+    )
+    rules.replace(rule)
+    stored_rules.write_rules(server, bucket, rules)
+    return rule.id, "replaced" if existing else "added"

@@ -7,10 +7,12 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import field
 
+from bleepstore.arguments.bucket_addresses import address
 from bleepstore.cli.admin.output import Json, add_options
 from bleepstore.cli.options import admin_client
 from bleepstore.client.blocking import BlockingClient
-from bleepstore.terminal import DONE, FAILED, FOUND, Line, print_error, print_json, print_result
+from bleepstore.features.replication.commands import stored_rules
+from bleepstore.terminal import DONE, FAILED, FOUND, Line, counted, print_error, print_json, print_result
 from bleepstore.values import dataclass
 
 CALL_TIMEOUT = 24 * 3600.0
@@ -54,8 +56,13 @@ class Total:
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("bucket", metavar="BUCKET")
-    parser.add_argument("--target", metavar="NAME", help="only this target (default: all of the bucket)")
+    parser.add_argument("bucket", type=address, metavar="BUCKET[/PREFIX]")
+    parser.add_argument(
+        "--target",
+        type=stored_rules.target,
+        metavar="NAME",
+        help="only this target (default: all of the bucket)",
+    )
     parser.add_argument("--prefix", help="only objects whose keys begin with this")
     for flag, text in (
         ("--deep", "also compare metadata, tags, retention, legal hold and bytes"),
@@ -68,6 +75,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
+    options.bucket, options.prefix = options.bucket.with_key(options.prefix)
     line, totals = Line(), dict[str, Total]()
     with admin_client(options) as server:
         server.wait(CALL_TIMEOUT)
@@ -76,14 +84,15 @@ def run(options: Namespace) -> int:
                 total = totals.setdefault(page["target"], Total(page["target"]))
                 line.show("")
                 _add(total, page, options)
-                line.show(f"{options.bucket} to {total.target}: {total.counts['checked']:,} versions checked")
+                checked = counted(total.counts["checked"], "version")
+                line.show(f"{options.bucket} to {total.target}: {checked} checked")
         finally:
             line.show("")
     for total in totals.values():
         if options.json:
             counts = {name: total.counts[name] for name in (*COUNTS, *REPAIRS)}
             state = {"equal": total.is_equal, "error": total.error}
-            scope = {"prefix": options.prefix or "", "deep": options.deep, "exclusions": total.exclusions}
+            scope = {"prefix": options.prefix, "deep": options.deep, "exclusions": total.exclusions}
             print_json({"kind": "summary", "target": total.target, **state, **counts, **scope})
         elif total.error is None:
             print_result(f"{options.bucket} to {total.target}: {_summary(total, options)}")
@@ -98,7 +107,7 @@ def _pages(server: BlockingClient, options: Namespace) -> Iterator[Json]:
     method, action = ("POST", "repair") if options.repair else ("GET", "check")
     query: Json = {
         "target": options.target,
-        "prefix": options.prefix,
+        "prefix": options.prefix or None,
         "deep": int(options.deep),
         "replicas": int(options.replicas),
         "target_only": int(options.list_target_only),
@@ -142,7 +151,7 @@ def _summary(total: Total, options: Namespace) -> str:
     def numbers(words: dict[str, str]) -> str:
         return ", ".join(f"{counts[name]:,} {word}" for name, word in words.items() if counts[name])
 
-    checked = f"{counts['checked']:,} version{'' if counts['checked'] == 1 else 's'} checked"
+    checked = f"{counted(counts['checked'], 'version')} checked"
     latest = f" ({counts['target_only_latest']:,} latest)" if counts["target_only_latest"] else ""
     others = {
         "changed": "changed during the check",

@@ -5,12 +5,13 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator, Sequence
 
+from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer_list, table
 from bleepstore.terminal import format_duration
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("bucket", nargs="?", metavar="BUCKET", help="default: all buckets")
+    parser.add_argument("bucket", nargs="?", type=whole_bucket, metavar="BUCKET", help="default: all buckets")
     add_options(parser)
 
 
