@@ -136,3 +136,11 @@ def test_many_folders_are_truncated_and_long_prefixes_refused(own, iam, new_user
     for arguments in ((bucket, "/" * 1025), (None, "a/")):
         with pytest.raises(ClientError, match="prefix needs bucket"):
             own(user, *arguments)
+
+
+def test_call_is_not_a_use_of_the_key(own, iam, new_user, bucket):
+    user = new_user(*statements("read-write", bucket))
+    own(user)
+    assert (
+        "LastUsedDate" not in iam.get_access_key_last_used(AccessKeyId=user.access_key)["AccessKeyLastUsed"]
+    )

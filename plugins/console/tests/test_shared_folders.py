@@ -65,3 +65,13 @@ def test_user_without_rights_is_told_whom_to_ask(sign_in_with, filled):
 def test_pattern_is_shown_without_the_names_of_its_buckets(sign_in_with, filled):
     page = sign_in_with({"PutObject": "console-*/in/*"}).get("/")
     assert ("<code>console-*</code>: upload only" in page.text, filled in page.text) == (True, False)
+
+
+@pytest.mark.parametrize("secret_key", ["", "a chosen secret"])
+def test_lines_of_a_limited_key_list_its_folder(console, filled, secret_key):
+    console.post("/users", data={"name": filled, "rights": "read-write"})
+    limit = {"key_rights": "read-only", "key_bucket": f"{filled}/home/ben/", "secret_key": secret_key}
+    form = {"action": "create", "user": filled, "access_key": f"{filled}-key", **limit}
+    page = console.post("/users/keys", data=form, follow_redirects=True).text
+    assert f"aws s3 ls s3://{filled}/home/ben/</pre>" in page
+    assert "a chosen secret" not in page

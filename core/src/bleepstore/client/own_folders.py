@@ -68,20 +68,24 @@ class OwnFolders:
             truncated=reply["truncated"],
         )
 
-    def list_command(self) -> str | None:
-        """An ``aws s3 ls`` that works for the caller, quoted for a shell; ``None`` if there is none."""
+    def listable_path(self) -> str | None:
+        """A path that the caller may list, such as ``lake/raw/``; ``""`` for the list of buckets."""
         if "s3:ListAllMyBuckets" in self.actions:
-            return "aws s3 ls"
+            return ""
         listable = [one for one in self.folders if one.may_list and one.prefix.isprintable()]
-        if not listable:
-            return None
-        folder = max(listable, key=lambda one: len(one.actions))
-        return f"aws s3 ls {shlex.quote(f's3://{folder.bucket}/{folder.prefix}')}"
+        folder = max(listable, key=lambda one: len(one.actions), default=None)
+        return None if folder is None else f"{folder.bucket}/{folder.prefix}"
 
-    def upload_command(self) -> str | None:
-        """The same for an upload, with the placeholder ``FILE``, and ``BUCKET`` for a pattern."""
+    def upload_path(self) -> str | None:
+        """A folder to which the caller may upload. It has the placeholder ``BUCKET`` for a pattern."""
         targets = [(one.bucket, one) for one in self.folders] + [("BUCKET", one) for one in self.patterns]
         for bucket, folder in targets:
             if folder.may_upload and folder.prefix.isprintable():
-                return f"aws s3 cp FILE {shlex.quote(f's3://{bucket}/{folder.prefix}')}"
+                return f"{bucket}/{folder.prefix}"
         return None
+
+    def list_command(self) -> str | None:
+        """The ``aws s3 ls`` for :meth:`listable_path`, quoted for a shell."""
+        if (path := self.listable_path()) is None:
+            return None
+        return f"aws s3 ls {shlex.quote(f's3://{path}')}" if path else "aws s3 ls"

@@ -33,7 +33,7 @@ def run(server: BlockingClient, options: Namespace) -> None:
         except CommandFailed as error:
             print_error(f"the incomplete user {name} could not be removed: {error}")
         raise
-    print_keys(keys, server.endpoint, as_json=options.json)
+    print_keys(keys, server, as_json=options.json)
     note_places(server, options.rights)
     if not grants:
         print_error(

@@ -118,4 +118,5 @@ def create_key(server: BlockingClient, user: str, requested: dict[str, str]) -> 
         access_key=text(reply, ".//{*}AccessKeyId"),
         secret_key=Secret(secret) if secret else None,
         expires=text(reply, ".//{*}Expiration"),
+        chosen_secret=Secret(requested["SecretAccessKey"]) if "SecretAccessKey" in requested else None,
     )

@@ -6,6 +6,8 @@ import os
 import shlex
 from typing import NamedTuple
 
+from bleepstore.client import Client, ClientError
+from bleepstore.client.blocking import BlockingClient
 from bleepstore.secret import Secret
 from bleepstore.terminal import print_error, print_json, print_result
 
@@ -18,6 +20,8 @@ class Keys(NamedTuple):
     """``None`` if the caller chose it."""
     expires: str = ""
     token: Secret | None = None
+    chosen_secret: Secret | None = None
+    """It is never printed."""
 
 
 def whole_seconds(time: str) -> str:
@@ -25,7 +29,8 @@ def whole_seconds(time: str) -> str:
     return time.replace(".000Z", "Z")
 
 
-def print_keys(keys: Keys, endpoint: str, *, as_json: bool) -> None:
+def print_keys(keys: Keys, server: BlockingClient, *, as_json: bool) -> None:
+    endpoint = server.endpoint
     secret_key, token = keys.secret_key and keys.secret_key.reveal(), keys.token and keys.token.reveal()
     expires = whole_seconds(keys.expires)
     if as_json:
@@ -54,3 +59,20 @@ def print_keys(keys: Keys, endpoint: str, *, as_json: bool) -> None:
         print_error("save the secret key now: the server cannot show it again")
     if expires and token is None:
         print_error(f"the key expires at {expires}")
+    if command := _first_command(keys, server):
+        print_error(f"to try the keys, run: {command}")
+
+
+def _first_command(keys: Keys, server: BlockingClient) -> str | None:
+    """A command that these keys may run: ``aws s3 ls`` alone is refused for rights on a bucket or folder."""
+    secret_key = keys.secret_key or keys.chosen_secret
+    if secret_key is None:
+        return None
+    transport, region = server.client.transport, server.client.region
+    client = Client(transport, keys.access_key, secret_key, region, session_token=keys.token)
+    try:
+        own = server.run(client.own_folders())
+    except ClientError:  # an earlier release lacks the call
+        return None
+    target = own.upload_path()
+    return own.list_command() or (target and f"aws s3 cp FILE {shlex.quote(f's3://{target}')}")

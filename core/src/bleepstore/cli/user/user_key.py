@@ -59,5 +59,5 @@ def _create(server: BlockingClient, options: Namespace) -> None:
             )
     policy = limiting_policy(options.rights, options.policy)
     requested = requested_key(options) | ({} if policy is None else {"PolicyDocument": policy})
-    print_keys(create_key(server, options.name, requested), server.endpoint, as_json=options.json)
+    print_keys(create_key(server, options.name, requested), server, as_json=options.json)
     note_places(server, options.rights)

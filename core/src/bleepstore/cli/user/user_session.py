@@ -65,7 +65,7 @@ def run(server: BlockingClient, options: Namespace) -> None:
         expires=text(reply, ".//{*}Expiration"),
         token=Secret(text(reply, ".//{*}SessionToken")),
     )
-    print_keys(keys, server.endpoint, as_json=options.json)
+    print_keys(keys, server, as_json=options.json)
     if not options.json:
         owner = (
             f"user {caller.rpartition('/')[2]}" if "/" in caller else f"account {server.client.access_key}"

@@ -11,6 +11,12 @@ import shlex
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
+from bleepstore.client import OwnFolders
+
+ALL_RIGHTS = OwnFolders(actions=frozenset({"s3:ListAllMyBuckets", "s3:CreateBucket"}))
+CHECK_KEY = "aws sts get-caller-identity"
+"""It needs no right and changes nothing."""
+
 
 class Lines(NamedTuple):
     """The settings of one program."""
@@ -21,8 +27,10 @@ class Lines(NamedTuple):
     text: str
 
 
-def connection_lines(endpoint: str, region: str, access_key: str, secret_key: str) -> list[Lines]:
-    """The settings for an address and a key pair. A chosen access key can need quotes."""
+def connection_lines(
+    endpoint: str, region: str, access_key: str, secret_key: str, own: OwnFolders = ALL_RIGHTS
+) -> list[Lines]:
+    """The settings for an address and a key pair that can reach ``own``. An access key can need quotes."""
     parts = urlsplit(endpoint)
     return [
         Lines(
@@ -32,7 +40,7 @@ def connection_lines(endpoint: str, region: str, access_key: str, secret_key: st
             f"export AWS_ACCESS_KEY_ID={shlex.quote(access_key)}\n"
             f"export AWS_SECRET_ACCESS_KEY={secret_key}\n"
             f"export AWS_DEFAULT_REGION={region}\n"
-            "aws s3 ls",
+            f"{own.list_command() or CHECK_KEY}",
         ),
         Lines(
             "boto3",
@@ -55,7 +63,7 @@ def connection_lines(endpoint: str, region: str, access_key: str, secret_key: st
             f"endpoint = {endpoint}\n"
             f"access_key_id = {_for_rclone(access_key)}\n"
             f"secret_access_key = {secret_key}\n"
-            f"region = {region}",
+            f"region = {region}{_rclone_options(own)}",
         ),
         Lines(
             "DuckDB",
@@ -79,6 +87,28 @@ def connection_lines(endpoint: str, region: str, access_key: str, secret_key: st
             f"AWS_REGION={region}",
         ),
     ]
+
+
+def next_commands(own: OwnFolders) -> dict[str, str]:
+    """By program: a command to try after the settings. ``FILE`` and ``BUCKET`` are placeholders."""
+    commands = {}
+    if (target := own.upload_path()) is not None:
+        commands["AWS CLI"] = f"aws s3 cp FILE {shlex.quote(f's3://{target}')}"
+        commands["rclone"] = f"rclone copy --no-check-dest FILE {shlex.quote(f'bleepstore:{target}')}"
+    if (listed := own.listable_path()) is not None:
+        commands["rclone"] = f"rclone lsf {shlex.quote(f'bleepstore:{listed}')}"
+    return commands
+
+
+def _rclone_options(own: OwnFolders) -> str:
+    """By default, rclone creates the bucket before an upload, and reads the headers of the object after it.
+
+    Authority: https://rclone.org/s3/
+    """
+    options = "" if "s3:CreateBucket" in own.actions else "\nno_check_bucket = true"
+    if any(one.may_upload and "s3:GetObject" not in one.actions for one in (*own.folders, *own.patterns)):
+        options += "\nno_head = true"
+    return options
 
 
 def _for_sql(text: str) -> str:

@@ -8,12 +8,18 @@ from datetime import UTC, datetime
 from urllib.parse import urlsplit
 from xml.etree.ElementTree import Element
 
-from bleepstore.client import Client, ClientError
+from bleepstore.client import Client, ClientError, OwnFolders
+from bleepstore.secret import Secret
 from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.notices import Undo
-from bleepstore_console.users.connection_lines import connection_lines, cyberduck_profile
+from bleepstore_console.users.connection_lines import (
+    ALL_RIGHTS,
+    connection_lines,
+    cyberduck_profile,
+    next_commands,
+)
 from bleepstore_console.users.named_rights import NamedRights, missing_buckets
 from bleepstore_console.users.user_list import Key, read_key
 from bleepstore_console.users.users_page import back_to, refuse
@@ -33,6 +39,7 @@ class NewKey:
     """Empty if the visitor chose it."""
     missing_buckets: Sequence[str]
     has_no_rights: bool
+    own: OwnFolders
 
 
 def key_options(form: Mapping[str, str]) -> dict[str, str]:
@@ -72,21 +79,35 @@ async def create_key(client: Client, user: str, options: Mapping[str, str]) -> E
 
 
 async def show_next(
-    visitor: Visitor, created: Element, granted: NamedRights | None = None, *, has_no_rights: bool = False
+    visitor: Visitor,
+    created: Element,
+    form: Mapping[str, str],
+    granted: NamedRights | None = None,
+    *,
+    has_no_rights: bool = False,
 ) -> Response:
     """Redirect to the page of a new key. The secret is in no URL. ``granted``: the rights of a new user."""
     element = next(created.iterfind("{*}AccessKey"))
-    key = read_key(element)
+    key, generated = read_key(element), element.findtext("{*}SecretAccessKey") or ""
     visitor.session.notes[NEW_KEY] = NewKey(
         user=element.findtext("{*}UserName") or "",
         key=key,
-        secret_key=element.findtext("{*}SecretAccessKey") or "",
+        secret_key=generated,
         missing_buckets=await missing_buckets(
             visitor.client, [granted, *key.named] if granted else key.named
         ),
         has_no_rights=has_no_rights,
+        own=await _own_folders(visitor, key.id, Secret(generated or form.get("secret_key", ""))),
     )
     return RedirectResponse("/users/new-key", 303)
+
+
+async def _own_folders(visitor: Visitor, access_key: str, secret_key: Secret) -> OwnFolders:
+    """What the new key can reach. No error may keep the page from showing the secret key."""
+    try:
+        return await visitor.server.client(visitor.request, access_key, secret_key).own_folders()
+    except ClientError:
+        return ALL_RIGHTS
 
 
 async def change_key(visitor: Visitor) -> Response:
@@ -101,7 +122,7 @@ async def change_key(visitor: Visitor) -> Response:
             except (ClientError, ValueError) as error:
                 return await refuse(visitor, "key", form, "No key was created", error)
             visitor.tell("Created the key.")
-            return await show_next(visitor, created)
+            return await show_next(visitor, created, form)
         case "delete":
             await visitor.client.iam("DeleteAccessKey", **named, AccessKeyId=access_key)
             visitor.tell(f"Deleted the key {access_key}.")
@@ -119,8 +140,16 @@ async def show_key(visitor: Visitor) -> Response:
     if not isinstance(new, NewKey):
         return await visitor.page("users/new_key.html", new=None)
     endpoint = visitor.server.endpoint(visitor.request)
-    programs = connection_lines(endpoint, visitor.server.region, new.key.id, new.secret_key or PLACEHOLDER)
-    return await visitor.page("users/new_key.html", new=new, programs=programs, placeholder=PLACEHOLDER)
+    programs = connection_lines(
+        endpoint, visitor.server.region, new.key.id, new.secret_key or PLACEHOLDER, new.own
+    )
+    return await visitor.page(
+        "users/new_key.html",
+        new=new,
+        programs=programs,
+        commands=next_commands(new.own),
+        placeholder=PLACEHOLDER,
+    )
 
 
 async def cyberduck(visitor: Visitor) -> Response:
