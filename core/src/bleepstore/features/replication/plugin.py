@@ -69,7 +69,7 @@ class ReplicationPlugin(_SettingsAndCleanup, Feature):
                 "bleepstore replication add photos archive  # to a bucket, or to a configured target",
                 "bleepstore replication status photos",
                 "bleepstore replication check photos",
-                "bleepstore replication remove photos archive",
+                "bleepstore replication remove photos archive --yes  # the copies stay",
             ),
         ),
     )
