@@ -138,6 +138,20 @@ class Browser:
             parameters = {"type": event, "x": x, "y": y, "data": data}
             self._devtools("Input.dispatchDragEvent", **parameters)
 
+    def drag(self, source: str, target: str) -> None:
+        """Drag an element onto another one with the mouse."""
+        start, end = (
+            self._post("/element", {"using": "css selector", "value": each}) for each in (source, target)
+        )
+        steps = [
+            {"type": "pointerMove", "origin": start, "x": 0, "y": 0},
+            {"type": "pointerDown", "button": 0},
+            {"type": "pointerMove", "origin": "pointer", "x": 10, "y": 0},
+            *({"type": "pointerMove", "origin": end, "x": x, "y": 0} for x in (0, 1, 2)),
+            {"type": "pointerUp", "button": 0},
+        ]
+        self._post("/actions", {"actions": [{"type": "pointer", "id": "mouse", "actions": steps}]})
+
     def wait(self, script: str, *arguments: object) -> Any:
         """Repeat a script until it returns something else than ``null``, ``false`` or ``""``."""
         end = time.monotonic() + PATIENCE

@@ -20,7 +20,7 @@ TAGS = [{"Key": "a b", "Value": "1+1=2"}]
 @pytest.fixture
 def run(server, s3, bucket, monkeypatch):
     """``run(change)``: await ``change(visitor)``, with a large object at KEY."""
-    monkeypatch.setattr(object_changes, "MAX_COPY", PART)
+    monkeypatch.setattr(multipart_copy, "MAX_COPY", PART)
     monkeypatch.setattr(multipart_copy, "PART_SIZE", PART)
     s3.put_object(
         Bucket=bucket,
@@ -37,7 +37,8 @@ def run(server, s3, bucket, monkeypatch):
         transport = HttpTransport(server.url)
         client = Client(transport, FIRST.access_key, Secret(FIRST.secret_key))
         try:
-            await change(SimpleNamespace(client=client, server=SimpleNamespace(is_bleepstore=False)))
+            other_server = SimpleNamespace(is_bleepstore=False)
+            await change(SimpleNamespace(client=client, server=other_server, tell=lambda *_: None))
         finally:
             await transport.aclose()
 

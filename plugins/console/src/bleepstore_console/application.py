@@ -16,6 +16,7 @@ from bleepstore_console.guards import Guards
 from bleepstore_console.history import past_folder, versions
 from bleepstore_console.jobs import job_pages, new_job
 from bleepstore_console.manual import manual_pages
+from bleepstore_console.moving import destinations, moves, new_folder
 from bleepstore_console.objects import files, share
 from bleepstore_console.policies import policy_editor, policy_list
 from bleepstore_console.rendering import render
@@ -35,6 +36,9 @@ SCREENS = (
     files,
     thumbnails,
     object_changes,
+    moves,
+    destinations,
+    new_folder,
     upload,
     resumable_uploads,
     archive,

@@ -3,27 +3,27 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable
 from xml.etree.ElementTree import Element, tostring
 
-from bleepstore.client import ClientError, Object
+from bleepstore.client import ClientError
 from starlette.datastructures import FormData
 from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
 from bleepstore_console.folders import folder
 from bleepstore_console.forms import KIB, FormLimits
+from bleepstore_console.notices import Undo
 from bleepstore_console.objects.files import file_name
-from bleepstore_console.objects.multipart_copy import copy_in_parts
+from bleepstore_console.objects.multipart_copy import Location, Source
+from bleepstore_console.objects.object_mover import Mover
 from bleepstore_console.objects.object_panel import FailedChange, panel_address
-from bleepstore_console.objects.object_properties import SYSTEM_METADATA, Properties, acl_headers
+from bleepstore_console.objects.object_properties import SYSTEM_METADATA
+from bleepstore_console.rendering import address
 from bleepstore_console.sections.form_values import invalid, named_values
 from bleepstore_console.sections.tags import tag_set
-from bleepstore_console.uploads.sent_files import existing
 from bleepstore_console.visitor import Visitor, screen
 
-MAX_COPY = 5 * 1024**3
-"""Maximum size of an object that S3 copies with one request."""
 FORM = FormLimits(fields=300, size=256 * KIB)
 XMLNS = "http://s3.amazonaws.com/doc/2006-03-01/"
 _METADATA_NAME = re.compile(r"[a-z0-9!#$%&'*+.^_`|~-]+")
@@ -42,8 +42,9 @@ async def change_metadata(visitor: Visitor, bucket: str, key: str, form: FormDat
                 f"The metadata name {name!r} can only have letters, digits, hyphens and underscores."
             )
         headers[f"x-amz-meta-{name.lower()}"] = text
-    found = await visitor.client.head_object(bucket, key)
-    await _copy(visitor, bucket, found, key, headers)
+    mover = Mover(visitor.client, is_bleepstore=visitor.server.is_bleepstore)
+    await mover.rewrite(Source(bucket, await visitor.client.head_object(bucket, key)), headers)
+    visitor.tell("Saved the metadata.")
     return key
 
 
@@ -51,11 +52,11 @@ async def change_tags(visitor: Visitor, bucket: str, key: str, form: FormData) -
     root = Element("Tagging", xmlns=XMLNS)
     root.append(tag_set(_pairs(form)))
     await visitor.client.document("PUT", f"/{bucket}/{key}", {"tagging": ""}, tostring(root))
+    visitor.tell("Saved the tags.")
     return key
 
 
 async def move(visitor: Visitor, bucket: str, key: str, form: FormData) -> str:
-    """Rename the object. If the server cannot, copy it and then delete the source."""
     new = str(form.get("to", ""))
     if not new:
         raise invalid("Enter the new name.")
@@ -63,48 +64,11 @@ async def move(visitor: Visitor, bucket: str, key: str, form: FormData) -> str:
         new += file_name(key)
     if new == key:
         return key
-    client, taken = visitor.client, invalid(f"There already is an object with the name {new}.")
-    found = await client.head_object(bucket, key)
-    # A rename does not keep the lock of the object.
-    if visitor.server.is_bleepstore and not any(
-        name.startswith("x-amz-object-lock-") for name in found.headers
-    ):
-        try:
-            await client.rename_object(bucket, key, new, {"if-none-match": "*"})
-        except ClientError as error:
-            if error.code == "PreconditionFailed":
-                raise taken from error
-            if error.code not in ("NotImplemented", "AccessDenied"):  # a copy can need fewer rights
-                raise
-        else:
-            return new
-    # Other servers may ignore the condition of the copy. A copy in parts checks it only at its end.
-    if (not visitor.server.is_bleepstore or found.size > MAX_COPY) and await existing(visitor, bucket, new):
-        raise taken
-    try:
-        await _copy(visitor, bucket, found, new, {"if-none-match": "*"})
-    except ClientError as error:
-        if error.code == "PreconditionFailed" and await existing(visitor, bucket, new):
-            raise taken from error
-        raise
-    try:
-        reply = await client.request("DELETE", f"/{bucket}/{key}", headers={"if-match": f'"{found.etag}"'})
-        await reply.aclose()
-    except ClientError as error:
-        message = f"The object was copied to {new}, but it could not be deleted here: {error.message}"
-        raise ClientError(error.status, error.code, message) from error
+    mover = Mover(visitor.client, is_bleepstore=visitor.server.is_bleepstore)
+    await mover.move(await mover.find(Location(bucket, key)), Location(bucket, new))
+    undo = Undo(address(f"/buckets/{bucket}/object/move", object=new), {"to": key})
+    visitor.tell(f"Moved {key} to {new}.", undo)
     return new
-
-
-async def _copy(visitor: Visitor, bucket: str, found: Object, key: str, headers: Mapping[str, str]) -> None:
-    """Copy an object with its ACL, tags, lock and storage class."""
-    client = visitor.client
-    kept = Properties(found).for_copy() | await acl_headers(client, bucket, found.key)
-    headers = {**kept, "x-amz-copy-source-if-match": f'"{found.etag}"', **headers}
-    if found.size > MAX_COPY:
-        await copy_in_parts(client, bucket, found, key, headers)
-    else:
-        await client.copy_object(bucket, found.key, bucket, key, headers=headers)
 
 
 def _pairs(form: FormData) -> list[tuple[str, str]]:

@@ -142,12 +142,12 @@ async def read_grants(
     return "", []
 
 
-async def acl_headers(client: Client, bucket: str, key: str) -> dict[str, str]:
+async def acl_headers(client: Client, bucket: str, key: str, version: str | None = None) -> dict[str, str]:
     """Request headers that give a copy the ACL of an object. There are none for the default ACL.
 
     Raises ClientError if the person may not read the ACL.
     """
-    owner, grants = await read_grants(client, bucket, key)
+    owner, grants = await read_grants(client, bucket, key, version)
     if grants in ([], [("id", owner, "FULL_CONTROL")]):
         return {}
     headers: dict[str, list[str]] = {}

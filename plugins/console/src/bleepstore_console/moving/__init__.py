@@ -1,0 +1,1 @@
+"""New folders, and renaming, moving and copying with progress, questions and undo."""
