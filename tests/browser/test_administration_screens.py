@@ -6,7 +6,7 @@ import pytest
 from bleepstore.client.rights import call_to_grant
 from iam_policies import allow, deny, policy
 from query_calls import connect
-from screen_checks import Screen, faults_of_screen, open_screen
+from screen_checks import HELPERS, Screen, faults_of_screen, open_screen
 from server_process import FIRST
 from warm_server import WarmServer
 
@@ -21,6 +21,12 @@ const {url} = await fetch("/buckets/photos/jobs", {method: "POST", body});
 START = "await fetch(`${url}/confirm`, {method: 'POST'});"
 SCREENS = {
     "new job": Screen("/jobs/new?path=photos/2026", "#action-copy:checked", "$('#action-copy').click()"),
+    "selection": Screen(
+        "/buckets/photos?prefix=2026/",
+        ".job-actions",
+        "$('#list .all').click(); $('#list [data-action=job]').click()",
+    ),
+    "search results": Screen("/buckets/photos/search?text=IMG_1", ".job-for-results"),
     "confirmation": Screen("/jobs", ".job-objects", f"(async () => {{ {CREATE} location = url; }})()"),
     "failures": Screen("/jobs", ".job-failures", f"(async () => {{ {CREATE} {START} location = url; }})()"),
     "jobs": Screen("/jobs", "main .bar"),
@@ -70,6 +76,19 @@ def console(tmp_path_factory):
 def test_screen_has_no_faults(browser, console, name):
     open_screen(browser, console, FIRST, SCREENS[name])
     assert faults_of_screen(browser, name) == []
+
+
+def test_job_for_results_has_the_typed_search_and_shows_its_end(browser, console):
+    typing = "$('#search [name=text]').value = 'IMG_1'; $('#search').requestSubmit()"
+    open_screen(browser, console, FIRST, Screen("/buckets/photos", "#found tbody tr", typing))
+    for action, shown in (
+        ("$('.job-for-results').click()", ".job-actions"),
+        ("$('[name=added_tags]').value = 'a=1'; $('.job button.main').click()", ".job-objects"),
+        ("$('.job button.main').click()", ".job .badge.good"),
+    ):
+        browser.run(f"{HELPERS} setTimeout(() => {{ {action} }})")
+        browser.wait("return !!document.querySelector(arguments[0])", shown)
+    assert "3 succeeded, 0 failed" in browser.run("return document.querySelector('.job').textContent")
 
 
 def test_link_of_mistake_selects_its_line(browser, console):

@@ -136,7 +136,7 @@ def test_user_with_one_folder_searches_in_it(server, sign_in, s3, bucket):
     iam.put_user_policy(**name, PolicyName="jobs", PolicyDocument=document)
     key = iam.create_access_key(**name)["AccessKey"]
     user = sign_in(Account(key["AccessKeyId"], key["SecretAccessKey"]))
-    form = user.post(f"/buckets/{bucket}/new-job", data={"all_results": "1", "search": "text=cat&folder=in/"})
+    form = user.get(f"/buckets/{bucket}/new-job?text=cat&folder=in/")
     search = html.unescape(form.text.partition('name="search" value="')[2].partition('"')[0])
     run(user, create(user, bucket, all_results="1", search=search, **TAG)[0])
     assert json.dumps([tags(s3, bucket, "in/cat"), tags(s3, bucket, "cat")]) == '[{"kind": "photo"}, {}]'
@@ -157,6 +157,7 @@ def test_jobs_are_not_offered_without_the_right(console, sign_in_with, s3, bucke
     put(s3, bucket, "a")
     reader = sign_in_with({"List*": "*", "Get*": "*"})
     for path in (f"/buckets/{bucket}", f"/buckets/{bucket}/search?text=a"):
+        assert "/new-job" in console.get(path).text
         assert not any(text in reader.get(path).text for text in ("/new-job", '"/jobs"'))
     assert reader.post(f"/buckets/{bucket}/new-job", data={"key": "a"}).status_code == 403
 

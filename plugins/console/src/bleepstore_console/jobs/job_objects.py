@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass, replace
 from urllib.parse import parse_qsl
 
@@ -37,17 +37,19 @@ class JobObjects:
     def of(cls, bucket: str, form: FormData) -> JobObjects:
         """Raises ClientError if the form names no objects."""
         if "all_results" in form:
-            query = dict(parse_qsl(str(form.get("search", ""))[:16_384], keep_blank_values=True))
-            search = replace(
-                Search.of(bucket, query), by=""
-            )  # a sorted search returns only its first objects
-            return cls(bucket, search=search, prefix=search.folder)
+            query = parse_qsl(str(form.get("search", "")), keep_blank_values=True)
+            return cls.of_search(bucket, dict(query))
         if "whole_bucket" in form:
             return cls(bucket, is_whole_bucket=True)
         keys, folders = (tuple(filter(None, map(str, form.getlist(name)))) for name in ("key", "folder"))
         if not keys and not folders:
             raise ClientError(400, "NothingChosen", "Select at least one object or folder.")
         return cls(bucket, keys, folders, prefix=str(form.get("prefix", "")))
+
+    @classmethod
+    def of_search(cls, bucket: str, query: Mapping[str, str]) -> JobObjects:
+        search = replace(Search.of(bucket, query), by="")  # a sorted search has only its first objects
+        return cls(bucket, search=search, prefix=search.folder)
 
     def fields(self) -> list[tuple[str, str]]:
         """The hidden fields from which :meth:`of` reads the same objects."""

@@ -12,14 +12,15 @@ from bleepstore.client.jobs import JobCalls
 from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.client_calls import SIGNED_OUT, suppress_error
+from bleepstore_console.folders.selection import MAX_CHOSEN
 from bleepstore_console.jobs.job_actions import ACTIONS, bucket_and_folder_of
 from bleepstore_console.jobs.job_objects import JobObjects
 from bleepstore_console.jobs.job_pages import job_calls
 from bleepstore_console.rights import rights
 from bleepstore_console.visitor import Visitor, screen
 
-MAX_FIELDS = 10_100
-"""The entries of the largest page of a folder, and the fields of all actions."""
+MAX_FIELDS = MAX_CHOSEN + 20
+"""The largest selection, and the fields of all actions."""
 POLL_INTERVAL = 0.05
 LISTING_WAIT, TURN_WAIT = 2.0, 30.0
 """Seconds: for the server's list of a small job, and for other jobs of the account that list objects."""
@@ -28,6 +29,11 @@ STORAGE_CLASSES = ("STANDARD", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING
 
 async def ask_for_selection(visitor: Visitor) -> Response:
     objects = JobObjects.of(visitor.bucket, await visitor.large_form(MAX_FIELDS))
+    return await _form_page(visitor, objects)
+
+
+async def ask_for_search(visitor: Visitor) -> Response:
+    objects = JobObjects.of_search(visitor.bucket, visitor.query)
     return await _form_page(visitor, await objects.within_rights(visitor.client))
 
 
@@ -143,6 +149,7 @@ async def _status_after(jobs: JobCalls, job_id: str, passing: tuple[str, ...], s
 
 routes = [
     screen("/jobs/new", ask_for_path),
+    screen("/buckets/{bucket}/new-job", ask_for_search),
     screen("/buckets/{bucket}/new-job", ask_for_selection, methods=["POST"]),
     screen("/buckets/{bucket}/jobs", create, methods=["POST"]),
 ]

@@ -51,6 +51,7 @@ function start() {
   if (list) list.hidden = isSearch;
   found.hidden = !isSearch;
   found.elements.search.value = wanted;
+  for (const link of found.querySelectorAll(".job-for-results")) link.search = wanted;
   history.replaceState(null, "", isSearch ? `${form.action}?${wanted}` : folder);
   if (isSearch) search();
   else running.abort();
