@@ -323,6 +323,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/Bucket"
         - $ref: "#/components/parameters/Text"
+        - $ref: "#/components/parameters/Words"
         - $ref: "#/components/parameters/Prefix"
         - $ref: "#/components/parameters/After"
         - $ref: "#/components/parameters/ObjectLimit"
@@ -351,6 +352,7 @@ paths:
           description: The order.
           schema: {type: string, enum: [newest, biggest]}
         - $ref: "#/components/parameters/Text"
+        - $ref: "#/components/parameters/Words"
         - $ref: "#/components/parameters/Prefix"
         - $ref: "#/components/parameters/After"
         - $ref: "#/components/parameters/ObjectLimit"
@@ -865,6 +867,13 @@ components:
       name: text
       in: query
       description: A part of the key, in upper or lower case. If it is missing or empty, all keys match.
+      schema: {type: string}
+    Words:
+      name: words
+      in: query
+      description: >-
+        Up to 32 words that the key must all have, in any order. Case and accents are ignored. A word with * is a pattern
+        for the end of the key, such as *.pdf.
       schema: {type: string}
     Prefix:
       name: prefix

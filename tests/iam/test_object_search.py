@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from typing import Any
-from urllib.parse import urlencode
+from urllib.parse import quote, urlencode
 
 import pytest
 from bleepstore.cli.main import main
@@ -14,7 +14,7 @@ from signed_wire import Wire
 
 def search(wire: Wire, bucket: str, call: str = "find", **query: str) -> tuple[int, Any]:
     """Status, and the keys of a reply or the code of its error."""
-    reply = wire.ask("GET", f"/_bleepstore/v1/buckets/{bucket}/{call}?{urlencode(query)}")
+    reply = wire.ask("GET", f"/_bleepstore/v1/buckets/{bucket}/{call}?{urlencode(query, quote_via=quote)}")
     document = json.loads(reply.body)
     return reply.status, document.get("code") or [found["key"] for found in document["objects"]]
 
@@ -29,7 +29,7 @@ def test_search_by_user_needs_list_bucket_for_the_prefix(server, new_user, bucke
         ((allow(["s3:GetObject", "bleepstore:*"]),), (403, "AccessDenied"), (403, "AccessDenied")),
     ):
         wire = Wire(server, new_user(*statements))
-        for call, query in (("find", {}), ("sorted", {"by": "biggest"})):
+        for call, query in (("find", {}), ("find", {"words": "*"}), ("sorted", {"by": "biggest"})):
             status, found = search(wire, bucket, call, **query)
             assert (status, sorted(found) if status == 200 else found) == everything
             assert search(wire, bucket, call, prefix="private/", **query) == private
@@ -57,6 +57,8 @@ def test_search_with_invalid_parameters_is_refused(server, bucket):
         ("find", {"by": "newest"}),
         ("find", {"limit": "1001"}),
         ("find", {"text": "x" * 1025}),
+        ("find", {"words": "x" * 1025}),
+        ("find", {"words": " ".join(map(str, range(33)))}),
     ):
         assert search(wire, bucket, call, **query) == (400, "InvalidArgument")
     assert search(wire, "no-such-bucket") == (404, "NoSuchBucket")
@@ -82,6 +84,8 @@ def test_find_prints_matching_objects(find, s3, bucket):
     assert [line.split()[-1] for line in output.splitlines()] == ["\\x1b[31mcat", "Cat%.jpg"]
     for arguments, keys in (
         ((bucket, "%"), ["Cat%.jpg"]),
+        ((bucket, "--words", "*.JPG cät"), ["Cat%.jpg"]),
+        ((bucket, "--words", "*.jpg", "--newest"), ["dog.jpg", "Cat%.jpg"]),
         ((bucket, "", "--limit", "1"), ["\x1b[31mcat"]),
         ((bucket, "jpg", "--newest"), ["dog.jpg", "Cat%.jpg"]),
         ((bucket, "--biggest", "--limit", "2"), ["Cat%.jpg", "dog.jpg"]),

@@ -45,5 +45,6 @@ class TestDefaultSearch(SearchTests):
     def make_engine(self, tmp_path: Path) -> Callable[[], MetadataEngine]:
         class Engine(SqliteEngine):
             search = MetadataEngine.search
+            search_words = MetadataEngine.search_words
 
         return lambda: Engine(tmp_path / "metadata.db", durable=False)

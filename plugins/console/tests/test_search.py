@@ -1,8 +1,11 @@
 """Search in a bucket and typed paths, without scripts."""
 
+import asyncio
 import html
 
 import pytest
+from bleepstore.client import ClientError
+from bleepstore_console.folders.object_search import Search
 from bleepstore_console.rendering import address
 
 
@@ -29,6 +32,29 @@ def test_search_finds_a_part_of_a_name_in_the_whole_bucket(found, filled):
     assert found(filled, text="cat", folder="2026/dogs/") == ["2026/Cat.jpg", "cat_1.txt"]
     assert found(filled, text="cat", folder="2026/", only=1) == ["2026/Cat.jpg"]
     assert found(filled, text="%") == []
+
+
+def test_search_takes_words_and_patterns_and_ignores_accents(found, s3, filled):
+    s3.put_object(Bucket=filled, Key="Müller/Cat.jpg.txt", Body=b"")
+    assert found(filled, text="*.JPG cät") == ["2026/Cat.jpg"]
+    assert found(filled, text="cat muller", by="newest") == ["Müller/Cat.jpg.txt"]
+
+
+def test_user_of_a_folder_searches_all_of_it_from_an_inner_folder(sign_in_with, filled):
+    user = sign_in_with({"ListBucket": filled}, folders="2026/*")
+    page = user.get(f"/buckets/{filled}/search", params={"text": "cat", "folder": "2026/dogs/"}).text
+    assert ("2026/Cat.jpg" in page, "cat_1.txt" in page, "Search in 2026" in page) == (True, False, True)
+
+
+def test_search_in_a_server_without_words_sends_the_text():
+    class EarlierRelease:
+        async def admin(self, *path, words=None, text=None, **query):
+            if words is not None:
+                message = "ListMatchingObjects has no parameter 'words': it takes text, prefix, after, limit."
+                raise ClientError(400, "InvalidArgument", message)
+            return {"objects": [], "after": text}
+
+    assert asyncio.run(Search("photos", text="cat").part(EarlierRelease(), "")) == ([], "cat")
 
 
 def test_search_shows_the_biggest_and_the_newest_first(found, filled):

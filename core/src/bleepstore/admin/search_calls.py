@@ -14,6 +14,7 @@ from bleepstore.objects.name_rules import MAX_KEY_BYTES
 
 LIMIT, MAX_LIMIT = 100, 1000
 """Objects in a reply: by default, and at most."""
+MAX_WORDS = 32
 ORDERS: dict[str, SearchOrder] = {"newest": "newest", "biggest": "biggest"}
 
 
@@ -31,16 +32,28 @@ async def list_sorted_objects(call: Call) -> Json:
 
 
 async def _search(call: Call, order: SearchOrder) -> Json:
-    bucket, text = await call.bucket(), call.query.get("text", "")
-    if len(text.encode()) > MAX_KEY_BYTES:
-        raise AdminError("InvalidArgument", f"text must have at most {MAX_KEY_BYTES} bytes, as keys do.")
+    bucket, text, words = await call.bucket(), call.query.get("text", ""), call.query.get("words", "")
+    for name, value in (("text", text), ("words", words)):
+        if len(value.encode()) > MAX_KEY_BYTES:
+            raise AdminError(
+                "InvalidArgument", f"{name} must have at most {MAX_KEY_BYTES} bytes, as keys do."
+            )
+    if words:
+        from bleepstore.metadata.word_search import read_words  # here, because Unicode's tables take memory
+
+        if len(read_words(words)) > MAX_WORDS:
+            raise AdminError("InvalidArgument", f"A search can have at most {MAX_WORDS} different words.")
     search = Search(
         text=text,
         prefix=call.query.get("prefix", ""),
         order=order,
         limit=call.number("limit", LIMIT, maximum=MAX_LIMIT),
     )
-    found = await call.services.metadata.search(bucket.id, search, after=call.query.get("after", ""))
+    metadata, after = call.services.metadata, call.query.get("after", "")
+    if words:
+        found = await metadata.search_words(bucket.id, search, words, after=after)
+    else:
+        found = await metadata.search(bucket.id, search, after=after)
     objects = [{"key": key, "size": size, "modified": iso(at)} for key, size, at in found.objects]
     return {"objects": objects, "after": found.after}
 
@@ -51,7 +64,7 @@ CALLS = (
         method="GET",
         path="/buckets/{bucket}/find",
         handler=list_matching_objects,
-        query=("text", "prefix", "after", "limit"),
+        query=("text", "words", "prefix", "after", "limit"),
         permission=LIST_BUCKET,
     ),
     CallSpec(
@@ -59,7 +72,7 @@ CALLS = (
         method="GET",
         path="/buckets/{bucket}/sorted",
         handler=list_sorted_objects,
-        query=("by", "text", "prefix", "after", "limit"),
+        query=("by", "text", "words", "prefix", "after", "limit"),
         permission=LIST_BUCKET,
     ),
 )

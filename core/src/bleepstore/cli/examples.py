@@ -10,6 +10,7 @@ EXAMPLES = (
     "bleepstore status",
     "bleepstore health http://127.0.0.1:9000",
     'bleepstore find photos cat  # keys that contain "cat"',
+    "bleepstore find photos --words 'cat *.jpg'",
     "bleepstore find s3://photos/2026/ --biggest --limit 10",
     "bleepstore mv s3://photos/drafts/ s3://photos/final/",
     "bleepstore sql s3://lake/cities.csv  # the first 20 rows",

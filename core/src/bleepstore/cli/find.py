@@ -25,6 +25,8 @@ def configure(parser: ArgumentParser) -> None:
     parser.add_argument("bucket", type=address, metavar="BUCKET[/PREFIX]")
     text = "a part of the object's key, in upper or lower case (default: find all objects)"
     parser.add_argument("text", nargs="?", default="", metavar="TEXT", help=text)
+    text = "words that the key must have, in any order; accents are ignored, and * is a wildcard: '*.pdf'"
+    parser.add_argument("--words", metavar="WORDS", help=text)
     parser.add_argument("--prefix", default="", help="only objects whose keys start with PREFIX")
     order = parser.add_mutually_exclusive_group()
     for name in MEASURES:
@@ -53,16 +55,21 @@ def run(options: Namespace) -> int:
     return DONE if first else FOUND
 
 
+def _text(options: Namespace) -> Json:
+    """A server of an earlier release refuses the parameter ``words``, so it is sent only if needed."""
+    return {"text": options.text, "words": options.words or None}
+
+
 def _matching(server: BlockingClient, options: Namespace) -> Iterator[Json]:
     """Objects by key, as soon as the server finds them."""
-    query = {"text": options.text, "prefix": options.prefix, "limit": min(options.limit or PAGE, PAGE)}
+    query = {**_text(options), "prefix": options.prefix, "limit": min(options.limit or PAGE, PAGE)}
     return islice(server.pages("objects", "buckets", options.bucket, "find", **query), options.limit)
 
 
 def _sorted(server: BlockingClient, options: Namespace) -> Iterator[Json]:
     """The newest or the biggest objects of all pages. Each page has those of one part of the keys."""
     limit, measure = options.limit or SORTED, itemgetter(MEASURES[options.by])
-    query = {"by": options.by, "text": options.text, "prefix": options.prefix, "limit": limit}
+    query = {"by": options.by, **_text(options), "prefix": options.prefix, "limit": limit}
     best = list[Json]()
     for found in server.pages("objects", "buckets", options.bucket, "sorted", **query):
         best.append(found)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
+from functools import partial
 from typing import Any, overload
 
 from bleepstore.metadata import commands as c
@@ -260,17 +261,35 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
         searched: the caller continues to the end, and merges the results. This default implementation reads
         listings.
         """
-        matches = key_matcher(search.text)
+        return await search_slices(search, partial(self._search_page, bucket, search), after, seconds)
+
+    async def search_words(
+        self, bucket: int, search: Search, words: str, *, after: str = "", seconds: float = 0.25
+    ) -> FoundObjects:
+        """As :meth:`search`, for keys that also have all ``words``. Since API 2.5.
+
+        Case and accents are ignored, and ``*`` is a wildcard: see "Search for objects" in the specification
+        of the admin API. This default implementation reads listings.
+        """
+        from bleepstore.metadata.word_search import matching_keys, read_words  # Unicode's tables take memory
+
+        wanted = read_words(words)
 
         async def read(start: str, last: FoundObject | None) -> FoundObjects:
-            page = await self.list_objects(
-                bucket, prefix=search.prefix, delimiter="", after=start, limit=_SEARCHED_PAGE
-            )
-            entries = [entry for entry in page.entries if not isinstance(entry, str)]
-            found = [FoundObject(one.key, one.size, one.modified) for one in entries if matches(one.key)]
-            return FoundObjects(found, entries[-1].key if page.truncated else None)
+            objects, position = await self._search_page(bucket, search, start, last)
+            indexes = await matching_keys([one.key for one in objects], wanted)
+            return FoundObjects([objects[index] for index in indexes], position)
 
         return await search_slices(search, read, after, seconds)
+
+    async def _search_page(self, bucket: int, search: Search, after: str, _: object) -> FoundObjects:
+        matches = key_matcher(search.text)
+        page = await self.list_objects(
+            bucket, prefix=search.prefix, delimiter="", after=after, limit=_SEARCHED_PAGE
+        )
+        entries = [entry for entry in page.entries if not isinstance(entry, str)]
+        found = [FoundObject(one.key, one.size, one.modified) for one in entries if matches(one.key)]
+        return FoundObjects(found, entries[-1].key if page.truncated else None)
 
     async def list_versions(
         self, bucket: int, *, prefix: str, delimiter: str, after: tuple[str, str], limit: int

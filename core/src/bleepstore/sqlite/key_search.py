@@ -6,6 +6,7 @@ SQLite compares the keys without Python's global lock, so that requests run at t
 from __future__ import annotations
 
 import json
+import re
 from typing import TYPE_CHECKING, Any
 
 from bleepstore.metadata.search import FoundObject, FoundObjects, Search, letter_cases, spellings
@@ -14,17 +15,30 @@ from bleepstore.sqlite.key_listing import successor
 if TYPE_CHECKING:
     import aiosqlite
 
+    from bleepstore.metadata.word_search import Word
+
 SLICE = 20_000
 """Keys per slice, which takes about 20 ms."""
+FOLDED = 4000
+"""Maximum number of keys in a slice that Python compares, which takes about as long."""
 # One row for all objects: fetching each row would wait for the interpreter lock.
+_OBJECTS = "json_group_array(json_array(CAST(key AS TEXT), size, modified))"
+_COLUMNS = "json_group_array(CAST(key AS TEXT)), json_group_array(size), json_group_array(modified)"
+"""Faster to read than ``_OBJECTS`` if few of the objects are needed."""
 _SLICE = """
     WITH last (key) AS (
         SELECT key FROM current WHERE bucket_id = :bucket AND key >= :start AND key < :end
         ORDER BY key LIMIT 1 OFFSET :slice - 1)
-    SELECT (SELECT key FROM last), json_group_array(json_array(CAST(key AS TEXT), size, modified)) FROM (
+    SELECT (SELECT key FROM last), {objects} FROM (
         SELECT key, size, modified FROM current
         WHERE bucket_id = :bucket AND key >= :start AND key <= coalesce((SELECT key FROM last), :end)
         AND {conditions} ORDER BY {order} LIMIT :limit)"""
+_RANGE = """
+    SELECT {objects} FROM (
+        SELECT key, size, modified FROM current WHERE bucket_id = :bucket AND key >= :start AND key <= :end
+        AND {conditions} ORDER BY {order} LIMIT :limit)"""
+_IS_PLAIN = "length(CAST(key AS TEXT)) = length(key)"
+"""The key is ASCII without a null, so LIKE compares it correctly."""
 _MEASURES = {"newest": "modified", "biggest": "size"}
 
 
@@ -32,26 +46,85 @@ async def search_slice(
     connection: aiosqlite.Connection, bucket: int, search: Search, after: str, last: FoundObject | None
 ) -> FoundObjects:
     """See :data:`bleepstore.metadata.search.ReadSlice`."""
+    values = _values(bucket, search, after)
+    query = _SLICE.format(
+        objects=_OBJECTS, conditions=_conditions(search, last, values), order=_order(search)
+    )
+    ((position, objects),) = await connection.execute_fetchall(query, values)
+    return FoundObjects(_found(objects), None if position is None else position.decode())
+
+
+async def search_slice_for_words(
+    connection: aiosqlite.Connection,
+    bucket: int,
+    search: Search,
+    text: str,
+    after: str,
+    last: FoundObject | None,
+) -> FoundObjects:
+    """The same for keys with all words of ``text``. SQLite cannot fold keys that are not ASCII."""
+    from bleepstore.metadata.word_search import matching_keys, read_words  # Unicode's tables take memory
+
+    words, values = read_words(text), _values(bucket, search, after)
+    conditions = _conditions(search, last, values)
+    query = _SLICE.format(objects=_COLUMNS, conditions=f"{conditions} AND NOT {_IS_PLAIN}", order="key")
+    ((position, *columns),) = await connection.execute_fetchall(query, values | {"limit": FOLDED})
+    keys, sizes, times = map(json.loads, columns)
+    if len(keys) == FOLDED:
+        position = max(keys).encode()
+    found = [FoundObject(keys[at], sizes[at], times[at]) for at in await matching_keys(keys, words)]
+    if all(piece.isascii() and "\0" not in piece for word in words for piece in word.pieces):
+        tests = [conditions, *(_has_word(word, values) for word in words), _IS_PLAIN]
+        query = _RANGE.format(objects=_OBJECTS, conditions=" AND ".join(tests), order=_order(search))
+        ((objects,),) = await connection.execute_fetchall(query, values | {"end": position or values["end"]})
+        found += _found(objects)
+    return FoundObjects(found, None if position is None else position.decode())
+
+
+def _values(bucket: int, search: Search, after: str) -> dict[str, Any]:
     prefix = search.prefix.encode()
-    values: dict[str, Any] = {
+    return {
         "bucket": bucket,
         "start": max(prefix, after.encode() + b"\0") if after else prefix,
         "end": successor(prefix),
         "slice": SLICE,
         "limit": search.limit,
     }
-    conditions, order = [_contains(search.text, values)], "key"
-    if search.order != "key":
-        measure = _MEASURES[search.order]
-        order = f"{measure} DESC, key"
-        if last is not None:
-            # The keys of this slice are higher, so objects with the same value come later.
-            conditions.append(f"{measure} > :least")
-            values["least"] = getattr(last, measure)
-    query = _SLICE.format(conditions=" AND ".join(conditions), order=order)
-    ((position, objects),) = await connection.execute_fetchall(query, values)
-    found = [FoundObject._make(one) for one in json.loads(objects)]
-    return FoundObjects(found, None if position is None else position.decode())
+
+
+def _order(search: Search) -> str:
+    return "key" if search.order == "key" else f"{_MEASURES[search.order]} DESC, key"
+
+
+def _conditions(search: Search, last: FoundObject | None, values: dict[str, Any]) -> str:
+    """Adds their parameters to ``values``."""
+    conditions = [_contains(search.text, values)]
+    if search.order != "key" and last is not None:
+        # The keys of this slice are higher, so objects with the same value come later.
+        conditions.append(f"{_MEASURES[search.order]} > :least")
+        values["least"] = getattr(last, _MEASURES[search.order])
+    return " AND ".join(conditions)
+
+
+def _found(objects: str) -> list[FoundObject]:
+    return [FoundObject._make(one) for one in json.loads(objects)]
+
+
+def _has_word(word: Word, values: dict[str, Any]) -> str:
+    """The condition for a plain key. Adds its parameters to ``values``.
+
+    LIKE ignores the case of ASCII letters. Since SQLite 3.16 it does not try earlier wildcards again.
+    """
+    from bleepstore.metadata.word_search import PATTERN_STARTS
+
+    pattern = "%".join(re.sub(r"[%_\\]", r"\\\g<0>", piece) for piece in word.pieces)
+    if len(word.pieces) == 1:
+        patterns = [f"%{pattern}%"]
+    else:
+        patterns = [pattern, *(f"%{mark}{pattern}" for mark in PATTERN_STARTS if word.pieces[0])]
+    named = {f"word{len(values) + number}": one for number, one in enumerate(patterns)}
+    values |= named
+    return "(" + " OR ".join(f"CAST(key AS TEXT) LIKE :{name} ESCAPE '\\'" for name in named) + ")"
 
 
 def _contains(text: str, values: dict[str, Any]) -> str:

@@ -199,6 +199,11 @@ class SqliteReads(MetadataEngine):
     ) -> FoundObjects:
         return await self._scan.search(bucket, search, after, seconds)
 
+    async def search_words(
+        self, bucket: int, search: Search, words: str, *, after: str = "", seconds: float = 0.25
+    ) -> FoundObjects:
+        return await self._scan.search(bucket, search, after, seconds, words)
+
     async def list_versions(
         self, bucket: int, *, prefix: str, delimiter: str, after: tuple[str, str], limit: int
     ) -> Listing[VersionEntry]:

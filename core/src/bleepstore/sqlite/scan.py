@@ -36,7 +36,7 @@ from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD, LIMITED, without_annotations
 from bleepstore.sqlite.apply.usage_counters import COUNT
 from bleepstore.sqlite.integrity import find_damage, is_damage, record_damage, with_remedy
-from bleepstore.sqlite.key_search import search_slice
+from bleepstore.sqlite.key_search import search_slice, search_slice_for_words
 from bleepstore.sqlite.rows import IS_ENCRYPTED, OVERHEAD, UPLOAD_COLUMNS, USAGE, upload_record, usage_values
 from bleepstore.sqlite.schema import connect
 from bleepstore.sqlite.statement_threads import in_thread
@@ -299,12 +299,16 @@ class Scan:
         async with self._connection(self._connect_with_low_priority) as connection:
             await copy_versions(connection, bucket, file, prefix, older=older)
 
-    async def search(self, bucket: int, search: Search, after: str, seconds: float) -> FoundObjects:
-        """See :meth:`bleepstore.metadata.MetadataEngine.search`."""
+    async def search(
+        self, bucket: int, search: Search, after: str, seconds: float, words: str = ""
+    ) -> FoundObjects:
+        """See :meth:`bleepstore.metadata.MetadataEngine.search` and ``search_words``."""
         async with self._searches[ACCOUNT.get()], self._connection(self._connect_with_low_priority) as db:
 
             async def read(after: str, last: FoundObject | None) -> FoundObjects:
                 async with self._searching:
+                    if words:
+                        return await search_slice_for_words(db, bucket, search, words, after, last)
                     return await search_slice(db, bucket, search, after, last)
 
             return await search_slices(search, read, after, seconds)

@@ -27,6 +27,11 @@ class Shared(NamedTuple):
         """The folders that the console can open."""
         return [folder for folder in self.own.folders if can_open(folder)]
 
+    @property
+    def root(self) -> str:
+        """The outermost folder around that of the page that the visitor may list."""
+        return self.listable[0] if self.listable else ""
+
     def may_open(self, prefix: str) -> bool:
         """Whether the page of this folder, or of a folder above it, would not be refused."""
         if self.listable is None or prefix in self.listable:

@@ -878,6 +878,7 @@ _shtab_bleepstore_export_defaults_added=0
 
 _shtab_bleepstore_find_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--words[words that the key must have, in any order\; accents are ignored, and \* is a wildcard\: \'\*.pdf\']:WORDS:"
   "--prefix[only objects whose keys start with PREFIX]:prefix:"
   "--newest[show the newest objects first (default\: in the order of their keys)]"
   "--biggest[show the biggest objects first (default\: in the order of their keys)]"

@@ -44,6 +44,31 @@ class SearchTests(KitBase):
             found = await _all(store, bucket, Search(text=text, limit=10))
             assert {one.key for one in found} == set(wanted), text
 
+    async def test_search_words_ignores_case_accents_and_order(self, store: Store) -> None:
+        """A word with ``*`` begins after a slash or a space, and ends at the end of the key."""
+        bucket = await store.make_bucket()
+        composed, decomposed, plain = "Caf\u00e9 Plan.PDF", "a/cafe\u0301 plan.pdf", "a/CAFE_plan.pdf.bak"
+        street, null = "Stra\u00dfe/\u0141\u00f3d\u017a \u00d8.txt", "x\x00100%"
+        for size, key in enumerate((composed, decomposed, plain, street, null)):
+            await store.put(bucket, key, size=size)
+        for words, wanted in (
+            ("plan cafe", {composed, decomposed, plain}),
+            ("CAF\u00c9", {composed, decomposed, plain}),
+            ("*.pdf cafe\u0301", {composed, decomposed}),
+            ("plan*", {composed, decomposed}),
+            ("caf*n.*k", {plain}),
+            ("strasse lodz o.txt", {street}),
+            ("e_", {plain}),
+            ("%", {null}),
+            ("\x00", {null}),
+            ("cafe missing", set()),
+        ):
+            for order in ORDERS:
+                found = await _all(store, bucket, Search(order=order, limit=10), words)
+                assert sorted(one.key for one in found) == sorted(wanted), words
+        found = await _all(store, bucket, Search(prefix="a/", text="_", limit=1), "plan")
+        assert [one.key for one in found] == [plain]
+
     async def test_search_returns_objects_in_each_order(self, store: Store) -> None:
         """Objects of the same size are ordered by key."""
         bucket = await store.make_bucket()
@@ -73,12 +98,15 @@ class SearchTests(KitBase):
             assert [one.key for one in found] == ["cat-1"]
 
 
-async def _all(store: Store, bucket: BucketRecord, search: Search) -> list[FoundObject]:
+async def _all(store: Store, bucket: BucketRecord, search: Search, words: str = "") -> list[FoundObject]:
     """The result of a complete search, from parts that are as short as possible."""
     found: list[FoundObject] = []
     after: str | None = ""
     while after is not None:
-        part = await store.engine.search(bucket.id, search, after=after, seconds=0)
+        if words:
+            part = await store.engine.search_words(bucket.id, search, words, after=after, seconds=0)
+        else:
+            part = await store.engine.search(bucket.id, search, after=after, seconds=0)
         assert len(part.objects) <= search.limit
         assert part.after is None or part.after > after
         found += part.objects

@@ -1,4 +1,4 @@
-"""Searches of the server: by a part of the names in a bucket, and for the newest or biggest objects.
+"""Searches of the server: by words of the names in a bucket, and for the newest or biggest objects.
 
 The server answers each call after a fraction of a second with the next part of the result.
 """
@@ -12,7 +12,7 @@ from time import monotonic
 from typing import Any, NamedTuple
 from urllib.parse import urlencode
 
-from bleepstore.client import Client
+from bleepstore.client import Client, ClientError
 
 SHOWN = 200
 """Maximum number of objects on a page."""
@@ -46,6 +46,8 @@ class Search:
     text: str = ""
     by: str = ""
     """One of :data:`ORDERS`, or by name."""
+    root: str = ""
+    """The folder that stands for the whole bucket, if the person may not list that. It is not in the URL."""
 
     @classmethod
     def of(cls, bucket: str, query: Mapping[str, str]) -> Search:
@@ -65,20 +67,19 @@ class Search:
 
     async def part(self, client: Client, after: str) -> tuple[list[Found], str | None]:
         """The next part of the result, and the key after which the search continues."""
-        order = {"by": self.by} if self.by else {}
-        prefix = self.folder if self.only else ""
-        call = "sorted" if self.by else "find"
-        reply = await client.admin(
-            "GET",
-            "buckets",
-            self.bucket,
-            call,
-            text=self.text,
-            prefix=prefix,
-            after=after,
-            limit=SHOWN,
-            **order,
-        )
+        path = ("buckets", self.bucket, "sorted" if self.by else "find")
+        query: dict[str, Any] = {
+            "prefix": self.folder if self.only else self.root,
+            "after": after,
+            "limit": SHOWN,
+        }
+        query |= {"by": self.by} if self.by else {}
+        try:
+            reply = await client.admin("GET", *path, words=self.text, **query)
+        except ClientError as error:
+            if "has no parameter 'words'" not in error.message:
+                raise
+            reply = await client.admin("GET", *path, text=self.text, **query)  # a server before 0.4
         return [self._found(each) for each in reply["objects"]], reply["after"]
 
     async def parts(self, client: Client, after: str, seconds: float) -> tuple[list[Found], str | None]:

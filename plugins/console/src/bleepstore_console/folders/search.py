@@ -11,11 +11,13 @@ from dataclasses import replace
 from bleepstore.client import ClientError
 from starlette.responses import JSONResponse, Response
 
+from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.folders.deletions import deletion_path, versioning
 from bleepstore_console.folders.folder import parents
 from bleepstore_console.folders.object_search import Found, Search
 from bleepstore_console.rendering import render
 from bleepstore_console.rights import rights
+from bleepstore_console.shared_folders import own_folders
 from bleepstore_console.visitor import Visitor, screen
 
 WAIT, LONG_WAIT = 1.0, 30.0
@@ -23,13 +25,17 @@ WAIT, LONG_WAIT = 1.0, 30.0
 
 
 async def parts(visitor: Visitor, search: Search, wait: float) -> tuple[Search, list[Found], str | None]:
-    """The next part of the result. Who may not list the whole bucket searches in the folder alone."""
+    """The next part of the result. Who may not list the whole bucket searches in the shared folder."""
     after = visitor.query.get("after", "")
     try:
         return search, *await search.parts(visitor.client, after, wait)
     except ClientError as error:
         if error.status != 403 or search.only or not search.folder:
             raise
+    own = await own_folders(visitor.client, search.bucket, search.folder)
+    if root := next(filter(None, own.parents if own else ()), None):
+        with suppress_error(403):
+            return search, *await replace(search, root=root).parts(visitor.client, after, wait)
     search = replace(search, only=True)
     return search, *await search.parts(visitor.client, after, wait)
 

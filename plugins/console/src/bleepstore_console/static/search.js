@@ -36,7 +36,7 @@ async function search(after = "") {
       add(part.rows, by);
       after = part.after;
     } while (after !== null && (by || rows.rows.length < kept + page));
-    state.textContent = rows.rows.length ? plural(rows.rows.length) : "No object has this text in its name";
+    state.textContent = rows.rows.length ? plural(rows.rows.length) : "No name matches. Try fewer words, or a pattern such as *.pdf";
   } catch (error) {
     if (signal.aborted) return;
     if (error.status === 401) location.reload();
