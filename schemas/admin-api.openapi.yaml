@@ -365,6 +365,43 @@ paths:
                 $ref: "#/components/schemas/FoundObjects"
         default:
           $ref: "#/components/responses/Error"
+  /_bleepstore/v1/buckets/{bucket}/folder:
+    get:
+      operationId: ListFolder
+      summary: All objects and common prefixes of a folder.
+      description: Needs the permission s3:ListBucket for the prefix, and not the rights of an administrator.
+      parameters:
+        - $ref: "#/components/parameters/Bucket"
+        - $ref: "#/components/parameters/Prefix"
+        - name: delimiter
+          in: query
+          schema: {type: string}
+        - name: limit
+          in: query
+          description: The maximum number of entries. An object whose key is the prefix does not count.
+          schema: {type: integer, minimum: 1, maximum: 10000, default: 10000}
+      responses:
+        "200":
+          description: The entries, or empty lists if there are more than the limit.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [complete, folders, objects]
+                properties:
+                  complete: {type: boolean}
+                  folders: {type: array, items: {type: string}}
+                  objects:
+                    type: object
+                    description: Columns of the same length, in the order of the keys.
+                    required: [key, size, etag, modified_ms]
+                    properties:
+                      key: {type: array, items: {type: string}}
+                      size: {type: array, items: {type: integer}}
+                      etag: {type: array, items: {type: string}}
+                      modified_ms: {type: array, items: {type: integer}}
+        default:
+          $ref: "#/components/responses/Error"
   /_bleepstore/v1/buckets/{bucket}/at:
     get:
       operationId: ListObjectsAt

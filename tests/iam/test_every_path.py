@@ -356,7 +356,7 @@ PATHS = {
 WITHOUT_OBJECTS = {
     "they are not implemented": "GetObjectTorrent RestoreObject",
     "they show no more than a listing, and need its right": """
-        ListMatchingObjects ListSortedObjects ListObjectsAt ListBucketRights
+        ListMatchingObjects ListSortedObjects ListFolder ListObjectsAt ListBucketRights
         GetReplicationStatus CheckReplication
     """,
     "they show only names from the configuration": "ListReplicationTargets ListWebsiteHosts",

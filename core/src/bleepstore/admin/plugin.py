@@ -17,7 +17,9 @@ if TYPE_CHECKING:
 
     from bleepstore.admin_calls import CallSpec
 
-CALL_MODULES = "status server configuration usage upload search allowed_change own_folder recent_request"
+CALL_MODULES = (
+    "status server configuration usage upload search folder allowed_change own_folder recent_request"
+)
 """Each name is a module ``NAME_calls`` of this package."""
 
 

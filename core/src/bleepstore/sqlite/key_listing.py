@@ -62,10 +62,24 @@ def rolled_query(seek: str) -> str:
     SELECT json_group_array(CAST(key AS TEXT)) FROM rolled"""
 
 
-_ROLLED = rolled_query(
+_SEEK = (
     "(SELECT c.key FROM current c WHERE c.bucket_id = ?1 AND c.key >= {0} AND c.key < ?3 "
     "ORDER BY c.key LIMIT 1)"
 )
+_ROLLED = rolled_query(_SEEK)
+# Objects and common prefixes, with one seek each. A common prefix is represented by its first object.
+_NEXT = f"CASE WHEN {_COMMON} > ?4 THEN {_BEYOND} ELSE CAST(r.key || x'00' AS BLOB) END"
+_MIXED = f"""
+WITH RECURSIVE walked (key) AS (
+    SELECT {_SEEK.format("?2")}
+    UNION ALL
+    SELECT {_SEEK.format(_NEXT)} FROM walked r WHERE r.key IS NOT NULL LIMIT ?6)
+SELECT json_group_array(json_array(
+    CAST(r.key AS TEXT), size, etag, modified, version, CASE WHEN {_COMMON} = ?4 THEN {_SAID} END))
+FROM walked r CROSS JOIN current ON bucket_id = ?1 AND current.key = r.key"""
+MAX_SHORT_BLOCKS = 4
+"""In a row. Then objects and common prefixes alternate, and two queries for each change are too slow."""
+MIXED_BLOCK = 1000
 SMALL_BLOCK = 16
 """Objects in a block if the next ones may be below common prefixes."""
 _loads = json.JSONDecoder().decode
@@ -92,13 +106,17 @@ def objects_page(
     end = successor(first)
     # The next possible key is the same key with a zero byte appended.
     start = start_after(first, split, mark, mark + b"\0")
-    found: list[ObjectColumns | str] = []
+    found: list[ObjectColumns | ObjectEntry | str] = []
     room = limit + 1
     # The listing does not need the keys below a common prefix. So blocks begin small, and grow while no
     # common prefix is found.
-    size = SMALL_BLOCK if split else room
+    size, short_blocks = SMALL_BLOCK if split else room, 0
     while True:
-        if split:
+        if short_blocks >= MAX_SHORT_BLOCKS and room > 0:
+            mixed, start = _mixed(db, (bucket, end), first, split, start, min(room, MIXED_BLOCK))
+            found += mixed
+            room, short_blocks = room - len(mixed), 0
+        if split and room > 0:
             rolled, start = roll_up(db, _ROLLED, (bucket, end), first, split, start, room)
             found += rolled
             room -= len(rolled)
@@ -116,19 +134,41 @@ def objects_page(
         if keys:  # else the keys here were deleted after the common prefixes were read
             start = keys[-1].encode() + b"\0"
         size = size * 4 if len(keys) == len(block) else SMALL_BLOCK
+        short_blocks = short_blocks + 1 if len(keys) < SMALL_BLOCK else 0
 
 
-def _joined(found: list[ObjectColumns | str]) -> Sequence[ObjectEntry | str]:
+def _mixed(
+    db: sqlite3.Connection,
+    within: tuple[int, bytes],
+    prefix: bytes,
+    delimiter: bytes,
+    start: bytes,
+    size: int,
+) -> tuple[list[ObjectEntry | str], bytes]:
+    """The next ``size`` objects and common prefixes, and the key at which the rest begins."""
+    values = (within[0], start, within[1], len(prefix), delimiter, size)
+    entries: list[ObjectEntry | str] = []
+    for key, length, etag, modified, version, said in _loads(db.execute(_MIXED, values).fetchone()[0]):
+        if (rolled := common_prefix(key.encode(), prefix, delimiter)) is None:
+            entries.append(ObjectEntry(key, length, etag, modified, said[0], version, *said[1]))
+            start = key.encode() + b"\0"
+        else:
+            entries.append(rolled.decode())
+            start = successor(rolled)
+    return entries, start
+
+
+def _joined(found: list[ObjectColumns | ObjectEntry | str]) -> Sequence[ObjectEntry | str]:
     """The entries of a page, from blocks of objects and common prefixes."""
-    blocks = [one for one in found if not isinstance(one, str)]
+    blocks = [one for one in found if isinstance(one, ObjectColumns)]
     if blocks and len(blocks) == len(found):
         return ObjectColumns.joined(blocks)
     entries: list[ObjectEntry | str] = []
     for one in found:
-        if isinstance(one, str):
-            entries.append(one)
-        else:
+        if isinstance(one, ObjectColumns):
             entries += one
+        else:
+            entries.append(one)
     return entries
 
 
