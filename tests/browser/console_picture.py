@@ -6,18 +6,33 @@ import struct
 import sys
 import tempfile
 import zlib
+from io import BytesIO
 from math import sin
 from pathlib import Path
 
 import boto3
 from console_sign_in import sign_in
+from PIL import Image, ImageColor, ImageDraw
 from server_process import FIRST, ServerProcess
 from webdriver import Browser
 
 MOST = 150_000
 """Bytes that the picture may have."""
+WIDTH, HEIGHT = 1200, 640
 BUCKETS = ("backups", "datasets", "photos", "website")
-PHOTOS = ("bridge", "harbour", "hills", "lighthouse", "market", "station")
+PHOTOS = ("bay", "dunes", "fjord", "forest", "glacier", "hills", "meadow", "night", "sunrise")
+SCENES = (
+    ("#5aa9e6", "#dff3fb", "#ffffff", "#7fb7c9", "#14506b"),
+    ("#f6b26b", "#fdebc8", "#fff8e7", "#e3a25f", "#9c4f23"),
+    ("#35507a", "#c3d5e8", "#f4f7fb", "#7890b0", "#16263f"),
+    ("#a8d8c9", "#f4f1d0", "#fffdf0", "#7fb08a", "#1c4532"),
+    ("#7fb2e5", "#f0f7ff", "#ffffff", "#d5e4f3", "#5f86b3"),
+    ("#e9806e", "#fcd9a8", "#fff3d6", "#a8748c", "#3b2d4f"),
+    ("#6cb8f0", "#e9f7ff", "#fff9c9", "#a9cf7d", "#3f7d32"),
+    ("#0d1535", "#474a8c", "#f3f0d7", "#343a70", "#0b0f26"),
+    ("#7a5ca8", "#ffc38a", "#fff1c1", "#b56f83", "#40284d"),
+)
+"""Colours: the top of the sky, the horizon, the sun, the farthest and the nearest hills."""
 
 
 def landscape(seed: int, width: int = 480, height: int = 320) -> bytes:
@@ -51,6 +66,26 @@ def landscape(seed: int, width: int = 480, height: int = 320) -> bytes:
     )
 
 
+def photo(seed: int, width: int = 800) -> bytes:
+    """A JPEG of hills in the colours of one of the scenes."""
+    top, horizon, sun, far, near = SCENES[seed % len(SCENES)]
+    size = (width, height := width * 3 // 4)
+    sky = Image.linear_gradient("L").resize(size).point(lambda level: min(255, level * 2))
+    picture = Image.composite(Image.new("RGB", size, horizon), Image.new("RGB", size, top), sky)
+    draw = ImageDraw.Draw(picture)
+    draw.circle((width * (0.5 + 0.3 * sin(seed * 2.1)), height * 0.3), height * 0.08, sun)
+    for layer in range(4):
+        shades = zip(ImageColor.getrgb(far), ImageColor.getrgb(near), strict=True)
+        colour = tuple(a + (b - a) * layer // 3 for a, b in shades)
+        phases = [(x, x / width * (7 - layer) + seed * 1.7 + layer * 2.4) for x in range(width + 1)]
+        ridge = [
+            (x, height * (0.48 + 0.13 * layer + 0.06 * sin(at) + 0.02 * sin(2.7 * at))) for x, at in phases
+        ]
+        draw.polygon([*ridge, size, (0, height)], colour)
+    picture.save(content := BytesIO(), "JPEG", quality=92)
+    return content.getvalue()
+
+
 def fill(server: ServerProcess) -> None:
     """Buckets and objects as people have them."""
     s3 = boto3.client(
@@ -62,20 +97,20 @@ def fill(server: ServerProcess) -> None:
     )
     for bucket in BUCKETS:
         s3.create_bucket(Bucket=bucket)
-    for folder in ("family/", "work/"):
+    for folder in ("Family/", "Lisbon/", "Norway/", "Work/"):
         s3.put_object(Bucket="photos", Key=f"2026/{folder}notes.txt", Body=b"")
     for number, name in enumerate(PHOTOS):
-        body = landscape(number, 480 + 40 * number)
-        s3.put_object(Bucket="photos", Key=f"2026/{name}.png", Body=body, ContentType="image/png")
+        s3.put_object(Bucket="photos", Key=f"2026/{name}.jpg", Body=photo(number), ContentType="image/jpeg")
+    s3.put_object(Bucket="photos", Key="2026/trip.pdf", Body=b"%PDF-1.7")
 
 
 def take(browser: Browser, server: ServerProcess, path: Path) -> None:
-    """Save the picture of a folder with an open object."""
-    browser.look(width=1100, height=620)
+    """Save the picture of a folder as a grid."""
+    browser.look(width=WIDTH, height=HEIGHT)
     sign_in(browser, server.console)
-    browser.go(f"{server.console}/buckets/photos?prefix=2026/&object=2026/hills.png")
-    browser.wait("return document.querySelector('.preview img')?.naturalWidth")
-    browser.picture(path, 1100, 620)
+    browser.go(f"{server.console}/buckets/photos?prefix=2026/&view=grid")
+    browser.wait("return document.querySelectorAll('.grid img').length === arguments[0]", len(PHOTOS))
+    browser.picture(path, WIDTH, HEIGHT)
 
 
 def main() -> None:

@@ -25,6 +25,8 @@ MAX_SORTED = 10_000
 COLUMNS = ("name", "size", "changed")
 ORDER = "order"
 """Name of the session's note with the last :class:`Order`."""
+LARGE_FOLDER = "large_folder"
+"""Name of the note that the last folder was too large to sort. Its further pages do not count it again."""
 _NUMBER = re.compile(r"0*([0-9]+)")
 _ACCENTS = re.compile("[\u0300-\u036f]")
 
@@ -89,7 +91,10 @@ async def folder_page(visitor: Visitor, bucket: str, prefix: str) -> FolderPage:
     """The page with the open object, or else the page after the entry in the URL."""
     after, opened = visitor.query.get("after", ""), visitor.query.get("object", "")
     order = Order.of(visitor.query, visitor.session.notes)
-    entries = await whole_folder(visitor, bucket, prefix, MAX_SORTED)
+    notes = visitor.session.notes
+    is_known_as_large = (after or opened) and notes.get(LARGE_FOLDER) == (bucket, prefix)
+    entries = None if is_known_as_large else await whole_folder(visitor, bucket, prefix, MAX_SORTED)
+    notes[LARGE_FOLDER] = (bucket, prefix) if entries is None else None
     if entries is None:
         return await _unsorted_page(visitor, bucket, prefix, after, opened)
     entries = await _sorted(entries, len(prefix), order)

@@ -1,0 +1,49 @@
+"""The screens of a folder: list, grid, selection, the menu of a row, and the question before a deletion."""
+
+import pytest
+from console_picture import photo
+from screen_checks import Screen, faults_of_screen, open_screen
+from server_process import FIRST
+
+pytestmark = pytest.mark.system
+
+FOLDER = "/buckets/team-files?prefix=2026/"
+LIST, GRID = f"{FOLDER}&view=list", f"{FOLDER}&view=grid"
+OTHERS = "budget.xlsx contract.pdf demo.mp4 interview.mp3 notes.md setup.py site.zip talk.pptx unknown.bin"
+SELECT = "for (const box of [...document.querySelectorAll('#objects tbody input')].slice(1, 5)) box.click();"
+SCREENS = {
+    "grid": Screen(GRID, "[data-key$='IMG_2.jpg'] img"),
+    "selection in the grid": Screen(GRID, "#list .count:not(:empty)", SELECT),
+    "list": Screen(LIST, "#objects"),
+    "menu of a row": Screen(LIST, "tr #row-menu", SELECT + "$('[data-key] .more button').click()"),
+    "all pages": Screen(
+        "/buckets/team-files?prefix=2026/Logs/&view=list",
+        ".everything:not([hidden])",
+        "$('#list .all').click()",
+    ),
+    "question in a dialog": Screen(
+        LIST, "dialog .question", SELECT + "$('#list [data-action=delete]').click()"
+    ),
+}
+
+
+@pytest.fixture(scope="module")
+def files(s3):
+    s3.create_bucket(Bucket="team-files")
+    s3.put_bucket_versioning(Bucket="team-files", VersioningConfiguration={"Status": "Enabled"})
+    contents = {f"IMG_{number}.jpg": photo(number, 400) for number in (1, 2, 3, 10, 11, 12)}
+    contents |= {name: name.encode() * 400 for name in OTHERS.split()}
+    contents |= {f"Logs/{number}.log": b"line\n" for number in range(201)}
+    contents |= {"Drafts/": b"", "Summer holidays in the north of Norway/a": b"x", "long name " * 12: b""}
+    for name, content in contents.items():
+        s3.put_object(Bucket="team-files", Key=f"2026/{name}", Body=content)
+
+
+@pytest.mark.usefixtures("files")
+@pytest.mark.parametrize("name", SCREENS)
+def test_folder_screen_has_no_faults(browser, server, name):
+    open_screen(browser, server.console, FIRST, SCREENS[name])
+    try:
+        assert faults_of_screen(browser, name) == []
+    finally:
+        browser.go(server.console + LIST)  # other tests share the cookie with the view
