@@ -11,8 +11,11 @@ from server_process import FIRST, ServerProcess
 from webdriver import Browser
 
 FOLDERS = 100
-KEYS = {"large": 1_000_000, "small": 1_000}
-"""By bucket. Half of the keys are in folders, so the first page of both has 100 folders and 100 objects."""
+KEYS = {"large": 1_000_000, "small": 1_000, "sorted": 19_800}
+"""By bucket. Half of the keys are in folders, so the first page of each has 100 folders and 100 objects.
+
+``sorted`` has 10,000 entries at its top, which is the most that the console sorts.
+"""
 AIM = 300
 """Milliseconds in which a folder opens."""
 _FILL = """

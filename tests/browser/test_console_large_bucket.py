@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 from console_sign_in import sign_in
-from million_keys import AIM, KEYS, Times, open_folder, start_filled
+from million_keys import AIM, Times, open_folder, start_filled
 from warm_server import WarmServer
 
 pytestmark = pytest.mark.system
@@ -29,9 +29,9 @@ def test_folder_in_bucket_of_a_million_keys_opens_as_fast_as_in_a_small_one(brow
     """A busy machine misses the aims with both buckets. Then the best times of both are compared."""
     browser.look()
     sign_in(browser, filled.console)
-    times = {bucket: [] for bucket in KEYS}
+    times = {"large": [], "small": []}
     for rounds in range(1, MAX_ROUNDS + 1):
-        for bucket in KEYS:
+        for bucket in times:
             times[bucket].append(open_folder(browser, filled, bucket))
         large, small = (Times(*map(min, zip(*times[bucket], strict=True))) for bucket in ("large", "small"))
         is_fast = large.reply <= max(REPLY_AIM, 2 * small.reply) and large.opened <= max(
@@ -42,3 +42,9 @@ def test_folder_in_bucket_of_a_million_keys_opens_as_fast_as_in_a_small_one(brow
     assert is_fast, f"a million keys: {large}; a thousand keys: {small}"
     browser.go(f"{filled.console}/buckets/large?after=object-00999998")
     assert "object-00999999" in browser.run("return document.querySelector('#objects').innerText")
+    assert "S3's order" in browser.run("return document.querySelector('#unsorted').innerText")
+    browser.go(f"{filled.console}/buckets/sorted?sort=name&order=desc")
+    shown = browser.run(
+        "return [...document.querySelectorAll('#objects tbody tr')].map((row) => row.dataset)"
+    )
+    assert (shown[0], shown[100]) == ({"folder": "folder-099/"}, {"key": "object-00019799"})

@@ -65,7 +65,7 @@ SCREENS = {
     ),
     "offer to undo": Screen(
         f"{PHOTOS}?prefix=old/",
-        "main .message",
+        ".notice form",
         "$('[name=key]').checked = true; $('[name=key]').form.submit()",
     ),
     "versions": Screen(f"{PHOTOS}/versions?key=notes.txt", "button[name=version]"),

@@ -17,7 +17,7 @@ PRESS = """
 const [key, shiftKey, ctrlKey] = arguments;
 const target = document.activeElement;
 target.dispatchEvent(new KeyboardEvent("keydown", {key, shiftKey, ctrlKey, bubbles: true, cancelable: true}));
-return [...document.querySelectorAll("#list input:checked")].map((one) => one.value);
+return [...document.querySelectorAll("#list tbody input:checked")].map((one) => one.value);
 """
 
 

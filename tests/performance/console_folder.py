@@ -4,7 +4,8 @@
     make system-tools
     python tests/performance/console_folder.py [--rounds 20]
 
-It prints JSON with milliseconds for this bucket (``large``) and for a bucket of a thousand keys (``small``):
+It prints JSON with milliseconds for this bucket (``large``), for a bucket of a thousand keys (``small``),
+and for a folder of 10,000 entries, which the console sorts (``sorted``):
 
 - ``reply``: from the request to the last byte of the page,
 - ``opened``: from the start of the navigation until the page is painted and its scripts have run.
@@ -59,7 +60,7 @@ def main() -> int:
     print(
         json.dumps({"first": {name: round(ms) for name, ms in first._asdict().items()}, **result}, indent=2)
     )
-    return 0 if result["large"]["opened"]["median"] <= AIM else 1
+    return 0 if all(each["opened"]["median"] <= AIM for each in result.values()) else 1
 
 
 if __name__ == "__main__":

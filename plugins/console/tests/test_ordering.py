@@ -2,6 +2,7 @@
 
 import html
 import re
+from itertools import pairwise
 
 import pytest
 from bleepstore_console.file_types import file_type
@@ -29,7 +30,7 @@ def folder(console, s3, bucket):
 
 def test_names_are_sorted_as_people_expect():
     names = ["1", "02", "10", "9" * 500, "a", "a 2/", "A 10", "a2b", "a2C", "a10", "Éclair", "egg", "z"]
-    assert sorted(names[::-1], key=natural) == names
+    assert all(natural(earlier) < natural(later) for earlier, later in pairwise(names))
 
 
 def test_columns_sort_in_both_directions_with_folders_first(folder):

@@ -212,7 +212,7 @@ async def download_selection(visitor: Visitor) -> Response:
     keys = [str(key) for field in ("folder", "key") for key in form.getlist(field)]
     prefix = str(form.get("prefix", ""))
     if not keys:
-        raise ClientError(400, "NothingChosen", "Choose at least one object or folder.")
+        raise ClientError(400, "NothingChosen", "Select at least one object or folder.")
     return _response(visitor, keys, prefix)
 
 
