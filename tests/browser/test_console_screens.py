@@ -41,7 +41,8 @@ SCREENS = {
     "folder for uploads": Screen(
         f"{PHOTOS}?prefix=inbox/", "#transfers pre:not([hidden])", "upload(`${Date.now()}.txt`)", "writer"
     ),
-    "refused upload": Screen(PHOTOS, "[name=replace]:not([hidden])", "upload('notes.txt')"),
+    "question about a file": Screen(PHOTOS, "#existing-files[open]", "upload('notes.txt')"),
+    "question about files": Screen(PHOTOS, "#existing-files[open]", f"upload('notes.txt', '{LONG}')"),
     "refused form": Screen(PHOTOS, "[role=alert] li", "choose('notes.txt'); $('.upload').submit()"),
     "unfinished uploads": Screen(f"{PHOTOS}/uploads", ".unfinished"),
     "picture": Screen(f"{PHOTOS}?object=hills.png", ".preview img"),
@@ -70,6 +71,9 @@ SCREENS = {
     ),
     "versions": Screen(f"{PHOTOS}/versions?key=notes.txt", "button[name=version]"),
     "deleted objects": Screen(f"{PHOTOS}/deleted", "input[name=key]"),
+    "question before deletion for good": Screen(
+        f"{PHOTOS}/deleted", "dialog .question", "$('[name=key]').click(); $('[data-action=delete]').click()"
+    ),
     "earlier time": Screen(PHOTOS + "/at?time={earlier}", ".list"),
     "undo": Screen(PHOTOS + "/undo?time={earlier}", ".counts"),
     "settings": Screen(f"{PHOTOS}/settings", ".rules", "unfold()"),

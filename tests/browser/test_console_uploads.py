@@ -192,29 +192,45 @@ def test_upload_beyond_quota_says_what_was_stored(browser, open_folder, server, 
     assert "may have 100 objects" in refused
 
 
+@pytest.mark.parametrize(
+    ("answer", "message", "changes"),
+    [
+        ("replace", "2 files were uploaded.", {"k.txt": b"after"}),
+        ("keep-both", "2 files were uploaded.", {"k (3).txt": b"after"}),
+        ("skip", "1 file was uploaded. 1 file was skipped.", {}),
+    ],
+)
 def test_existing_object_is_replaced_only_after_a_question(
+    browser, open_folder, server, s3, bucket, tmp_path, answer, message, changes
+):
+    def contents():
+        return {key: s3.get_object(Bucket=bucket, Key=key)["Body"].read() for key in names(s3, bucket)}
+
+    for name in ("k.txt", "new.txt"):
+        (tmp_path / name).write_text("after")
+    before = {"k.txt": b"before", "k (2).txt": b"other"}
+    for key, content in before.items():
+        s3.put_object(Bucket=bucket, Key=key, Body=content)
+    open_folder(server.console)
+    browser.choose_file(FILES, f"{tmp_path / 'k.txt'}\n{tmp_path / 'new.txt'}")
+    browser.wait(
+        "return document.querySelector('#existing-files[open] h2')?.textContent === 'Replace k.txt?'"
+    )
+    assert contents() == before | {"new.txt": b"after"}
+    browser.run("document.querySelector(`#existing-files [value=${arguments[0]}]`).click()", answer)
+    browser.wait("return document.querySelector('.notice span')?.textContent === arguments[0]", message)
+    assert contents() == before | {"new.txt": b"after"} | changes
+
+
+def test_upload_works_by_http_and_host_name_in_older_browsers(
     browser, open_folder, server, s3, bucket, tmp_path
 ):
-    file = tmp_path / "k.txt"
-    file.write_text("after")
-    s3.put_object(Bucket=bucket, Key="k.txt", Body=b"before")
-    open_folder(server.console)
-    browser.choose_file(FILES, file)
-    assert "1 file with the same name exists already." in report(browser)
-    assert s3.get_object(Bucket=bucket, Key="k.txt")["Body"].read() == b"before"
-    browser.run("document.querySelector('#transfers [name=replace]').click()")
-    browser.wait(
-        "return !document.querySelector('#transfers') || document.querySelector('#transfers').hidden"
-    )
-    assert s3.get_object(Bucket=bucket, Key="k.txt")["Body"].read() == b"after"
-
-
-def test_upload_works_by_http_and_host_name(browser, open_folder, server, s3, bucket, tmp_path):
     """Browsers hide some interfaces from scripts there."""
     file = tmp_path / "large.bin"
     file.write_bytes(bytes(PART + 1))
     open_folder(server.console.replace("127.0.0.1", "store.test"))
     assert browser.run("return isSecureContext") is False
+    browser.run("delete AbortSignal.any")  # as in Safari before 17.4
     browser.choose_file(FILES, file)
     wait_for_object(browser, "large.bin")
     assert s3.head_object(Bucket=bucket, Key="large.bin")["ContentLength"] == PART + 1

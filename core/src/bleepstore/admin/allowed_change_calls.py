@@ -13,7 +13,7 @@ CHANGES = (
     *(
         Permission(action=f"s3:{action}", right=right, on=Scope.BUCKET)
         for right, actions in (
-            (AclRight.WRITE, ("DeleteObject",)),
+            (AclRight.WRITE, ("DeleteObject", "DeleteObjectVersion")),
             (AclRight.WRITE_ACP, ("PutBucketAcl",)),
             (
                 AclRight.OWNER,

@@ -13,7 +13,7 @@ from bleepstore_console import buckets, settings, static_files
 from bleepstore_console.console_server import ConsoleServer
 from bleepstore_console.folders import archive, ask_before_deletion, folder, object_changes, search
 from bleepstore_console.guards import Guards
-from bleepstore_console.history import past_folder, versions
+from bleepstore_console.history import deleted_page, past_folder, versions
 from bleepstore_console.jobs import job_pages, new_job
 from bleepstore_console.manual import manual_pages
 from bleepstore_console.moving import destinations, moves, new_folder
@@ -51,6 +51,7 @@ SCREENS = (
     job_pages,
     settings,
     versions,
+    deleted_page,
     past_folder,
     share,
     activity,

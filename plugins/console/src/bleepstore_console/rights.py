@@ -9,6 +9,7 @@ ALL = frozenset(
         "s3:CreateBucket",
         "s3:DeleteBucket",
         "s3:DeleteObject",
+        "s3:DeleteObjectVersion",
         "s3:PutBucketCORS",
         "s3:PutBucketNotification",
         "s3:PutBucketObjectLockConfiguration",

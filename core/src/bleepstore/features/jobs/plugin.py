@@ -28,8 +28,8 @@ NAMED_JOBS = 5
 """Maximum number of ids in a problem."""
 EXAMPLES = (
     "bleepstore batch tag s3://photos/2026/ --add year=2026  # keeps the other tags",
-    "bleepstore batch copy s3://photos/2026/ --to s3://archive/photos/",
-    "bleepstore batch delete s3://photos/tmp/ --older-than 30d --dry-run  # only list the objects",
+    "bleepstore batch copy s3://photos/2026/ --newer-than 1h --to s3://archive/photos/",
+    "bleepstore batch delete s3://photos/tmp/ --dry-run  # only list the objects",
     "bleepstore batch list",
     "bleepstore batch untag s3://photos/2026/ --suffix .jpg",
     "bleepstore batch acl s3://photos/2026/ --set private",

@@ -84,6 +84,7 @@ async def undo(visitor: Visitor) -> Response:
         changed = done["restored"] + done["deleted"]
         message = f"{changed:,} objects were changed, and others were not: {done['stopped']}"
         raise ClientError(409, "Stopped", message)
+    visitor.tell(f"The folder is as it was: {done['restored']:,} restored, {done['deleted']:,} deleted.")
     return RedirectResponse(address(f"/buckets/{bucket}", prefix=prefix), 303)
 
 

@@ -23,5 +23,13 @@ export function tell(text, undo) {
   expire(notice);
 }
 
+export function reloadAndTell(text) {
+  sessionStorage.setItem("notice", text);
+  location.reload();
+}
+
+const waiting = sessionStorage.getItem("notice");
+sessionStorage.removeItem("notice");
 notices.querySelectorAll(".notice").forEach(expire);
+if (waiting) tell(waiting);
 notices.addEventListener("click", (event) => event.target.closest(".dismiss")?.closest(".notice").remove());

@@ -1,7 +1,9 @@
 // The uploads of a folder's page: chosen or dropped files, their progress, and unfinished uploads.
 
+import { reloadAndTell } from "./notices.js";
 import { chosen, dropped } from "./upload/chosen_files.js";
-import { Progress, report } from "./upload/progress.js";
+import { askAboutExisting } from "./upload/existing_files.js";
+import { Progress, report, summary } from "./upload/progress.js";
 import { Queue } from "./upload/queue.js";
 import { showUnfinished } from "./upload/unfinished.js";
 
@@ -9,7 +11,8 @@ const folder = document.querySelector("#folder");
 const { bucket, prefix } = folder.dataset;
 const panel = document.querySelector("#transfers");
 const [status, bar, details] = ["[role=status]", "progress", "pre"].map((part) => panel.querySelector(part));
-const [replace, cancel, close] = ["replace", "cancel", "close"].map((name) => panel.querySelector(`[name=${name}]`));
+const [cancel, close] = ["cancel", "close"].map((name) => panel.querySelector(`[name=${name}]`));
+const question = document.querySelector("#existing-files");
 const mayUpload = folder.querySelector(".upload") !== null;
 const isListed = !folder.querySelector("#unlisted"); // If not, only the report shows what was stored.
 let queue, timer;
@@ -17,44 +20,53 @@ let queue, timer;
 function upload(files) {
   const items = files.map((each) => ({ bucket, key: prefix + each.path, ...each }));
   if (!items.length) return;
-  if (!queue?.isRunning) begin();
+  if (!queue?.isRunning) {
+    queue = new Queue();
+    queue.addEventListener("end", end);
+    showProgress();
+  }
   queue.add(items);
 }
 
-function begin() {
-  queue = new Queue();
+function showProgress() {
   const progress = new Progress();
   const draw = () => {
     const { text, share } = progress.measure(queue);
     if (status.textContent !== text) status.textContent = text;
     bar.value = share;
   };
-  queue.addEventListener("end", end);
   timer = setInterval(draw, 500);
   panel.hidden = cancel.hidden = bar.hidden = false;
-  replace.hidden = close.hidden = details.hidden = true;
+  close.hidden = details.hidden = true;
   status.textContent = "Uploading";
 }
 
-function end() {
+async function end() {
   clearInterval(timer);
-  if (isListed && queue.items.every((item) => item.state === "stored")) {
-    location.reload();
+  const existing = queue.items.filter((item) => item.state === "exists");
+  if (existing.length && !queue.wasCancelled && !queue.stopReason) {
+    panel.hidden = true;
+    const answer = await askAboutExisting(question, existing);
+    if (answer !== "skip") {
+      showProgress();
+      queue.retry(existing, answer === "replace" ? { replace: true } : { keepsBoth: true });
+      return;
+    }
+    for (const item of existing) item.state = "skipped";
+  }
+  if (isListed && queue.items.every((item) => item.state === "stored" || item.state === "skipped")) {
+    reloadAndTell(summary(queue));
     return;
   }
   const result = report(queue);
   status.textContent = result.text;
   details.textContent = result.details;
   cancel.hidden = bar.hidden = true;
-  close.hidden = details.hidden = false;
-  replace.hidden = !queue.items.some((item) => item.state === "exists");
+  panel.hidden = close.hidden = details.hidden = false;
 }
 
 cancel.addEventListener("click", () => queue.cancel());
 close.addEventListener("click", () => location.reload());
-replace.addEventListener("click", () => {
-  upload(queue.items.filter((item) => item.state === "exists").map(({ key, path, file }) => ({ key, path, file, replace: true })));
-});
 
 for (const input of folder.querySelectorAll(".upload input[type=file]")) {
   input.addEventListener("change", () => {
@@ -85,7 +97,7 @@ addEventListener("drop", (event) => {
   if (!hasFiles(event)) return;
   event.preventDefault();
   folder.classList.remove("drop");
-  if (mayUpload) uploadDropped(event.dataTransfer);
+  if (mayUpload && !question.open) uploadDropped(event.dataTransfer);
 });
 
 // The uploads end with the page. So links open in another tab while they run.

@@ -11,7 +11,7 @@ from bleepstore.client import ClientError
 from starlette.requests import ClientDisconnect
 from starlette.responses import RedirectResponse, Response
 
-from bleepstore_console.rendering import address
+from bleepstore_console.rendering import address, counted
 from bleepstore_console.request_body import receive
 from bleepstore_console.uploads.form_files import FormFile, FormFiles
 from bleepstore_console.uploads.resumable_uploads import MIN_PART_SIZE
@@ -66,6 +66,7 @@ async def put_form(visitor: Visitor) -> Response:
         return await visitor.page(
             "uploads/uploaded.html", 400, bucket=bucket, prefix=prefix, stored=stored, refused=refused
         )
+    visitor.tell(f"{counted(len(stored), 'file')} {'was' if len(stored) == 1 else 'were'} uploaded.")
     return RedirectResponse(address(f"/buckets/{bucket}", prefix=prefix), 303)
 
 

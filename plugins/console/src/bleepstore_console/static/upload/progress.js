@@ -39,6 +39,13 @@ export class Progress {
   }
 }
 
+// The message after uploads of which none has failed.
+export function summary(queue) {
+  const skipped = queue.items.filter((item) => item.state === "skipped").length, stored = queue.items.length - skipped;
+  const were = (count) => `${files(count)} ${count === 1 ? "was" : "were"}`;
+  return [stored && `${were(stored)} uploaded.`, skipped && `${were(skipped)} skipped.`].filter(Boolean).join(" ");
+}
+
 // What was stored and what was not: { text, details }.
 export function report(queue) {
   const stored = [], other = [];
@@ -46,12 +53,10 @@ export function report(queue) {
     if (item.state === "stored") stored.push(item.path);
     else other.push(item.reason ? `${item.path}: ${item.reason}` : item.path);
   }
-  const existing = queue.items.filter((item) => item.state === "exists").length;
   const text = [
     queue.wasCancelled && "Cancelled.",
     queue.stopReason,
     `${files(stored.length)} stored${other.length ? `, ${other.length.toLocaleString("en")} not stored` : ""}.`,
-    existing && `${files(existing)} with the same name ${existing === 1 ? "exists" : "exist"} already.`,
   ];
   const lists = [["Not stored:", ...other], ["Stored:", ...stored]].filter((lines) => lines.length > 1);
   return { text: text.filter(Boolean).join(" "), details: lists.map((lines) => lines.join("\n")).join("\n\n") };

@@ -4,9 +4,23 @@ import { store } from "./store_file.js";
 
 const MAX_FILES = 4; // at a time
 const FINAL = new Set(["QuotaExceeded", "InsufficientStorage", "NoSuchBucket"]); // Further files would fail, too.
+const MAX_NUMBER = 1000;
+
+// Stores a.jpg as "a (2).jpg", or with the next number that is free.
+async function storeWithNumber(item, signal) {
+  const { key, path } = item, numbered = (name, number) => name.replace(/(?:([^/])(\.[^./]+))?$/, `$1 (${number})$2`);
+  for (let number = 2; ; number++) {
+    Object.assign(item, { key: numbered(key, number), path: numbered(path, number) });
+    try {
+      return await store(item, signal);
+    } catch (failure) {
+      if (failure.code !== "ObjectExists" || number === MAX_NUMBER) throw failure;
+    }
+  }
+}
 
 export class Queue extends EventTarget {
-  items = []; // as store() has them, with `state`: "", "stored", "exists" or "failed", and `reason`
+  items = []; // as store() has them, with `state`: "", "stored", "exists", "skipped" or "failed", and `reason`
   isRunning = false;
   wasCancelled = false;
   stopReason = "";
@@ -18,6 +32,14 @@ export class Queue extends EventTarget {
     for (const item of items) this.items.push({ state: "", reason: "", sent: 0, resumed: 0, ...item });
     this.isRunning = true;
     while (this.#workers < MAX_FILES && this.#next < this.items.length) this.#work();
+  }
+
+  // Stores items of this queue again, with these changes.
+  retry(items, changes) {
+    const retried = new Set(items);
+    this.items = this.items.filter((item) => !retried.has(item));
+    this.#next = this.items.length;
+    this.add(items.map((item) => ({ ...item, state: "", reason: "", ...changes })));
   }
 
   cancel() {
@@ -35,7 +57,7 @@ export class Queue extends EventTarget {
 
   async #store(item) {
     try {
-      await store(item, this.#stopped.signal);
+      await (item.keepsBoth ? storeWithNumber : store)(item, this.#stopped.signal);
       item.state = "stored";
     } catch (failure) {
       item.sent = item.resumed = 0;

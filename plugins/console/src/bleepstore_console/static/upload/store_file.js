@@ -62,16 +62,19 @@ async function storeParts(item, query, signal) {
     else missing.push({ number, start, end, sent: 0 });
   }
   item.resumed = item.sent;
-  const failed = new AbortController();
-  const either = AbortSignal.any([signal, failed.signal]);
+  // The parts stop if one of them fails, or the person cancels. Safari has AbortSignal.any only from 17.4 on.
+  const parts = new AbortController();
+  const stop = () => parts.abort(signal.reason);
+  signal.addEventListener("abort", stop);
+  if (signal.aborted) stop();
   const sendMissing = async () => {
     for (let part; (part = missing.shift()); ) {
       await inTurn(async () => {
-        either.throwIfAborted();
+        parts.signal.throwIfAborted();
         const body = await read(item, part.start, part.end);
         const onProgress = (sent) => { item.sent += sent - part.sent; part.sent = sent; };
         const url = address(item, "uploads/part", { ...upload, number: part.number });
-        etags[part.number] = (await send("PUT", url, { body, signal: either, onProgress })).etag;
+        etags[part.number] = (await send("PUT", url, { body, signal: parts.signal, onProgress })).etag;
       });
     }
   };
@@ -80,9 +83,11 @@ async function storeParts(item, query, signal) {
     await read(item, 0, 1);
     await send("POST", address(item, "uploads/complete", upload), { body: JSON.stringify(etags), signal });
   } catch (error) {
-    failed.abort();
+    parts.abort();
     // If the connection is lost, the page lists it later as an unfinished upload.
     await attempt("POST", address(item, "uploads/discard", upload)).catch(() => {});
     throw error;
+  } finally {
+    signal.removeEventListener("abort", stop);
   }
 }
