@@ -72,7 +72,7 @@ def test_job_for_folder_keeps_white_space_of_its_name(console, s3, bucket, folde
 
 def test_job_for_search_has_results_of_all_pages(console, s3, bucket):
     put(s3, bucket, *(f"in/Café {number}.pdf" for number in range(205)), "in/cafe.txt", "cafe.pdf")
-    search = urlencode({"text": "café", "folder": "in/", "only": "1", "by": "newest"})
+    search = urlencode({"text": "cafe *.pdf", "folder": "in/", "only": "1", "by": "newest"})
     job, question = create(console, bucket, all_results="1", search=search, key="cafe.pdf", **TAG)
     assert "Tag 205 objects" in question
     console.post(f"{job}/cancel")
@@ -136,7 +136,7 @@ def test_user_with_one_folder_searches_in_it(server, sign_in, s3, bucket):
     iam.put_user_policy(**name, PolicyName="jobs", PolicyDocument=document)
     key = iam.create_access_key(**name)["AccessKey"]
     user = sign_in(Account(key["AccessKeyId"], key["SecretAccessKey"]))
-    form = user.get(f"/buckets/{bucket}/new-job?text=cat&folder=in/")
+    form = user.get(f"/buckets/{bucket}/new-job?text=cat&folder=in/deep/")
     search = html.unescape(form.text.partition('name="search" value="')[2].partition('"')[0])
     run(user, create(user, bucket, all_results="1", search=search, **TAG)[0])
     assert json.dumps([tags(s3, bucket, "in/cat"), tags(s3, bucket, "cat")]) == '[{"kind": "photo"}, {}]'

@@ -35,7 +35,8 @@ async def parts(visitor: Visitor, search: Search, wait: float) -> tuple[Search, 
     own = await own_folders(visitor.client, search.bucket, search.folder)
     if root := next(filter(None, own.parents if own else ()), None):
         with suppress_error(403):
-            return search, *await replace(search, root=root).parts(visitor.client, after, wait)
+            shared = replace(search, root=root)
+            return shared, *await shared.parts(visitor.client, after, wait)
     search = replace(search, only=True)
     return search, *await search.parts(visitor.client, after, wait)
 

@@ -11,6 +11,7 @@ from starlette.datastructures import FormData
 
 from bleepstore_console.client_calls import pages_of_keys
 from bleepstore_console.folders.object_search import Search
+from bleepstore_console.folders.search import parts
 from bleepstore_console.visitor import FIELD_MEMORY, Visitor
 
 MAX_KEYS = 200_000
@@ -76,17 +77,12 @@ class JobObjects:
         fits = len(self.folders) <= MAX_PREFIXES and all(map(str.isprintable, self.folders))
         return fits and not self.keys and self.search is None
 
-    async def within_rights(self, client: Client) -> JobObjects:
-        """As on the page of results, a person who may not list the whole bucket searches in the folder."""
-        if self.search is None or self.search.only or not self.search.folder:
+    async def within_rights(self, visitor: Visitor) -> JobObjects:
+        """A person who may not list the whole bucket searches in the same folder as the page of results."""
+        if self.search is None:
             return self
-        try:
-            await self.search.part(client, "")
-        except ClientError as error:
-            if error.status != 403:
-                raise
-            return replace(self, search=replace(self.search, only=True))
-        return self
+        search, _, _ = await parts(visitor, self.search, 0)
+        return replace(self, search=replace(search, folder=search.root, only=True) if search.root else search)
 
     async def all_keys(self, visitor: Visitor) -> list[str]:
         """Each key once. Raises ClientError, and ValueError for none or too many."""

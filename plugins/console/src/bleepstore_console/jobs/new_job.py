@@ -34,7 +34,7 @@ async def ask_for_selection(visitor: Visitor) -> Response:
 
 async def ask_for_search(visitor: Visitor) -> Response:
     objects = JobObjects.of_search(visitor.bucket, visitor.query)
-    return await _form_page(visitor, await objects.within_rights(visitor.client))
+    return await _form_page(visitor, await objects.within_rights(visitor))
 
 
 async def ask_for_path(visitor: Visitor) -> Response:
