@@ -282,7 +282,9 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
 
         return await search_slices(search, read, after, seconds)
 
-    async def _search_page(self, bucket: int, search: Search, after: str, _: object) -> FoundObjects:
+    async def _search_page(
+        self, bucket: int, search: Search, after: str, _: FoundObject | None
+    ) -> FoundObjects:
         matches = key_matcher(search.text)
         page = await self.list_objects(
             bucket, prefix=search.prefix, delimiter="", after=after, limit=_SEARCHED_PAGE
