@@ -116,6 +116,18 @@ def test_other_server_loses_nothing(run, s3, bucket, conditions):
     assert keys == ["a/taken", "a/written", "to/a/plain", "to/a/taken", "to/a/written"]
 
 
+def test_gateway_that_cannot_rename_copies_and_deletes(run):
+    def before(method, path, headers):
+        if "x-amz-rename-source" in headers:
+            raise ClientError(501, "NotImplemented", "")
+
+    async def steps(client, move):
+        client.before = before
+        await move.run(client, is_bleepstore=True)
+
+    assert run(steps) == [f"to/{key}" for key in KEYS]
+
+
 def test_cancel_stops_a_copy_in_parts(run, s3, bucket, monkeypatch):
     monkeypatch.setattr(multipart_copy, "MAX_COPY", 1)
     monkeypatch.setattr(multipart_copy, "PART_SIZE", 1)
