@@ -637,6 +637,68 @@ paths:
                 $ref: "#/components/schemas/Tasks"
         default:
           $ref: "#/components/responses/Error"
+  /_bleepstore/v1/history:
+    get:
+      operationId: GetRequestHistory
+      summary: S3 requests, errors and bytes of the last hour or day. In a cluster, of the node that gets the request.
+      parameters:
+        - name: span
+          in: query
+          description: An hour has steps of 1 minute, a day of 15 minutes.
+          schema: {type: string, enum: [hour, day], default: hour}
+      responses:
+        "200":
+          description: The steps, the oldest first. The last one has not ended.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RequestHistory"
+        default:
+          $ref: "#/components/responses/Error"
+  /_bleepstore/v1/encryption:
+    get:
+      operationId: GetEncryption
+      summary: The root key, the key provider and the numbers of data keys.
+      parameters:
+        - name: check
+          in: query
+          description: "1: try the root key and the key provider."
+          schema: {type: integer, minimum: 0, maximum: 1, default: 0}
+      responses:
+        "200":
+          description: The state of the keys.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Encryption"
+        default:
+          $ref: "#/components/responses/Error"
+  /_bleepstore/v1/encryption/outdated:
+    get:
+      operationId: CountOutdatedVersions
+      summary: Count the versions that bleepstore rekey would rewrite, in the next part of the store.
+      parameters:
+        - name: bucket
+          in: query
+          description: That member of after in the previous response.
+          schema: {type: string}
+        - name: key
+          in: query
+          description: That member of after in the previous response.
+          schema: {type: string}
+        - name: seq
+          in: query
+          description: That member of after in the previous response.
+          schema: {type: integer, minimum: 0}
+      responses:
+        "200":
+          description: The counts of this part.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OutdatedVersions"
+        default:
+          $ref: "#/components/responses/Error"
   /_bleepstore/v1/events/targets:
     get:
       operationId: ListEventTargets
@@ -1107,6 +1169,95 @@ components:
           description: The built-in features that plugins.disabled turns off.
           items:
             type: string
+    RequestHistory:
+      type: object
+      required: [node, since, step_seconds, steps]
+      additionalProperties: false
+      properties:
+        node:
+          type: [string, "null"]
+        since:
+          $ref: "#/components/schemas/Time"
+          description: The start of the server. Earlier steps have zeros.
+        step_seconds:
+          type: integer
+        steps:
+          type: array
+          items:
+            type: object
+            required: [time, requests, client_errors, server_errors, received_bytes, sent_bytes]
+            additionalProperties: false
+            properties:
+              time:
+                $ref: "#/components/schemas/Time"
+              requests: {type: integer, description: Including those with errors.}
+              client_errors: {type: integer, description: Replies with a status from 400 to 499.}
+              server_errors: {type: integer, description: Replies with a status from 500 to 599.}
+              received_bytes: {type: integer}
+              sent_bytes: {type: integer}
+    Encryption:
+      type: object
+      required: [node, root_key, root_key_name, kms, encrypts_all, encrypted_at_rest, data_keys, unwrapped_data_keys, series, check]
+      additionalProperties: false
+      properties:
+        node:
+          type: [string, "null"]
+        root_key:
+          enum: [file, setting, provider, null]
+          description: The source of the root key.
+        root_key_name:
+          type: [string, "null"]
+          description: The path of its file, or its name at the key provider.
+        kms: {type: string, description: Name of the key provider.}
+        encrypts_all: {type: boolean, description: Whether all new objects are encrypted.}
+        encrypted_at_rest: {type: boolean, description: The setting storage.encrypted_at_rest.}
+        data_keys: {type: integer}
+        unwrapped_data_keys: {type: integer, description: Data keys that anyone with the data directory can use.}
+        series:
+          type: array
+          description: The number of data keys of SSE-S3 and of each KMS key, at most 100 entries.
+          items:
+            type: object
+            required: [kms_key, data_keys]
+            additionalProperties: false
+            properties:
+              kms_key:
+                type: [string, "null"]
+                description: An ARN, or null for SSE-S3.
+              data_keys: {type: integer}
+        check:
+          type: [object, "null"]
+          required: [fault, under_earlier_root_key, under_missing_root_key]
+          additionalProperties: false
+          properties:
+            fault:
+              type: [string, "null"]
+              description: The reason if the root key or the key provider cannot be used.
+            under_earlier_root_key: {type: integer, description: Data keys that bleepstore key rotate would move to the present root key.}
+            under_missing_root_key: {type: integer, description: Data keys whose root key is not in the file or setting.}
+    OutdatedVersions:
+      type: object
+      required: [counts, after]
+      additionalProperties: false
+      properties:
+        counts:
+          type: object
+          required: [earlier_key, to_encrypt, current, plain, customer]
+          additionalProperties: false
+          properties:
+            earlier_key: {type: integer, description: Versions with a data key that is not the newest.}
+            to_encrypt: {type: integer, description: Unencrypted versions that would be encrypted if they were written now.}
+            current: {type: integer, description: Versions with the newest data key.}
+            plain: {type: integer, description: Versions that stay unencrypted.}
+            customer: {type: integer, description: Versions with SSE-C.}
+        after:
+          type: [object, "null"]
+          required: [bucket, key, seq]
+          additionalProperties: false
+          properties:
+            bucket: {type: string}
+            key: {type: string}
+            seq: {type: integer}
     Configuration:
       type: object
       required: [settings]

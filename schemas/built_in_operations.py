@@ -11,6 +11,7 @@ from pkgutil import iter_modules
 from bleepstore import features
 from bleepstore.admin.plugin import plugin as admin_plugin
 from bleepstore.admin_calls import CallSpec
+from bleepstore.keys.plugin import plugin as keys_plugin
 from bleepstore.s3 import table
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.xml import shapes
@@ -73,4 +74,6 @@ REPLIES: dict[str, type] = {
 
 def admin_calls() -> list[CallSpec]:
     """The calls of the kernel and of all features."""
-    return [call for plugin in (admin_plugin, *FEATURES) for call in plugin.bleepstore_admin_calls()]
+    return [
+        call for plugin in (admin_plugin, keys_plugin, *FEATURES) for call in plugin.bleepstore_admin_calls()
+    ]

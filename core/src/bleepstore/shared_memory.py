@@ -150,6 +150,9 @@ class Area:
     def read_bytes(self, at: int, length: int, slot: int = 0) -> bytes:
         return os.pread(self.memory.file, length, self._start(slot) + at)
 
+    def write_bytes(self, at: int, data: bytes) -> None:
+        os.pwrite(self.memory.file, data, self.offset + at)
+
     def view(self, slot: int = 0) -> memoryview:
         self.memory.mappings.append(mmap.mmap(self.memory.file, self.size, offset=self._start(slot)))
         return memoryview(self.memory.mappings[-1])

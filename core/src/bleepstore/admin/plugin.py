@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from bleepstore.admin_calls import CallSpec
 
 CALL_MODULES = (
-    "status server configuration usage upload search folder allowed_change own_folder recent_request"
+    "status server configuration usage upload search folder allowed_change own_folder recent_request history"
 )
 """Each name is a module ``NAME_calls`` of this package."""
 

@@ -45,7 +45,7 @@ class KeyCheck:
     async def find(self, keys: Sequence[DataKey]) -> Sequence[Problem]:
         """``keys``: all data keys of the store."""
         newest = list({key.kms_key: key for key in keys}.values())
-        missing, found = await self._missing_root_keys(keys), []
+        missing, found = await missing_root_keys(self._keyring, keys), []
         needed = (missing[root_key_of(key)] for key in newest if root_key_of(key) in missing)
         if fault := self._configuration_fault() or next(needed, ""):
             found.append(_root_key_problem(fault, is_needed=any(key.provider == LOCAL for key in keys)))
@@ -65,16 +65,6 @@ class KeyCheck:
             except KeyUnavailable as fault:
                 return str(fault)
         return ""
-
-    async def _missing_root_keys(self, keys: Sequence[DataKey]) -> dict[str, str]:
-        """The reasons by fingerprint. One data key is unwrapped for each root key."""
-        missing = {}
-        for fingerprint, key in {root_key_of(key): key for key in keys if key.provider == LOCAL}.items():
-            try:
-                await self._keyring.check_key(key)
-            except KeyUnavailable as fault:
-                missing[fingerprint] = str(fault)
-        return missing
 
     def _record_lost(self, keys: Sequence[DataKey], missing: Mapping[str, str]) -> None:
         lost = " ".join(sorted(missing))
@@ -105,29 +95,41 @@ class KeyCheck:
     async def _probe_twice(self, newest: Sequence[DataKey]) -> str:
         try:
             with contextlib.suppress(KeyUnavailable):
-                await self._probe(newest)
+                await probe_provider(self._keyring, newest)
                 return ""
             await asyncio.sleep(RETRY_DELAY)
-            await self._probe(newest)
+            await probe_provider(self._keyring, newest)
         except KeyUnavailable as fault:
             return str(fault)
         return ""
 
-    async def _probe(self, newest: Sequence[DataKey]) -> None:
-        """Try the root key and the default key, or else the service. Raises KeyUnavailable.
 
-        Other KMS keys are not a problem: their owners disable or delete them to make objects unreadable.
-        """
-        keyring, settings = self._keyring, self._keyring.settings
-        remote = [key for key in newest if key.provider not in ("", LOCAL)]
-        names = () if settings.kms == LOCAL else filter(None, {settings.root_kms_key, settings.kms_key})
-        arns = [await keyring.provider(settings.kms).describe(name) for name in names]
-        needed = {key.provider_key: key for key in remote if root_key_of(key) or key.provider_key in arns}
-        for key in needed.values():
+async def missing_root_keys(keyring: Keyring, keys: Sequence[DataKey]) -> dict[str, str]:
+    """The reasons by fingerprint. One data key is unwrapped for each root key."""
+    missing = {}
+    for fingerprint, key in {root_key_of(key): key for key in keys if key.provider == LOCAL}.items():
+        try:
             await keyring.check_key(key)
-        if remote and not (arns or needed):
-            with contextlib.suppress(UnknownKey):
-                await keyring.provider(remote[-1].provider).describe(remote[-1].provider_key)
+        except KeyUnavailable as fault:
+            missing[fingerprint] = str(fault)
+    return missing
+
+
+async def probe_provider(keyring: Keyring, newest: Sequence[DataKey]) -> None:
+    """Try the root key and the default key, or else the service. Raises KeyUnavailable.
+
+    Other KMS keys are not a problem: their owners disable or delete them to make objects unreadable.
+    """
+    settings = keyring.settings
+    remote = [key for key in newest if key.provider not in ("", LOCAL)]
+    names = () if settings.kms == LOCAL else filter(None, {settings.root_kms_key, settings.kms_key})
+    arns = [await keyring.provider(settings.kms).describe(name) for name in names]
+    needed = {key.provider_key: key for key in remote if root_key_of(key) or key.provider_key in arns}
+    for key in needed.values():
+        await keyring.check_key(key)
+    if remote and not (arns or needed):
+        with contextlib.suppress(UnknownKey):
+            await keyring.provider(remote[-1].provider).describe(remote[-1].provider_key)
 
 
 def _root_key_problem(fault: str, *, is_needed: bool) -> Problem:

@@ -6,6 +6,7 @@ import asyncio
 import logging
 from collections.abc import Iterable
 from functools import partial
+from typing import TYPE_CHECKING
 
 from bleepstore.exchange import Services
 from bleepstore.keys.transit_settings import TransitSettings
@@ -20,6 +21,9 @@ from bleepstore.plugin import (
     hookimpl,
 )
 from bleepstore.problems import Problem
+
+if TYPE_CHECKING:
+    from bleepstore.admin_calls import CallSpec
 
 RETRY_INTERVAL = 60.0
 """Seconds between two checks of a root key that is not usable."""
@@ -52,6 +56,12 @@ class KeysPlugin:
         if context.settings.server.tls.certificate is not None:
             checks.append(ProblemCheck(name="certificate", run=find_certificate_problems))
         return checks
+
+    @hookimpl
+    def bleepstore_admin_calls(self) -> Iterable[CallSpec]:
+        from bleepstore.keys.key_calls import CALLS
+
+        return CALLS
 
     @hookimpl
     def bleepstore_key_providers(self) -> Iterable[KeyProviderSpec]:

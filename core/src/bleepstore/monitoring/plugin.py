@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from bleepstore.exchange import ReplyObserver, Services
 from bleepstore.monitoring.counters import FAILING_SOURCES, RequestCounters
 from bleepstore.monitoring.reply_batches import Entry, ReplyBatches
-from bleepstore.plugin import API_VERSION, Context, ProblemCheck, hookimpl
+from bleepstore.plugin import API_VERSION, BackgroundTask, Context, ProblemCheck, hookimpl
 from bleepstore.problems import Problem
 from bleepstore.shared_memory import SharedMemory
 
@@ -58,6 +58,14 @@ class MonitoringPlugin:
         from bleepstore.monitoring.filter_counts import FilterCounts
 
         return filter(None, (context.shared.get(ReplyBatches), context.shared.get(FilterCounts)))
+
+    @hookimpl
+    def bleepstore_background_tasks(self, context: Context) -> Iterable[BackgroundTask]:
+        if not context.settings.metrics.enabled:
+            return ()
+        from bleepstore.monitoring.request_history import keep_history
+
+        return (BackgroundTask(name="request-history", run=keep_history, per="node"),)
 
     @hookimpl
     def bleepstore_routes(self, services: Services) -> Iterable[BaseRoute]:

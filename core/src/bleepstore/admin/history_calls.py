@@ -1,0 +1,43 @@
+"""The numbers of S3 requests, errors and bytes of the last hour and day."""
+
+from __future__ import annotations
+
+from bleepstore.admin.processes import Processes
+from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
+from bleepstore.monitoring.counters import RequestCounters
+from bleepstore.monitoring.reply_batches import ReplyBatches
+from bleepstore.monitoring.request_history import COUNTS, MINUTE, RequestHistory
+from bleepstore.shared_memory import SharedMemory
+
+SPANS = {"hour": (1, 60), "day": (15, 96)}
+"""Minutes of a step, and the number of steps."""
+
+
+async def get_request_history(call: Call) -> Json:
+    """GetRequestHistory: in a cluster, of the node that gets the request."""
+    services, span = call.services, SPANS.get(call.query.get("span", "hour"))
+    if span is None:
+        raise AdminError("InvalidArgument", f"span must be {' or '.join(SPANS)}.")
+    counters = services.shared.get(RequestCounters)
+    if counters is None:
+        raise AdminError(
+            "NotImplemented", "The server does not count requests, because metrics are disabled."
+        )
+    services.shared[ReplyBatches].flush()
+    steps = RequestHistory(SharedMemory.of(services), counters).steps(services.clock() // MINUTE, *span)
+    return {
+        "node": services.metadata.node or None,
+        "since": iso(services.shared[Processes].started),
+        "step_seconds": 60 * span[0],
+        "steps": [
+            {"time": iso(minute * MINUTE), **dict(zip(COUNTS, counts, strict=True))}
+            for minute, counts in steps.items()
+        ],
+    }
+
+
+CALLS = (
+    CallSpec(
+        name="GetRequestHistory", method="GET", path="/history", handler=get_request_history, query=("span",)
+    ),
+)
