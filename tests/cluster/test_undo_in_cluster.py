@@ -67,6 +67,10 @@ def test_undo_on_one_node_restores_a_folder_on_all_nodes(tmp_path: Path) -> None
         ) as console:
             console.post("/sign-in", data={"access_key": FIRST.access_key, "secret_key": FIRST.secret_key})
             until(lambda: console.get("/server").text.count("<td>in service</td>") == 3, "list of the nodes")
+            overview = console.get("/overview").text
+            assert "3 of 3" in overview
+            assert "S3 requests to the node " in overview
+            assert console.get("/encryption").status_code == 200
         assert [node.tracebacks for node in nodes] == [[]] * 3
 
 

@@ -20,7 +20,14 @@ from bleepstore_console.moving import destinations, moves, new_folder
 from bleepstore_console.objects import files, share
 from bleepstore_console.policies import policy_editor, policy_list
 from bleepstore_console.rendering import render
-from bleepstore_console.server import activity, server_page
+from bleepstore_console.server import (
+    activity,
+    background_tasks,
+    encryption_keys,
+    notification_targets,
+    overview,
+    server_page,
+)
 from bleepstore_console.signing_in import sign_in
 from bleepstore_console.signing_in.sessions import FailedSignIns, Sessions
 from bleepstore_console.thumbnails import requests as thumbnails
@@ -55,7 +62,11 @@ SCREENS = (
     past_folder,
     share,
     activity,
+    overview,
     server_page,
+    background_tasks,
+    notification_targets,
+    encryption_keys,
     manual_pages,
 )
 """Each has ``routes``."""

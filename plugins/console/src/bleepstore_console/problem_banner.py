@@ -28,6 +28,8 @@ class Banner(NamedTuple):
     critical: int = 0
     fault: str = ""
     """Why the server cannot list them."""
+    is_known: bool = False
+    """Whether the server has listed them."""
 
     @property
     def is_open(self) -> bool:
@@ -50,6 +52,7 @@ async def banner(client: Client, notes: dict[str, object]) -> Banner:
     return Banner(
         problems=[_for_template(problem) for problem in shown],
         total=len(problems),
+        is_known=True,
         critical=sum(problem["severity"] == "critical" for problem in problems),
     )
 

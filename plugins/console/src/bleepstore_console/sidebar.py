@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from bleepstore.client import Bucket, Client, ClientError
@@ -40,10 +41,20 @@ async def _may_create_jobs(client: Client) -> None:
     await JobCalls(client).check_may_create()
 
 
+OVERVIEW = SidebarLink("Overview", "/overview", "overview", for_administrators=True, is_on_top=True)
 PLACES: tuple[SidebarLink, ...] = (
+    OVERVIEW,
     SidebarLink("Jobs", "/jobs", "jobs", feature="jobs", check=_may_create_jobs),
     SidebarLink("Users", "/users", "people"),
     SidebarLink("Activity", "/activity", "activity", check=admin_call("requests")),
+    SidebarLink(
+        "Notifications",
+        "/notifications",
+        "bell",
+        feature="notifications",
+        check=admin_call("events", "targets"),
+    ),
+    SidebarLink("Encryption", "/encryption", "key", check=admin_call("encryption")),
     SidebarLink("Server", "/server", "server", for_administrators=True),
 )
 MAY_ADMINISTER = "may administer"
@@ -57,12 +68,25 @@ async def places(server: ConsoleServer, client: Client, notes: dict[str, object]
     """The links that a person may use. ``notes``: of the session, so that the server is asked once."""
     if not server.is_bleepstore:
         return ()
-    if MAY_ADMINISTER not in notes:
-        notes[MAY_ADMINISTER] = await _is_allowed(_learn_features(server, client))
+    await _may_administer(server, client, notes)
     if MAY_SEE_KEYS not in notes:
         notes[MAY_SEE_KEYS] = await _is_allowed(client.iam("ListAccessKeys"))
     enabled = [place for place in PLACES if not place.feature or server.has_feature(place.feature)]
-    return [place for place in enabled if await _may_open(place, client, notes)]
+    return [place for place in enabled if await may_open(place, client, notes)]
+
+
+async def first_page(server: ConsoleServer, client: Client, notes: dict[str, object]) -> str:
+    """The page after the sign-in: the overview for administrators, the buckets for others."""
+    with suppress(ClientError):  # the page reports the fault
+        if server.is_bleepstore and await _may_administer(server, client, notes):
+            return OVERVIEW.path
+    return "/"
+
+
+async def _may_administer(server: ConsoleServer, client: Client, notes: dict[str, object]) -> bool:
+    if MAY_ADMINISTER not in notes:
+        notes[MAY_ADMINISTER] = await _is_allowed(_learn_features(server, client))
+    return bool(notes[MAY_ADMINISTER])
 
 
 async def _learn_features(server: ConsoleServer, client: Client) -> None:
@@ -70,7 +94,7 @@ async def _learn_features(server: ConsoleServer, client: Client) -> None:
     server.disabled_features = frozenset(node.get("disabled_features", ()))  # an earlier release has none
 
 
-async def _may_open(place: SidebarLink, client: Client, notes: dict[str, object]) -> bool:
+async def may_open(place: SidebarLink, client: Client, notes: dict[str, object]) -> bool:
     if place.check is None:
         return bool(notes[MAY_ADMINISTER] or (notes[MAY_SEE_KEYS] and not place.for_administrators))
     note = f"may open {place.path}"

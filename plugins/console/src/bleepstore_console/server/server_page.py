@@ -1,39 +1,21 @@
-"""The server: version, disk, last backup, background tasks, and the nodes of a cluster."""
+"""The server: version, disk, last backup and the nodes of a cluster."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from starlette.responses import RedirectResponse, Response
 
-from bleepstore_console.allowance import gather
 from bleepstore_console.problem_banner import acknowledge
 from bleepstore_console.rendering import duration
 from bleepstore_console.sections import replication_rules
+from bleepstore_console.sidebar import SidebarLink, admin_call, may_open
 from bleepstore_console.signing_in.sign_in import following
 from bleepstore_console.visitor import Visitor, screen
 
-PURPOSES = {
-    "abandoned": "Remove data of interrupted uploads",
-    "access-log": "Write access logs into buckets",
-    "analytics": "Write storage class analyses",
-    "console": "Serve this console",
-    "events": "Deliver notifications",
-    "garbage": "Remove data of deleted objects",
-    "intents": "Finish interrupted writes",
-    "internal HTTP": "Exchange files with other nodes",
-    "inventory": "Write inventory reports",
-    "lifecycle": "Apply lifecycle rules",
-    "problems": "Check whether the store is safe",
-    "quotas": "Report exceeded quotas",
-    "repair": "Copy missing files from other nodes",
-    "replication": "Copy buckets to their targets",
-    "scrub": "Check all stored data",
-    "uploads": "Remove expired uploads",
-}
-"""Tasks of the server and its cluster. Tasks of other plugins are shown with their names."""
+TASKS = SidebarLink("Background tasks", "/server/tasks", "", check=admin_call("tasks"))
 
 
 class Disk(NamedTuple):
@@ -47,24 +29,28 @@ class Disk(NamedTuple):
 
 async def show(visitor: Visitor) -> Response:
     """The server, for administrators. In a cluster, the node that answers."""
-    node, running = await gather(visitor.client.admin("GET", "server"), visitor.client.admin("GET", "tasks"))
-    engines = (node["storage"], node["metadata"])
-    measures: Mapping[str, float] = node["storage"]["measures"]
+    node = await visitor.client.admin("GET", "server")
     return await visitor.page(
         "server/server.html",
         node=node,
         duration=duration(node["uptime_seconds"]),
         memory=sum(process["resident_bytes"] or 0 for process in node["processes"]),
-        disks=disks(*(engine["measures"] for engine in engines)),
-        faults=[engine["fault"] for engine in engines if "fault" in engine],
+        disks=disks(node["storage"]["measures"], node["metadata"]["measures"]),
+        faults=faults(node),
         lagging_rules=await replication_rules.with_warnings(visitor.client),
-        backup=moment(measures.get("backed_up_timestamp_seconds")),
-        check=moment(measures.get("scrubbed_timestamp_seconds")),
-        tasks=[
-            {**task, "purpose": PURPOSES.get(task["name"]), "at": datetime.fromisoformat(task["at"])}
-            for task in running["tasks"]
-        ],
+        backup=last_backup(node),
+        check=moment(node["storage"]["measures"].get("scrubbed_timestamp_seconds")),
+        may_list_tasks=await may_open(TASKS, visitor.client, visitor.session.notes),
     )
+
+
+def faults(node: Mapping[str, Any]) -> Sequence[str]:
+    """Why the engines in a reply of GetServer do not answer."""
+    return [engine["fault"] for engine in (node["storage"], node["metadata"]) if "fault" in engine]
+
+
+def last_backup(node: Mapping[str, Any]) -> datetime | None:
+    return moment(node["storage"]["measures"].get("backed_up_timestamp_seconds"))
 
 
 def disks(storage: Mapping[str, float], metadata: Mapping[str, float]) -> Sequence[Disk]:
@@ -86,6 +72,7 @@ async def acknowledge_loss(visitor: Visitor) -> Response:
     """The button in the list of problems."""
     form = await visitor.form()
     await acknowledge(visitor.client, form.get("name", ""))
+    visitor.tell("Acknowledged the loss.")
     return RedirectResponse(following(form.get("next", "/")), 303)
 
 

@@ -14,6 +14,7 @@ from starlette.routing import Route
 from bleepstore_console.console_server import ConsoleServer
 from bleepstore_console.forms import KIB, FormLimits, read_form
 from bleepstore_console.rendering import render
+from bleepstore_console.sidebar import first_page
 from bleepstore_console.signing_in.browser_secret import browser_secret, check
 from bleepstore_console.signing_in.session_cookie import delete_cookie, set_cookie, tokens
 from bleepstore_console.signing_in.sessions import FailedSignIns, Sessions
@@ -78,7 +79,9 @@ async def sign_in(request: Request) -> Response:
     client = server.client(request, *keys)
     sessions: Sessions = request.app.state.sessions
     session = sessions.open(await _person(server, client), *keys, browser_secret(request))
-    response = RedirectResponse(following(request.query_params.get("next", "/")), 303)
+    requested = request.query_params.get("next", "/")
+    path = await first_page(server, client, session.notes) if requested == "/" else following(requested)
+    response = RedirectResponse(path, 303)
     set_cookie(request, response, session.token)
     return response
 

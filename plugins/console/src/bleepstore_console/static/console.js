@@ -8,6 +8,14 @@ const fit = () => document.querySelector(".menu")?.toggleAttribute("open", !narr
 fit();
 narrow.addEventListener("change", fit);
 
+// A long list of buckets scrolls to the open one.
+const openBucket = document.querySelector(".side .buckets [aria-current]");
+if (openBucket) {
+  const list = openBucket.closest(".buckets");
+  const hidden = openBucket.getBoundingClientRect().bottom - list.getBoundingClientRect().bottom;
+  if (hidden > 0) list.scrollTop += hidden + list.clientHeight / 2;
+}
+
 // An open pop-up closes when the person clicks elsewhere or presses Escape.
 const close = (kept) => document.querySelectorAll(".pop[open]").forEach((one) => one === kept || one.removeAttribute("open"));
 addEventListener("click", (event) => close(event.target.closest(".pop")));

@@ -1,0 +1,57 @@
+"""The background tasks of the server, with their last reports."""
+
+from __future__ import annotations
+
+from datetime import datetime
+
+from starlette.responses import Response
+
+from bleepstore_console.visitor import Visitor, screen
+
+PURPOSES = {
+    "abandoned": "Remove data of interrupted uploads",
+    "access-log": "Write access logs into buckets",
+    "analytics": "Write storage class analyses",
+    "console": "Serve this console",
+    "events": "Deliver notifications",
+    "failing-work": "Remember failing work across restarts",
+    "garbage": "Remove data of deleted objects",
+    "intents": "Finish interrupted writes",
+    "internal HTTP": "Exchange files with other nodes",
+    "inventory": "Write inventory reports",
+    "job-manifests": "Prepare batch jobs",
+    "jobs": "Run batch jobs",
+    "keys": "Protect data keys with the root key",
+    "lifecycle": "Apply lifecycle rules",
+    "problems": "Check whether the store is safe",
+    "provisioning": "Create the buckets of the configuration",
+    "quotas": "Report exceeded quotas",
+    "repair": "Copy missing files from other nodes",
+    "replication": "Copy buckets to their targets",
+    "request-history": "Count requests for the charts",
+    "scrub": "Check all stored data",
+    "transit token": "Renew the token for Vault or OpenBao",
+    "uploads": "Remove expired uploads",
+    "users": "Apply the users of the configuration",
+}
+"""Tasks of the server and its cluster. Tasks of other plugins are shown with their names."""
+
+STATES = {"runs": "active", "done": "finished", "none in the last round": "no problems found"}
+"""Plainer words for some reports."""
+
+
+async def show(visitor: Visitor) -> Response:
+    """In a cluster, the tasks of the node that answers."""
+    tasks = [
+        {
+            "purpose": PURPOSES.get(task["name"], task["name"]),
+            "state": STATES.get(task["text"], task["text"]),
+            "progress": task["progress"],
+            "at": datetime.fromisoformat(task["at"]),
+        }
+        for task in (await visitor.client.admin("GET", "tasks"))["tasks"]
+    ]
+    return await visitor.page("server/tasks.html", tasks=sorted(tasks, key=lambda task: task["purpose"]))
+
+
+routes = [screen("/server/tasks", show)]

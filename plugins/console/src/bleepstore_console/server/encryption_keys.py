@@ -1,0 +1,61 @@
+"""The state of the encryption keys, and the objects that still need ``bleepstore rekey``."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from time import monotonic
+from typing import Any, NamedTuple
+
+from starlette.responses import RedirectResponse, Response
+
+from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.visitor import Visitor, screen
+
+PATH = "/encryption"
+COUNT_SECONDS = 15.0
+"""How long the button counts. The page itself counts with one call, which is enough for a small store."""
+COUNTED = "counted versions"
+"""The note of a session with a :class:`Count` that the button continues."""
+SHOW_COUNTED = "show counted versions"
+"""The note of a session that the next page shows that count, and does not begin another."""
+
+
+class Count(NamedTuple):
+    """The sum of replies of CountOutdatedVersions."""
+
+    versions: Counter[str]
+    after: Mapping[str, Any] | None
+    """``None``: the whole store is counted."""
+
+
+async def show(visitor: Visitor) -> Response:
+    """In a cluster, the keys as the node that answers has them."""
+    keys, notes = await visitor.client.admin("GET", "encryption", check=1), visitor.session.notes
+    if not notes.pop(SHOW_COUNTED, False):
+        notes.pop(COUNTED, None)
+        if keys["encrypts_all"] or keys["data_keys"]:
+            with suppress_error(403):
+                notes[COUNTED] = await _count(visitor, Count(Counter(), {}), 0)
+    return await visitor.page("server/encryption_keys.html", keys=keys, counted=notes.get(COUNTED))
+
+
+async def continue_count(visitor: Visitor) -> Response:
+    notes = visitor.session.notes
+    if isinstance(counted := notes.get(COUNTED), Count):
+        notes[COUNTED], notes[SHOW_COUNTED] = await _count(visitor, counted, COUNT_SECONDS), True
+    return RedirectResponse(PATH, 303)
+
+
+async def _count(visitor: Visitor, counted: Count, seconds: float) -> Count:
+    versions, after, end = counted.versions.copy(), counted.after, monotonic() + seconds
+    while after is not None:
+        reply = await visitor.client.admin("GET", "encryption", "outdated", **after)
+        versions.update(reply["counts"])
+        after = reply["after"]
+        if monotonic() >= end:
+            break
+    return Count(versions, after)
+
+
+routes = [screen(PATH, show), screen(f"{PATH}/count", continue_count, ["POST"])]

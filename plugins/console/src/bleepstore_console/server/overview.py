@@ -1,0 +1,84 @@
+"""The first page of an administrator: problems, usage, free space, and charts of the last hour or day.
+
+A part is missing if the visitor may not make its call.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
+
+from bleepstore.client import ClientError
+from starlette.responses import Response
+
+from bleepstore_console.buckets import may_create, usage
+from bleepstore_console.client_calls import SIGNED_OUT
+from bleepstore_console.sections import deleted_objects, replication_rules
+from bleepstore_console.server.charts import History
+from bleepstore_console.server.server_page import disks, faults, last_backup
+from bleepstore_console.visitor import Visitor, screen
+
+MAX_BUCKETS = 6
+SPANS = {
+    "hour": ("Last hour", ("1 h ago", "30 min ago", "now")),
+    "day": ("Last day", ("24 h ago", "12 h ago", "now")),
+}
+"""The name of each tab, and the labels of the horizontal axis."""
+
+
+class BucketSize(NamedTuple):
+    name: str
+    objects: int
+    size: int
+    """Bytes, with the parts of unfinished uploads."""
+
+
+async def show(visitor: Visitor) -> Response:
+    node = await visitor.client.admin("GET", "server")
+    span = "day" if visitor.query.get("span") == "day" else "hour"
+    history, history_fault = await _history(visitor, span)
+    buckets = _by_size(await usage(visitor))
+    return await visitor.page(
+        "server/overview.html",
+        node=node,
+        faults=faults(node),
+        lagging_rules=await replication_rules.with_warnings(visitor.client),
+        disks=disks(node["storage"]["measures"], node["metadata"]["measures"]),
+        backup=last_backup(node),
+        knows_usage=bool(buckets) or await _may_list_usage(visitor),
+        bucket_sizes=buckets,
+        largest=[bucket for bucket in buckets[:MAX_BUCKETS] if bucket.size],
+        may_create=await may_create(visitor),
+        default_days=deleted_objects.DEFAULT_DAYS,
+        spans=SPANS,
+        span=span,
+        history=history,
+        history_fault=history_fault,
+    )
+
+
+def _by_size(used: Mapping[str, Mapping[str, Any]]) -> Sequence[BucketSize]:
+    sizes = (BucketSize(name, one["objects"], one["bytes"] + one["part_bytes"]) for name, one in used.items())
+    return sorted(sizes, key=lambda bucket: -bucket.size)
+
+
+async def _may_list_usage(visitor: Visitor) -> bool:
+    """Distinguishes a store without buckets from a refused call."""
+    try:
+        await visitor.client.admin("GET", "buckets", limit=1)
+    except ClientError:
+        return False
+    return True
+
+
+async def _history(visitor: Visitor, span: str) -> tuple[History | None, str]:
+    """The history, or the reason why the server has none."""
+    try:
+        return History(await visitor.client.admin("GET", "history", span=span)), ""
+    except ClientError as error:
+        if error.code in SIGNED_OUT:
+            raise
+        return None, "" if error.status in (403, 404) else error.message  # 404: an earlier release
+
+
+routes = [screen("/overview", show)]

@@ -1,0 +1,108 @@
+"""The page of the encryption keys, and its calls."""
+
+import re
+import socket
+from collections import Counter
+
+import pytest
+from encrypting_server import MODES, EncryptingServer, key_file, run
+from status_client import call
+
+ONE_AT_A_TIME = """
+from bleepstore.keys import outdated_versions
+outdated_versions.SECONDS = 0
+"""
+
+
+@pytest.fixture
+def store(tmp_path):
+    server = EncryptingServer(tmp_path / "server", console={"enabled": True})
+    yield server
+    server.kill()
+    assert "Traceback" not in server.log.read_text()
+
+
+def words(console):
+    reply = console.get("/encryption")
+    assert reply.status_code == 200, reply.text
+    return " ".join(re.sub(r"<[^>]*>", " ", reply.text.partition("<h1")[2]).split())
+
+
+def counts(server):
+    """The sum of all pages, and their number."""
+    versions, after, pages = Counter(), {}, 0
+    while after is not None:
+        reply = call(server, "GET", "encryption", "outdated", **after)
+        versions.update(reply["counts"])
+        after, pages = reply["after"], pages + 1
+    return +versions, pages
+
+
+def test_page_follows_a_store_from_no_key_through_a_rotation(store, sign_in, tmp_path):
+    s3 = store.start().s3
+    s3.create_bucket(Bucket="vault")
+    s3.put_object(Bucket="vault", Key="plain", Body=b"text")
+    page = words(sign_in(of=store))
+    assert "Root key not set" in page
+    assert "bleepstore key create" in page
+    assert call(store, "GET", "encryption")["data_keys"] == 0
+    s3.put_object(Bucket="vault", Key="exposed", Body=b"text", **MODES["s3"])
+    assert "stored next to them" in words(sign_in(of=store))
+
+    file = key_file(tmp_path / "root.key")
+    store.restart(encryption={"root_key_file": str(file)}).s3.put_object(Bucket="vault", Key="new", Body=b"x")
+    console = sign_in(of=store)
+    assert "Root key usable" in words(console)
+    assert counts(store)[0] == {"current": 1, "earlier_key": 1, "to_encrypt": 1}
+    assert "2 versions would be rewritten" in store.run("rekey", then=["--dry-run"])
+    assert "bleepstore rekey DIR" in words(console)
+    store.run("rekey")
+    assert counts(store)[0] == {"current": 3}
+
+    run("key", "add", file)
+    assert "An earlier root key still protects 2 data keys" in words(console)
+    store.run("key", "rotate")
+    assert "An earlier root key" not in words(console)
+    assert counts(store)[0] == {"earlier_key": 3}
+    shown = console.get("/encryption").text + str(call(store, "GET", "encryption", check=1))
+    assert [key for key in file.read_text().split() if key[:20] in shown] == []
+
+    file.unlink()
+    assert "Root key not usable" in words(console)
+
+
+def test_key_provider_that_does_not_answer_is_reported_without_its_token(store, sign_in):
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        transit = {"url": f"http://127.0.0.1:{closed.getsockname()[1]}", "token": "secret-token"}
+        store.settings["encryption"] = {"kms": "transit", "root_kms_key": "root", "transit": transit}
+        console = sign_in(of=store.start())
+        page = words(console)
+        assert "Root key not usable" in page
+        assert "Start or unseal the key provider" in page
+        assert "secret-token" not in console.get("/encryption").text
+
+
+def test_count_in_parts_has_each_version_once(store, sign_in):
+    store.prelude = ONE_AT_A_TIME
+    s3 = store.start().s3
+    for name in ("a-versions", "b-empty", "c-default"):
+        s3.create_bucket(Bucket=name)
+    s3.put_object(Bucket="a-versions", Key="ü &=", Body=b"null version")
+    s3.put_bucket_versioning(Bucket="a-versions", VersioningConfiguration={"Status": "Enabled"})
+    for mode in ("s3", "kms", "customer"):
+        s3.put_object(Bucket="a-versions", Key="ü &=", Body=b"text", **MODES[mode])
+    s3.delete_object(Bucket="a-versions", Key="ü &=")
+    s3.put_object(Bucket="c-default", Key="key", Body=b"text")
+    rules = {"Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]}
+    s3.put_bucket_encryption(Bucket="c-default", ServerSideEncryptionConfiguration=rules)
+    versions, pages = counts(store)
+    assert versions == {"plain": 1, "current": 2, "customer": 1, "to_encrypt": 1}
+    assert pages > 6
+
+    console = sign_in(of=store)
+    assert "Continue counting" in words(console)
+    assert console.post("/encryption/count").status_code == 303
+    page = words(console)
+    assert "Encrypted with the newest key 2 Not encrypted yet 1 Staying unencrypted 1" in page
+    assert "Continue counting" not in page
