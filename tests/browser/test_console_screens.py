@@ -76,9 +76,10 @@ SCREENS = {
     ),
     "earlier time": Screen(PHOTOS + "/at?time={earlier}", ".list"),
     "undo": Screen(PHOTOS + "/undo?time={earlier}", ".counts"),
-    "settings": Screen(f"{PHOTOS}/settings", ".rules", "unfold()"),
-    "settings of a new bucket": Screen("/buckets/plain/settings", "#delete"),
+    "settings": Screen(f"{PHOTOS}/settings/lifecycle", ".rules", "unfold()"),
+    "settings of a new bucket": Screen("/buckets/plain/settings/delete", "#delete-name"),
     "document": Screen(f"{PHOTOS}/settings?edit=lifecycle#lifecycle", "#document"),
+    "notifications": Screen(f"{PHOTOS}/settings/notifications", ".rules", "unfold()"),
     "users": Screen("/users", ".pop[open]", "$('main .pop').open = true"),
     "user": Screen("/users?user=writer", ".panel details[open]", "unfold()"),
     "refused user": Screen(
@@ -105,7 +106,7 @@ SCREENS = {
         "/users", ".program", "$('#new-user').value = Date.now(); $('#new-user').form.submit()"
     ),
     "activity": Screen("/activity?errors=1", "#requests details[open]", "unfold()"),
-    "replication": Screen("/buckets/copied/settings", "#replication [role=alert]"),
+    "replication": Screen("/buckets/copied/settings/replication", "#replication [role=alert]"),
     "server": Screen("/server", "[role=alert] a"),
 }
 

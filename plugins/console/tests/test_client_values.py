@@ -95,7 +95,7 @@ def test_pages_show_any_value_of_a_client(console, s3, send, value, bucket):
         ("/versions", {"key": key}),
         ("/search", {"text": ".txt"}),
         ("/at", {"time": text}),
-        *((page, {}) for page in ("/archive", "/uploads", "/settings")),
+        *((page, {}) for page in ("/archive", "/uploads", "/settings", "/settings/tags")),
     ]
     statuses = {
         page: console.get(f"/buckets/{bucket}{page}", params=query).status_code for page, query in pages

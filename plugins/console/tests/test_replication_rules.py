@@ -18,7 +18,7 @@ def words(page: str, start: str, end: str) -> str:
 
 
 def section(console, bucket):
-    return words(console.get(f"/buckets/{bucket}/settings").text, 'id="replication-title">', "</section>")
+    return words(console.get(f"/buckets/{bucket}/settings/replication").text, "</h2>", "<details")
 
 
 def panel(console, bucket, **query):
@@ -47,15 +47,15 @@ def copy(s3, bucket):
 
 def test_bucket_without_rules_is_shown_as_not_copied(console, bucket):
     assert "This bucket is not copied" in section(console, bucket)
-    assert console.post(f"/buckets/{bucket}/settings/replication").status_code == 303
+    assert console.post(f"/buckets/{bucket}/settings/replication").status_code == 400
 
 
 def test_copied_versions_show_their_status_and_no_warning(console, s3, bucket, copy):
     older = s3.put_object(Bucket=bucket, Key="a/1", Body=b"old")["VersionId"]
     for key in ("a/1", "other"):
         s3.put_object(Bucket=bucket, Key=key, Body=b"new")
-    wait_for(lambda: "No version waits" in section(console, bucket))
-    expected = f"Replication <b>rule copies names that begin with a/ to {copy} No version waits to be copied."
+    wait_for(lambda: "Up to date" in section(console, bucket))
+    expected = f"Edit as XML <b>rule Up to date copies names that begin with a/ to {copy} Edit Pause Remove"
     assert section(console, bucket) == expected
     assert panel(console, bucket, object="a/1", version=older) == "Copied (COMPLETED)"
     assert panel(console, copy, object="a/1") == "A copy from another bucket (REPLICA)"
@@ -90,7 +90,7 @@ def test_rule_has_a_warning_if_it_fails_or_lags(changes, warning):
     assert idle._replace(**changes).warning == warning
 
 
-def test_queue_and_problem_are_shown_while_replication_is_disabled(sign_in, tmp_path):
+def test_problem_but_no_tab_is_shown_while_replication_is_disabled(sign_in, tmp_path):
     server = ReplicatingServer(tmp_path, console={"enabled": True})
     try:
         s3 = server.start().s3
@@ -98,7 +98,7 @@ def test_queue_and_problem_are_shown_while_replication_is_disabled(sign_in, tmp_
         server.wait_until_sent("source")
         server.restart(plugins={"disabled": ["replication"]}).s3.put_object(Bucket="source", Key="key")
         console = sign_in(of=server)
-        assert "1 pending, 0 failed." in section(console, "source")
+        assert "/settings/replication" not in console.get("/buckets/source/settings").text
         wait_for(lambda: "The feature replication is disabled" in console.get("/server").text)
     finally:
         server.kill()

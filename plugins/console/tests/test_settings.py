@@ -15,10 +15,10 @@ from server_process import FIRST, PATIENCE, Account, ServerProcess
 
 @pytest.fixture
 def page(console, bucket):
-    """``page(edit="cors")``: the text of the settings page."""
+    """``page(TAB, edit="cors")``: the text of the settings page."""
 
-    def page(**query: object) -> str:
-        reply = console.get(f"/buckets/{bucket}/settings", params=query)
+    def page(tab: str = "", **query: object) -> str:
+        reply = console.get(f"/buckets/{bucket}/settings/{tab}".rstrip("/"), params=query)
         assert reply.status_code == 200, reply.text
         return reply.text
 
@@ -46,7 +46,7 @@ def test_public_read_is_turned_on_and_off_and_keeps_other_statements(s3, bucket,
         "Resource": f"arn:aws:s3:::{bucket}/x",
     }
     s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [other]}))
-    assert "Only people with rights can read" in page()
+    assert "Only people with rights can read" in page("policy")
     assert "Everyone who knows the address" in save("readers", public="on")
     statements = json.loads(s3.get_bucket_policy(Bucket=bucket)["Policy"])["Statement"]
     assert [statement["Action"] for statement in statements] == ["s3:*", "s3:GetObject"]
@@ -88,7 +88,7 @@ def test_lifecycle_rule_is_checked_before_it_is_turned_on(s3, bucket, page, save
 
 def test_quota_accepts_units_and_no_limit(bucket, page, save):
     assert 'value="50 GB"' in save("quota", size="50 GB", objects="1,000")
-    assert 'value="1000"' in page()
+    assert 'value="1000"' in page("quota")
     assert "enter a size such as" in save("quota", 400, size="much")
     assert "50 GB" not in save("quota", size="", objects="")
 
@@ -113,10 +113,10 @@ def test_origins_are_written_as_one_cors_rule(s3, bucket, page, save):
     save("cors", origins="https://a.example\r\nhttps://b.example/\r\n")
     (rule,) = s3.get_bucket_cors(Bucket=bucket)["CORSRules"]
     assert rule["AllowedOrigins"] == ["https://a.example", "https://b.example"]
-    assert "https://a.example\nhttps://b.example</textarea>" in page()
+    assert "https://a.example\nhttps://b.example</textarea>" in page("cors")
     rule["AllowedMethods"] = ["GET"]
     s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": [rule]})
-    assert "Edit them as XML" in page()
+    assert "Edit them as XML" in page("cors")
     save("cors", origins="")
     with pytest.raises(ClientError, match="NoSuchCORSConfiguration"):
         s3.get_bucket_cors(Bucket=bucket)
@@ -192,14 +192,14 @@ def test_public_rights_of_acl_and_block_are_named_and_removed(s3, bucket, page, 
         Bucket=bucket, OwnershipControls={"Rules": [{"ObjectOwnership": "BucketOwnerPreferred"}]}
     )
     s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
-    assert "lets everyone list the objects" in page()
+    assert "lets everyone list the objects" in page("policy")
     assert "lets everyone" not in save("readers", do="reset-acl")
     save("readers", public="on")
     s3.put_public_access_block(
         Bucket=bucket,
         PublicAccessBlockConfiguration={"RestrictPublicBuckets": True, "BlockPublicPolicy": False},
     )
-    assert "public access is blocked" in page()
+    assert "public access is blocked" in page("policy")
     assert "Everyone who knows the address" in save("readers", do="unblock")
 
 
@@ -211,7 +211,10 @@ def test_user_is_offered_only_what_it_may_change(console, sign_in, bucket):
     text = visitor.get(f"/buckets/{bucket}/settings").text
     assert 'id="quota"' not in text
     assert 'id="tags"' in text
-    assert "<button" not in text.partition("<main")[2]
+    tabs = re.findall(f'<a href="(/buckets/{bucket}/settings/[^"?]+)"', text)
+    assert len(tabs) > 8
+    for tab in tabs:
+        assert "<button" not in visitor.get(tab).text.partition("<main")[2], tab
     refused = visitor.post(f"/buckets/{bucket}/settings/quota", data={"size": "1 GB"})
     assert (refused.status_code, "is for administrators" in refused.text) == (403, True)
 
@@ -238,10 +241,10 @@ def test_notification_shows_the_last_delivery(tmp_path, sign_in):
         server = ServerProcess(tmp_path, settings={"buckets": ["images"], **targets})
         try:
             console = sign_in(FIRST, server.start())
-            path = "/buckets/images/settings"
+            path = "/buckets/images/settings/notifications"
             (arn,) = re.findall('<option value="(arn:[^"]+)"', console.get(path).text)
             rule = {"do": "add", "arn": arn, "event": ["s3:ObjectCreated:*"], "suffix": ".jpg"}
-            assert console.post(f"{path}/notifications", data=rule).status_code == 303
+            assert console.post(path, data=rule).status_code == 303
             text = console.get(path).text
             assert "objects created: only names that end with .jpg" in text
             assert console.put("/buckets/images/file?key=cat.jpg", content=b"meow").is_success
@@ -250,7 +253,7 @@ def test_notification_shows_the_last_delivery(tmp_path, sign_in):
             while "Last delivery just now: accepted" not in (text := console.get(path).text):
                 assert monotonic() < deadline, text
             (id,) = re.findall('name="id" value="([^"]+)"', text)
-            console.post(f"{path}/notifications", data={"do": "delete", "id": id})
+            console.post(path, data={"do": "delete", "id": id})
             assert "No program is notified" in console.get(path).text
         finally:
             server.kill()
@@ -263,7 +266,11 @@ def test_forms_of_disabled_features_show_the_refusal(tmp_path, sign_in):
     server = ServerProcess(tmp_path, settings=settings)
     try:
         console, path = sign_in(FIRST, server.start()), "/buckets/images/settings"
-        assert console.get(path).status_code == 200
+        text = console.get(path).text
+        assert "Quota" in text
+        for absent in ("Lifecycle", "Notifications", "Keep deleted objects for"):
+            assert absent not in text
+        assert console.get(f"{path}/lifecycle").headers["location"] == path
         rule = {"do": "add", "arn": "arn:bleepstore:sqs::jobs:webhook", "event": ["s3:ObjectCreated:*"]}
         for section, form, feature in (
             ("lifecycle", {"do": "add", "id": "old", "days": "5"}, "lifecycle"),

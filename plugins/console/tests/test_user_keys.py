@@ -267,7 +267,7 @@ def test_rights_for_a_folder_open_it_and_break_no_page(
     file["upload"] = visitor.post(f"{base}/uploads", params=file).json()["upload"]
     assert visitor.put(f"{base}/uploads/part", params={**file, "number": 1}, content=b"text").is_success
     assert visitor.post(f"{base}/uploads/complete", params=file).is_success
-    assert "Delete the bucket" not in visitor.get(f"{base}/settings").text
+    assert "Delete bucket" not in visitor.get(f"{base}/settings").text
     paths = ["/", "/users", "/users/new-key", "/activity", "/server", base]
     paths += [
         f"{base}/{page}" for page in ("settings", "search", "deleted", "versions", "at", "uploads", "file")

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import ipaddress
 from abc import ABC, abstractmethod
+from urllib.parse import urlsplit
 
 from bleepstore.client import Client, Transport
 from bleepstore.secret import Secret
@@ -48,3 +50,14 @@ class ConsoleServer(ABC):
     def default_keys(self) -> tuple[str, Secret] | None:
         """The documented key pair, if the server has it: on this machine, a click signs in."""
         return None
+
+
+def is_local(endpoint: str) -> bool:
+    """Whether other machines cannot reach an address."""
+    host = urlsplit(endpoint).hostname or ""
+    if host == "localhost" or host.endswith(".localhost"):
+        return True
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return False

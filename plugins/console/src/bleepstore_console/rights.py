@@ -8,16 +8,22 @@ ALL = frozenset(
     (
         "s3:CreateBucket",
         "s3:DeleteBucket",
+        "s3:DeleteBucketWebsite",
         "s3:DeleteObject",
         "s3:DeleteObjectVersion",
         "s3:PutBucketCORS",
+        "s3:PutBucketLogging",
         "s3:PutBucketNotification",
         "s3:PutBucketObjectLockConfiguration",
         "s3:PutBucketPolicy",
         "s3:PutBucketTagging",
         "s3:PutBucketVersioning",
+        "s3:PutBucketWebsite",
+        "s3:PutEncryptionConfiguration",
+        "s3:PutInventoryConfiguration",
         "s3:PutLifecycleConfiguration",
         "s3:PutObject",
+        "s3:PutReplicationConfiguration",
     )
 )
 

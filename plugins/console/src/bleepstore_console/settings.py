@@ -1,91 +1,94 @@
-"""The settings of a bucket on one page. Each section has a form, and its document as text one click away."""
+"""The settings of a bucket, in tabs. Each tab has a form, and its document as text one click away.
+
+A form has a digest of the setting that its page showed. If the setting has changed since, nothing is saved,
+and the page says so. S3 has no conditional writes of these documents, so a change within the same request is
+not noticed.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
-from typing import Any, NamedTuple
+import hashlib
+from typing import Any
 
-from bleepstore.client import Client, ClientError
+from bleepstore.client import ClientError
 from starlette.datastructures import FormData
 from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.allowance import gather
+from bleepstore_console.client_calls import SIGNED_OUT, suppress_error
 from bleepstore_console.forms import SMALL_FORM, FormLimits
+from bleepstore_console.notices import Undo
 from bleepstore_console.rendering import address
 from bleepstore_console.rights import rights
-from bleepstore_console.sections import (
-    cors_origins,
-    deleted_objects,
-    deletion,
-    lifecycle_rules,
-    notifications,
-    object_lock,
-    public_read,
-    quota,
-    replication_rules,
-    tags,
-)
-from bleepstore_console.sections.documents import (
-    CORS,
-    LIFECYCLE,
-    LOCK,
-    NOTIFICATIONS,
-    POLICY,
-    TAGS,
-    VERSIONING,
-    Document,
-    read_text,
-    write_text,
-)
-from bleepstore_console.sections.form_values import MAX_DAYS
+from bleepstore_console.sections import deletion, lifecycle_rules, website
+from bleepstore_console.sections.documents import read_text, write_text
+from bleepstore_console.sections.form_values import MAX_DAYS, Entered, text
+from bleepstore_console.sections.tabs import SECTIONS, Section, section_of
 from bleepstore_console.visitor import Visitor, screen
 
 MAX_TEXT = 1024 * 1024
 """Maximum size of a document in a form, in bytes."""
 FORM = FormLimits(fields=200, size=2 * MAX_TEXT, field_size=MAX_TEXT)
-
-
-class Section(NamedTuple):
-    """A part of the page. Its template is ``sections/NAME.html``."""
-
-    name: str
-    title: str
-    read: Callable[[Client, str], Awaitable[Any]]
-    """Returns ``state`` for the template. If the visitor may not read it, the section is not shown."""
-    change: Callable[[Client, str, FormData], Awaitable[None]] | None = None
-    """``None``: the section has no form."""
-    document: Document | None = None
-    """The document that can be edited as text."""
-
-
-SECTIONS = (
-    Section("readers", "Who can read", public_read.read, public_read.change, POLICY),
-    Section("deleted", "Deleted objects", deleted_objects.read, deleted_objects.change, VERSIONING),
-    Section("lifecycle", "Lifecycle rules", lifecycle_rules.read, lifecycle_rules.change, LIFECYCLE),
-    Section("quota", "Quota", quota.read, quota.change),
-    Section("cors", "Web pages (CORS)", cors_origins.read, cors_origins.change, CORS),
-    Section("notifications", "Notifications", notifications.read, notifications.change, NOTIFICATIONS),
-    Section("replication", "Replication", replication_rules.read),
-    Section("lock", "Object lock", object_lock.read, object_lock.change, LOCK),
-    Section("tags", "Tags", tags.read, tags.change, TAGS),
-)
+DELETE = "delete"
+"""The last tab. It is not a section."""
+NOT_READABLE = (400, 403, 404, 405, 501)
+"""Statuses if the visitor may not read a setting, or the server does not have it."""
+CHANGED = "SettingChanged"
+REMOVALS = ("delete", "off", "remove")
+"""Buttons whose message offers Undo."""
+MAX_UNDO = 64 * 1024
+"""Characters of a document that the session keeps for that."""
 
 
 async def save(visitor: Visitor) -> Response:
-    """Change one section by its form, and show the page again: with the error, if there is one."""
-    bucket, name = visitor.bucket, visitor.request.path_params["section"]
-    section = next((section for section in SECTIONS if section.name == name), None)
-    if section is None or section.change is None:
+    """Change one section by its form, and show its tab again: with the error, if there is one."""
+    bucket, client = visitor.bucket, visitor.client
+    section = section_of(visitor.request.path_params["section"])
+    if section is None:
         return RedirectResponse(address(f"/buckets/{bucket}/settings"), 303)
     form = await visitor.fields(FORM)
     try:
+        await _check_unchanged(visitor, section, form)
+        before = await _text_to_restore(visitor, section, form)
         if section.document is not None and "document" in form:
-            await write_text(visitor.client, bucket, section.document, str(form["document"]))
+            await write_text(client, bucket, section.document, str(form["document"]))
+            message = f"{'Saved' if text(form, 'document') else 'Removed'} the {section.noun}."
         else:
-            await section.change(visitor.client, bucket, form)
+            message = await section.change(client, bucket, form)
     except ClientError as error:
-        return await show(visitor, problem=error, at=name, written=str(form.get("document", "")))
-    return RedirectResponse(address(f"/buckets/{bucket}/settings", saved=name) + f"#{name}", 303)
+        return await show(visitor, problem=error, form=form)
+    path, undo = address(f"/buckets/{bucket}/settings/{section.tab}"), None
+    if before:
+        with suppress_error(*NOT_READABLE):
+            undo = Undo(path, {"document": before, "seen": _digest(await section.stored(client, bucket))})
+    visitor.tell(message, undo)
+    return RedirectResponse(path, 303)
+
+
+async def _text_to_restore(visitor: Visitor, section: Section, form: FormData) -> str:
+    """The document, if a button removes it or a rule, with the parts that the form does not show."""
+    if section.document is None or section.name == "deleted" or text(form, "do") not in REMOVALS:
+        return ""
+    with suppress_error(*NOT_READABLE):
+        document = await read_text(visitor.client, visitor.bucket, section.document)
+        return document if len(document) <= MAX_UNDO else ""
+    return ""
+
+
+async def _check_unchanged(visitor: Visitor, section: Section, form: FormData) -> None:
+    """Forms of earlier releases have no digest. A new rule overwrites nothing, so it needs none."""
+    if "seen" not in form or text(form, "do") == "add":
+        return
+    if text(form, "seen") != _digest(await section.stored(visitor.client, visitor.bucket)):
+        message = (
+            f"Nothing was saved: the {section.noun} changed after you opened this page. "
+            "Check the current state below, then repeat your change."
+        )
+        raise ClientError(409, CHANGED, message)
+
+
+def _digest(stored: str) -> str:
+    return hashlib.sha256(stored.encode(errors="replace")).hexdigest()[:32]
 
 
 async def delete(visitor: Visitor) -> Response:
@@ -93,54 +96,99 @@ async def delete(visitor: Visitor) -> Response:
     try:
         await deletion.delete(visitor.client, visitor.bucket, form)
     except ClientError as error:
-        return await show(visitor, problem=error, at="delete")
+        return await show(visitor, problem=error, requested=DELETE)
+    visitor.tell(f"Deleted the bucket {visitor.bucket}.")
     return RedirectResponse("/", 303)
 
 
 async def show(
-    visitor: Visitor, *, problem: ClientError | None = None, at: str = "", written: str = ""
+    visitor: Visitor, *, problem: ClientError | None = None, form: FormData | None = None, requested: str = ""
 ) -> Response:
-    """All sections that the visitor may read.
+    """One tab, and links to all that the visitor may read.
 
-    ``problem``: why the section ``at`` was not changed. ``written``: the text that the visitor sent.
+    ``problem``: why a setting was not changed. ``form``: the fields that the visitor sent for it.
     """
-    bucket, client = visitor.bucket, visitor.client
-    edited = at if written else visitor.query.get("edit", "")
-    states = await gather(*(_state(section, client, bucket) for section in SECTIONS))
-    shown = [(section, state) for section, state in zip(SECTIONS, states, strict=True) if state is not None]
-    source = next((section.document for section, _ in shown if section.name == edited), None)
-    document = None if source is None else written or await read_text(client, bucket, source)
-    days = visitor.query.get("days", "1")
-    days = min(max(int(days), 1), MAX_DAYS) if days.isascii() and days.isdecimal() and len(days) < 9 else 1
+    bucket = visitor.bucket
+    requested = requested or _requested_tab(visitor)
+    wanted = section_of(requested)
+    # Before the state: if a setting changes between both reads, its form is refused.
+    readable = await _readable(visitor)
+    allowed = await rights(visitor.client, bucket)
+    may_delete = bool(readable) and "s3:DeleteBucket" in allowed
+    is_deletion = requested == DELETE and may_delete
+    section = wanted if wanted in readable else None if is_deletion else next(iter(readable), None)
+    if requested and not is_deletion and section is not wanted and problem is None:
+        return RedirectResponse(address(f"/buckets/{bucket}/settings"), 303)
+    values: dict[str, Any] = {}
+    if section is not None:
+        form = form if section is wanted else None
+        values = await _tab_values(visitor, section, readable[section], form)
+        values["may"] = not section.right or section.right in allowed
     return await visitor.page(
         "settings.html",
         problem.status or 502 if problem else 200,
         bucket=bucket,
-        sections=shown,
+        tabs=list(readable),
+        section=section,
+        may_delete=may_delete,
         problem=problem,
-        at=at,
-        saved=visitor.query.get("saved", ""),
-        edited=edited if document is not None else "",
-        document=document,
-        check=await lifecycle_rules.check(client, bucket, days, disabled="disabled" in visitor.query),
-        default_days=deleted_objects.DEFAULT_DAYS,
-        event_kinds=notifications.EVENTS,
-        rights=await rights(client, bucket),
+        is_conflict=problem is not None and problem.code == CHANGED,
+        rights=allowed,
+        **values,
     )
 
 
-async def _state(section: Section, client: Client, bucket: str) -> Any:
-    """``None`` if the visitor may not read the section, or the server does not have it."""
-    try:
-        return await section.read(client, bucket)
-    except ClientError as error:
-        if error.code == "NoSuchBucket" or error.status not in (400, 403, 404, 405, 501):
-            raise
-        return None
+def _requested_tab(visitor: Visitor) -> str:
+    """The tab in the path, or the section that an address of an earlier release refers to."""
+    query = visitor.query
+    by_query = query.get("edit") or query.get("saved") or ("lifecycle" if "days" in query else "")
+    return str(visitor.request.path_params.get("section", by_query))
+
+
+async def _readable(visitor: Visitor) -> dict[Section, str | None]:
+    """The sections that the visitor may read, each with its stored text. ``None``: the server failed."""
+
+    async def read(section: Section) -> dict[Section, str | None]:
+        try:
+            return {section: await section.stored(visitor.client, visitor.bucket)}
+        except ClientError as error:
+            if error.code in ("NoSuchBucket", *SIGNED_OUT):
+                raise
+            return {} if error.status in NOT_READABLE else {section: None}
+
+    enabled = [section for section in SECTIONS if section.feature not in visitor.server.disabled_features]
+    return {section: stored for one in await gather(*map(read, enabled)) for section, stored in one.items()}
+
+
+async def _tab_values(
+    visitor: Visitor, section: Section, stored: str | None, form: FormData | None
+) -> dict[str, Any]:
+    bucket, client, query = visitor.bucket, visitor.client, visitor.query
+    stored = await section.stored(client, bucket) if stored is None else stored
+    state = await section.read(client, bucket)
+    values = {"state": state, "document": None, "seen": _digest(stored), "entered": Entered(form)}
+    if section.document is not None and ("edit" in query or "document" in (form or ())):
+        values["document"] = await read_text(client, bucket, section.document)
+    elif section.name == "lifecycle":
+        days = query.get("days", "1")
+        is_number = days.isascii() and days.isdecimal() and len(days) < 9
+        days = min(max(int(days), 1), MAX_DAYS) if is_number else 1
+        values["check"] = await lifecycle_rules.check(client, bucket, days, disabled="disabled" in query)
+    elif section.name == "website":
+        values["links"] = []
+        with suppress_error(*NOT_READABLE):
+            values["links"] = await website.links(client, bucket, visitor.server.endpoint(visitor.request))
+    return values
+
+
+async def show_deletion(visitor: Visitor) -> Response:
+    return await show(visitor, requested=DELETE)
 
 
 routes = [
     screen("/buckets/{bucket}/settings", show),
+    screen("/buckets/{bucket}/settings/delete", show_deletion),
     screen("/buckets/{bucket}/settings/delete", delete, methods=["POST"]),
+    screen("/buckets/{bucket}/settings/{section}", show),
     screen("/buckets/{bucket}/settings/{section}", save, methods=["POST"]),
 ]

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import ipaddress
 from datetime import UTC, datetime, timedelta
-from urllib.parse import urlsplit
 
 from bleepstore.client import ClientError
 from starlette.responses import JSONResponse, Response
 
 from bleepstore_console.client_calls import SIGNED_OUT
+from bleepstore_console.console_server import is_local
 from bleepstore_console.visitor import Visitor, screen
 
 PERIODS = {3600: "1 hour", 86_400: "1 day", 604_800: "7 days"}
@@ -61,17 +60,6 @@ def _warning(endpoint: str, key: str) -> str:
     if is_local(endpoint):
         return "The link works only on this machine. Set server.public_url to the address that others use."
     return ""
-
-
-def is_local(endpoint: str) -> bool:
-    """Whether other machines cannot reach an address."""
-    host = urlsplit(endpoint).hostname or ""
-    if host == "localhost" or host.endswith(".localhost"):
-        return True
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return False
 
 
 routes = [screen("/buckets/{bucket}/share", share, methods=["POST"])]

@@ -69,7 +69,7 @@ class PolicyPlace(NamedTuple):
     def parent(self) -> str:
         """The address of the page that lists it."""
         return {
-            "bucket": address(f"/buckets/{self.holder}/settings"),
+            "bucket": address(f"/buckets/{self.holder}/settings/policy"),
             "user": address("/users", user=self.holder),
             "group": address("/users/groups", group=self.holder),
         }.get(self.kind, LIST)

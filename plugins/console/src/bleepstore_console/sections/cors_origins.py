@@ -8,7 +8,15 @@ from xml.etree.ElementTree import Element
 from bleepstore.client import Client
 from starlette.datastructures import FormData
 
-from bleepstore_console.sections.documents import CORS, new_element, read_element, texts, write_element
+from bleepstore_console.sections.documents import (
+    CORS,
+    new_element,
+    read_element,
+    read_if_allowed,
+    remove_children,
+    texts,
+    write_element,
+)
 from bleepstore_console.sections.form_values import invalid, text
 
 METHODS = ("DELETE", "GET", "HEAD", "POST", "PUT")
@@ -29,23 +37,30 @@ async def read(client: Client, bucket: str) -> Origins:
     return Origins(texts(root, "CORSRule/AllowedOrigin"), all(map(_is_simple, rules)) and len(rules) < 2)
 
 
-async def change(client: Client, bucket: str, form: FormData) -> None:
-    """Replace all rules."""
+async def change(client: Client, bucket: str, form: FormData) -> str:
+    """Set the origins of the rule that the form shows, and keep its other parts. Other rules are replaced."""
     origins = text(form, "origins").split(maxsplit=MAX_ORIGINS)
     if len(origins) > MAX_ORIGINS:
         raise invalid(f"Enter at most {MAX_ORIGINS:,} origins.")
     if not origins:
         await write_element(client, bucket, CORS, Element("CORSConfiguration"))
-        return
-    rule = new_element(
+        return "Removed the CORS rules."
+    root = await read_if_allowed(client, bucket, CORS)
+    rule = root[0] if root is not None and len(root) == 1 and _is_simple(root[0]) else _new_rule()
+    remove_children(rule, "AllowedOrigin")
+    rule.extend([new_element("AllowedOrigin", origin.rstrip("/")) for origin in origins])
+    await write_element(client, bucket, CORS, new_element("CORSConfiguration", rule))
+    return "Saved the CORS rules."
+
+
+def _new_rule() -> Element:
+    return new_element(
         "CORSRule",
         new_element("AllowedHeader", "*"),
         *(new_element("AllowedMethod", method) for method in METHODS),
-        *(new_element("AllowedOrigin", origin.rstrip("/")) for origin in origins),
         new_element("ExposeHeader", "ETag"),
         new_element("MaxAgeSeconds", "3600"),
     )
-    await write_element(client, bucket, CORS, new_element("CORSConfiguration", rule))
 
 
 def _is_simple(rule: Element) -> bool:

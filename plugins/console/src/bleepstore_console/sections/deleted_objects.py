@@ -21,6 +21,7 @@ class Versions(NamedTuple):
     days: int | None
     """For how many days deleted objects are kept. ``None``: no limit is set here."""
     may_set_days: bool
+    default_days: int = DEFAULT_DAYS
 
 
 async def read(client: Client, bucket: str) -> Versions:
@@ -35,6 +36,10 @@ async def read(client: Client, bucket: str) -> Versions:
     return Versions("".join(status), days, may_set_days=True)
 
 
+async def stored(client: Client, bucket: str) -> str:
+    return repr(await read(client, bucket))
+
+
 async def keep(client: Client, bucket: str, days: int | None) -> None:
     """Keep deleted objects for some days; ``None`` turns that off."""
     path = ("buckets", bucket, "keep-deleted")
@@ -44,7 +49,12 @@ async def keep(client: Client, bucket: str, days: int | None) -> None:
         await client.admin("PUT", *path, content={"days": days})
 
 
-async def change(client: Client, bucket: str, form: FormData) -> None:
+async def set_versioning(client: Client, bucket: str, status: str) -> None:
+    root = new_element("VersioningConfiguration", new_element("Status", status))
+    await write_element(client, bucket, VERSIONING, root)
+
+
+async def change(client: Client, bucket: str, form: FormData) -> str:
     """The button that was pressed decides: ``keep``, ``off``, ``enable`` or ``suspend``."""
     button = text(form, "do")
     if button == "keep":
@@ -52,9 +62,9 @@ async def change(client: Client, bucket: str, form: FormData) -> None:
         if days is None:
             raise invalid("Days: enter for how many days deleted objects are kept.")
         await keep(client, bucket, days)
-    elif button == "off":
+        return f"Deleted objects are now kept for {days:,} {'day' if days == 1 else 'days'}."
+    if button == "off":
         await keep(client, bucket, None)
-    else:
-        status = "Enabled" if button == "enable" else "Suspended"
-        root = new_element("VersioningConfiguration", new_element("Status", status))
-        await write_element(client, bucket, VERSIONING, root)
+        return "Stopped keeping deleted objects."
+    await set_versioning(client, bucket, "Enabled" if button == "enable" else "Suspended")
+    return "Turned versioning on." if button == "enable" else "Suspended versioning."

@@ -7,9 +7,10 @@ import hashlib
 import json
 from typing import NamedTuple
 from xml.etree import ElementTree
-from xml.etree.ElementTree import Element
+from xml.etree.ElementTree import Element, SubElement
 
-from bleepstore.client import Client
+from bleepstore.client import Client, ClientError
+from bleepstore.client.replication import NO_RULES
 
 from bleepstore_console.client_calls import suppress_error
 
@@ -20,6 +21,9 @@ ABSENT = (
     "NoSuchTagSet",
     "ObjectLockConfigurationNotFoundError",
     "NoSuchPublicAccessBlockConfiguration",
+    "NoSuchWebsiteConfiguration",
+    "ServerSideEncryptionConfigurationNotFoundError",
+    NO_RULES,
 )
 """Errors of buckets that do not have a document."""
 
@@ -42,6 +46,10 @@ TAGS = Document("tagging", "s3:PutBucketTagging")
 VERSIONING = Document("versioning", "s3:PutBucketVersioning", is_removable=False)
 LOCK = Document("object-lock", "s3:PutBucketObjectLockConfiguration", is_removable=False)
 NOTIFICATIONS = Document("notification", "s3:PutBucketNotification", is_removable=False)
+REPLICATION = Document("replication", "s3:PutReplicationConfiguration")
+ENCRYPTION = Document("encryption", "s3:PutEncryptionConfiguration")
+WEBSITE = Document("website", "s3:PutBucketWebsite")
+LOGGING = Document("logging", "s3:PutBucketLogging", is_removable=False)
 ACL = Document("acl", is_removable=False)
 POLICY_STATUS = Document("policyStatus", is_removable=False)
 PUBLIC_ACCESS_BLOCK = Document("publicAccessBlock")
@@ -52,11 +60,18 @@ EVERYONE = "http://acs.amazonaws.com/groups/global/AllUsers"
 async def read_element(client: Client, bucket: str, document: Document) -> Element | None:
     """The root of an XML document, without namespaces. ``None``: the bucket does not have the document."""
     with suppress_error(*ABSENT):
-        root = await client.document("GET", f"/{bucket}", {document.query: ""})
-        for element in root.iter():
-            element.tag = element.tag.rpartition("}")[2]
-        return root
+        return await read_resource(client, bucket, {document.query: ""})
     return None
+
+
+async def read_resource(client: Client, bucket: str, query: dict[str, str]) -> Element:
+    """The reply to a GET of a sub-resource, without namespaces."""
+    root = await client.document("GET", f"/{bucket}", query)
+    for element in root.iter():
+        element.tag = element.tag.rpartition("}")[2]
+    if root.tag == "ListBucketResult":  # the server ignores the query, and would also do so for a DELETE
+        raise ClientError(501, "NotImplemented", "The server does not have this setting.")
+    return root
 
 
 async def read_if_allowed(client: Client, bucket: str, document: Document) -> Element | None:
@@ -68,7 +83,7 @@ async def read_if_allowed(client: Client, bucket: str, document: Document) -> El
 
 async def write_element(client: Client, bucket: str, document: Document, root: Element) -> None:
     """Set a document. An element without children deletes it, if that is possible."""
-    text = "" if len(root) == 0 and document.is_removable else ElementTree.tostring(root, encoding="unicode")
+    text = "" if len(root) == 0 and document.is_removable else xml_text(root)
     await write_text(client, bucket, document, text)
 
 
@@ -79,7 +94,7 @@ async def read_text(client: Client, bucket: str, document: Document) -> str:
         if root is None:
             return ""
         ElementTree.indent(root)
-        return ElementTree.tostring(root, encoding="unicode")
+        return xml_text(root)
     text = ""
     with suppress_error(*ABSENT):
         reply = await client.request("GET", f"/{bucket}", {document.query: ""})
@@ -99,6 +114,23 @@ async def write_text(client: Client, bucket: str, document: Document, text: str)
         digest = base64.b64encode(hashlib.md5(body, usedforsecurity=False).digest()).decode()
         reply = await client.request("PUT", f"/{bucket}", query, {"content-md5": digest}, body)
     await reply.read()
+
+
+def xml_text(root: Element) -> str:
+    """A parser would read a literal carriage return as a line feed."""
+    return ElementTree.tostring(root, encoding="unicode").replace("\r", "&#13;")
+
+
+def child(parent: Element, path: str) -> Element:
+    """The element at a path. It is added if it is missing."""
+    for name in path.split("/"):
+        existing = parent.find(name)
+        parent = SubElement(parent, name) if existing is None else existing
+    return parent
+
+
+def remove_children(parent: Element, name: str) -> None:
+    parent[:] = [element for element in parent if element.tag != name]
 
 
 def new_element(name: str, *content: Element | str | None) -> Element:

@@ -12,6 +12,22 @@ UNITS = ("PiB", "PB", "TiB", "TB", "GiB", "GB", "MiB", "MB", "KiB", "KB")
 MAX_DAYS = 36_500
 
 
+class Entered:
+    """The values of a refused form, so that a template shows them again instead of the stored ones."""
+
+    def __init__(self, form: FormData | None) -> None:
+        self._form = form
+
+    def text(self, name: str, stored: object = "") -> object:
+        return stored if self._form is None else self._form.get(name, stored)
+
+    def is_on(self, name: str, stored: bool, value: str = "on") -> bool:
+        """Whether a checkbox is selected. Only the buttons ``add`` and ``save`` send checkboxes."""
+        if self._form is None or self._form.get("do") not in ("add", "save"):
+            return stored
+        return value in self._form.getlist(name)
+
+
 def invalid(message: str) -> ClientError:
     """The error for a field that was filled in wrongly."""
     return ClientError(400, "InvalidArgument", message)
@@ -20,6 +36,12 @@ def invalid(message: str) -> ClientError:
 def text(form: FormData, name: str) -> str:
     """A field without white space at its ends; ``""`` if it is missing."""
     return str(form.get(name, "")).strip()
+
+
+def key_part(form: FormData, name: str, stored: str = "") -> str:
+    """A key or prefix, in which spaces count. Browsers remove the line breaks of ``stored`` from a field."""
+    given = str(form.get(name, stored))
+    return stored if given == re.sub("[\r\n]", "", stored) else given
 
 
 def named_values(form: FormData) -> list[tuple[str, str]]:

@@ -59,7 +59,7 @@ async def read(client: Client, bucket: str) -> list[ShownLifecycleRule]:
     ]
 
 
-async def change(client: Client, bucket: str, form: FormData) -> None:
+async def change(client: Client, bucket: str, form: FormData) -> str:
     """The button that was pressed decides: ``add``, or ``enable``, ``disable`` and ``delete`` with an id."""
     root = await read_element(client, bucket, LIFECYCLE)
     if root is None:
@@ -78,6 +78,10 @@ async def change(client: Client, bucket: str, form: FormData) -> None:
             assert status is not None
             status.text = "Enabled" if button == "enable" else "Disabled"
     await write_element(client, bucket, LIFECYCLE, root)
+    if button == "add":
+        return "Added the rule, turned off." if text(form, "disabled") == "on" else "Added the rule."
+    verb = {"delete": "Deleted", "enable": "Turned on"}.get(button, "Turned off")
+    return f"{verb} the rule {id}."
 
 
 async def check(client: Client, bucket: str, days: int, *, disabled: bool = False) -> Check | None:

@@ -59,6 +59,7 @@ class Notifications(NamedTuple):
 
     rules: list[ShownNotificationRule]
     targets: list[Target]
+    event_kinds: dict[str, str]
 
 
 async def read(client: Client, bucket: str) -> Notifications:
@@ -76,10 +77,10 @@ async def read(client: Client, bucket: str) -> Notifications:
         events = [EVENTS.get(event, event) for event in texts(element, "Event")]
         prefix, suffix = filters.get("prefix", ""), filters.get("suffix", "")
         rules.append(ShownNotificationRule(element.findtext("Id") or "", arn, events, prefix, suffix, target))
-    return Notifications(rules, targets)
+    return Notifications(rules, targets, EVENTS)
 
 
-async def change(client: Client, bucket: str, form: FormData) -> None:
+async def change(client: Client, bucket: str, form: FormData) -> str:
     """Add a rule, or delete the one with an id."""
     root = await read_element(client, bucket, NOTIFICATIONS)
     if root is None:
@@ -91,6 +92,7 @@ async def change(client: Client, bucket: str, form: FormData) -> None:
     else:
         root.append(_new_rule(form))
     await write_element(client, bucket, NOTIFICATIONS, root)
+    return "Deleted the notification." if text(form, "do") == "delete" else "Added the notification."
 
 
 async def _targets(client: Client) -> list[Target]:
@@ -117,7 +119,7 @@ def _rules(root: Element | None) -> list[Element]:
 def _new_rule(form: FormData) -> Element:
     events = [event for event in EVENTS if event in form.getlist("event")]
     if not text(form, "arn") or not events:
-        raise invalid("Choose a target and at least one kind of event.")
+        raise invalid("Select a target and at least one kind of event.")
     filters = [
         new_element("FilterRule", new_element("Name", name), new_element("Value", text(form, name)))
         for name in ("prefix", "suffix")

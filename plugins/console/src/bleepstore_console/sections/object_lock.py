@@ -30,7 +30,7 @@ async def read(client: Client, bucket: str) -> Lock:
     return Lock(root is not None, mode, days, years)
 
 
-async def change(client: Client, bucket: str, form: FormData) -> None:
+async def change(client: Client, bucket: str, form: FormData) -> str:
     """Turn object lock on, or set the default retention."""
     mode, rule = text(form, "mode"), None
     if mode in MODES:
@@ -41,6 +41,7 @@ async def change(client: Client, bucket: str, form: FormData) -> None:
         retention = new_element("DefaultRetention", new_element("Mode", mode), new_element(unit, str(time)))
         rule = new_element("Rule", retention)
     elif text(form, "understood") != "on" and not (await read(client, bucket)).is_enabled:
-        raise invalid("Object lock cannot be turned off again. Tick the box to turn it on.")
+        raise invalid("Object lock cannot be turned off again. Select the box to turn it on.")
     root = new_element("ObjectLockConfiguration", new_element("ObjectLockEnabled", "Enabled"), rule)
     await write_element(client, bucket, LOCK, root)
+    return "Turned object lock on." if text(form, "understood") == "on" else "Saved the default retention."

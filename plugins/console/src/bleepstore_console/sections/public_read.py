@@ -23,6 +23,7 @@ from bleepstore_console.sections.documents import (
     read_if_allowed,
     read_text,
     write_text,
+    xml_text,
 )
 from bleepstore_console.sections.form_values import invalid, text
 
@@ -47,14 +48,13 @@ class Readers(NamedTuple):
     """What the ACL of the bucket lets everyone do, in words."""
     is_blocked: bool
     """Whether a public access block takes the effect from public policies."""
+    policy: str
 
 
 async def read(client: Client, bucket: str) -> Readers:
     """Read the policy, the ACL and the public access block."""
-    is_public = any(
-        is_public_read(statement, bucket)
-        for statement in _statements(await read_text(client, bucket, POLICY))
-    )
+    policy = await read_text(client, bucket, POLICY)
+    is_public = any(is_public_read(statement, bucket) for statement in _statements(policy))
     status, block, acl = [
         await read_if_allowed(client, bucket, document)
         for document in (POLICY_STATUS, PUBLIC_ACCESS_BLOCK, ACL)
@@ -69,26 +69,36 @@ async def read(client: Client, bucket: str) -> Readers:
         has_other_public_rights=not is_public and is_true(status, "IsPublic"),
         acl_rights=[] if is_true(block, "IgnorePublicAcls") else rights,
         is_blocked=is_true(block, "RestrictPublicBuckets"),
+        policy=policy,
     )
 
 
-async def change(client: Client, bucket: str, form: FormData) -> None:
+async def stored(client: Client, bucket: str) -> str:
+    """The policy, and the two documents that buttons of the section remove."""
+    others = [await read_if_allowed(client, bucket, document) for document in (PUBLIC_ACCESS_BLOCK, ACL)]
+    return await read_text(client, bucket, POLICY) + "".join(
+        xml_text(root) for root in others if root is not None
+    )
+
+
+async def change(client: Client, bucket: str, form: FormData) -> str:
     """Add or remove the statement, or remove the block or the ACL. Other statements stay."""
     if text(form, "do") == "unblock":
         await write_text(client, bucket, PUBLIC_ACCESS_BLOCK, "")
-        return
+        return "Removed the public access block."
     if text(form, "do") == "reset-acl":
         await (await client.request("PUT", f"/{bucket}", {"acl": ""}, {"x-amz-acl": "private"})).read()
-        return
-    stored = await read_text(client, bucket, POLICY)
-    policy: dict[str, Any] = json.loads(stored) if stored else {"Version": "2012-10-17"}
-    kept = [statement for statement in _statements(stored) if not is_public_read(statement, bucket)]
+        return "Reset the ACL of the bucket to private."
+    current = await read_text(client, bucket, POLICY)
+    policy: dict[str, Any] = json.loads(current) if current else {"Version": "2012-10-17"}
+    kept = [statement for statement in _statements(current) if not is_public_read(statement, bucket)]
     if text(form, "public") == "on":
         resource = f"arn:aws:s3:::{bucket}/*"
         statement = {"Effect": "Allow", "Principal": "*", "Action": READ, "Resource": resource}
         kept.append({"Sid": _free_sid(kept), **statement})
     policy["Statement"] = kept
     await write_text(client, bucket, POLICY, json.dumps(policy) if kept else "")
+    return "Everyone can now read the objects." if text(form, "public") == "on" else "Removed public reading."
 
 
 def is_public_read(statement: dict[str, Any], bucket: str) -> bool:

@@ -18,10 +18,16 @@ async def read(client: Client, bucket: str) -> dict[str, Any]:
     return {**found, "size_field": exact_size(found["max_bytes"])}
 
 
-async def change(client: Client, bucket: str, form: FormData) -> None:
+async def stored(client: Client, bucket: str) -> str:
+    usage = await client.admin("GET", "buckets", bucket)
+    return f"{usage['max_bytes']} {usage['max_objects']}"
+
+
+async def change(client: Client, bucket: str, form: FormData) -> str:
     """Set the quota. An empty field means that there is no limit."""
     quota = {
         "max_bytes": byte_size(form, "size", "Maximum size"),
         "max_objects": number(form, "objects", "Maximum number of objects", minimum=0, maximum=LARGEST),
     }
     await client.admin("PUT", "buckets", bucket, "quota", content=quota)
+    return "Removed the quota." if set(quota.values()) == {None} else "Saved the quota."

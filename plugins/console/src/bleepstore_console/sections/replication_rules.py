@@ -1,4 +1,4 @@
-"""Replication: the rules of buckets, with their lag and their last errors. The section has no form."""
+"""The status of replication rules: their lag and their last errors."""
 
 from __future__ import annotations
 

@@ -18,10 +18,11 @@ async def read(client: Client, bucket: str) -> list[tuple[str, str]]:
     return [(tag.findtext("Key") or "", tag.findtext("Value") or "") for tag in tags]
 
 
-async def change(client: Client, bucket: str, form: FormData) -> None:
+async def change(client: Client, bucket: str, form: FormData) -> str:
     """Replace all tags. Rows without a name are left out."""
     tags = [(name, value.strip()) for name, value in named_values(form)]
     await write_element(client, bucket, TAGS, new_element("Tagging", tag_set(tags) if tags else None))
+    return "Saved the tags." if tags else "Removed the tags."
 
 
 def tag_set(tags: list[tuple[str, str]]) -> Element:
