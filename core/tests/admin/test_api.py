@@ -82,7 +82,10 @@ async def test_every_call_without_signature_of_administrator_is_refused(client: 
     for keys, code in ((None, "AccessDenied"), (OTHER, "AccessDenied"), (wrong, "SignatureDoesNotMatch")):
         path = row.path.replace("{bucket}", "lake").replace("{", "").replace("}", "")
         reply = await client.send(row.method, path, keys)
-        assert (reply.status_code, reply.json()["code"]) == (403, code)
+        if row.name == "ListOwnFolders" and keys is OTHER:  # the only call for everybody who signs
+            assert (reply.status_code, reply.json()["folders"]) == (200, [])
+        else:
+            assert (reply.status_code, reply.json()["code"]) == (403, code)
 
 
 async def test_only_administrators_learn_which_calls_exist(client: Client) -> None:
