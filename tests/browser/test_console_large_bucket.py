@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 from console_sign_in import sign_in
-from million_keys import AIM, Times, open_folder, start_filled
+from million_keys import AIM, KEYS, Times, open_folder, start_filled
 from warm_server import WarmServer
 
 pytestmark = pytest.mark.system
@@ -29,17 +29,17 @@ def test_folder_in_bucket_of_a_million_keys_opens_as_fast_as_in_a_small_one(brow
     """A busy machine misses the aims with both buckets. Then the best times of both are compared."""
     browser.look()
     sign_in(browser, filled.console)
-    times = {"large": [], "small": []}
+    times = {bucket: [] for bucket in KEYS}
     for rounds in range(1, MAX_ROUNDS + 1):
-        for bucket in times:
+        for bucket in KEYS:
             times[bucket].append(open_folder(browser, filled, bucket))
-        large, small = (Times(*map(min, zip(*times[bucket], strict=True))) for bucket in ("large", "small"))
-        is_fast = large.reply <= max(REPLY_AIM, 2 * small.reply) and large.opened <= max(
-            AIM, 2 * small.opened
-        )
+        large, small, full = (Times(*map(min, zip(*times[bucket], strict=True))) for bucket in KEYS)
+        # The server reads 10,000 entries to learn that a folder has more, as it does for the sorted one.
+        is_sent_fast = large.reply <= max(REPLY_AIM, 2 * small.reply, full.reply)
+        is_fast = is_sent_fast and max(large.opened, full.opened) <= max(AIM, 2 * small.opened)
         if is_fast and rounds >= MIN_ROUNDS:
             break
-    assert is_fast, f"a million keys: {large}; a thousand keys: {small}"
+    assert is_fast, f"a million keys: {large}; 10,000 entries: {full}; a thousand keys: {small}"
     browser.go(f"{filled.console}/buckets/large?after=object-00999998")
     assert "object-00999999" in browser.run("return document.querySelector('#objects').innerText")
     assert "S3's order" in browser.run("return document.querySelector('#unsorted').innerText")

@@ -47,3 +47,21 @@ def test_folder_screen_has_no_faults(browser, server, name):
         assert faults_of_screen(browser, name) == []
     finally:
         browser.go(server.console + LIST)  # other tests share the cookie with the view
+
+
+def test_menu_deletes_its_row_and_not_the_selection(browser, server, s3, make_bucket):
+    bucket, markup = make_bucket(), "<img src=x onerror=alert(1)>"
+    for key in (f"{markup}/a", "selected"):
+        s3.put_object(Bucket=bucket, Key=key, Body=b"x")
+    action = (
+        "$('[name=key]').click(); $('[data-folder] .more button').click(); $('#row-menu .danger').click()"
+    )
+    open_screen(browser, server.console, FIRST, Screen(f"/buckets/{bucket}", "dialog .question", action))
+    assert (
+        browser.run("return document.querySelector('.question ul').textContent.trim()")
+        == f"{markup}1 object, 1 B"
+    )
+    browser.run("document.querySelector('.question .danger').click()")
+    notice = browser.wait("return document.querySelector('.notice span')?.textContent")
+    assert notice == f"Deleted {markup}/ (1 object)."
+    assert [each["Key"] for each in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["selected"]

@@ -1,6 +1,7 @@
 """The order of a folder, its pages, its views, and the selection of all its entries."""
 
 import html
+import json
 import re
 from itertools import pairwise
 
@@ -86,3 +87,26 @@ def test_question_counts_the_contents_of_a_folder_also_with_versioning(console, 
 @pytest.mark.parametrize(("key", "icon"), [("a/b.JPG", "image"), ("pdf", "file"), ("a.zip/b", "file")])
 def test_icon_follows_the_extension(key, icon):
     assert file_type(key) == icon
+
+
+def test_user_who_may_not_read_the_versioning_is_not_told_that_deletions_are_final(sign_in_with, s3, bucket):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    s3.put_object(Bucket=bucket, Key="k", Body=b"")
+    user = sign_in_with({"ListBucket": bucket, "ListBucketVersions": bucket})
+    assert "Deleted objects" in user.get(f"/buckets/{bucket}").text
+    assert "Deleted objects" not in sign_in_with({"ListBucket": bucket}).get(f"/buckets/{bucket}").text
+    question = user.post(f"/buckets/{bucket}/ask-before-deletion", data={"key": "k"}).text
+    assert ("You may not see that setting" in question, "cannot be undone" in question) == (True, False)
+
+
+def test_folder_is_sorted_from_pages_if_only_listings_with_a_delimiter_are_allowed(
+    sign_in_with, s3, bucket, folder
+):
+    expected = entries(folder())
+    condition = {"StringNotEquals": {"s3:delimiter": "/"}}
+    denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:ListBucket", "Condition": condition}
+    statement = {**denial, "Resource": f"arn:aws:s3:::{bucket}"}
+    s3.put_bucket_policy(
+        Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [statement]})
+    )
+    assert entries(sign_in_with({"ListBucket": bucket}).get(f"/buckets/{bucket}?prefix=f/")) == expected

@@ -47,7 +47,7 @@ async def question(visitor: Visitor, selection: Selection) -> Response:
         named=NAMED,
         contents=contents,
         total=Contents(sum(each.objects for each in folders), sum(each.size for each in folders)),
-        is_kept=await versioning(client, bucket) == "Enabled",
+        versioning=await versioning(client, bucket),
         rights=await rights(client, bucket, selection.prefix),
     )
 

@@ -8,10 +8,12 @@ from typing import NamedTuple
 from bleepstore.client import Client, ClientError
 
 from bleepstore_console.allowance import gather
-from bleepstore_console.client_calls import pages_of_keys
+from bleepstore_console.client_calls import pages_of_keys, suppress_error
 from bleepstore_console.visitor import FIELD_MEMORY, Visitor
 
 AT_ONCE = 20
+UNKNOWN = "Unknown"
+SAMPLED_VERSIONS = 100
 MAX_SMALL_DELETION = 200
 """Keys. Of all sessions of a person, only one remembers a larger deletion."""
 LAST_DELETION = "last_deletion"
@@ -27,14 +29,24 @@ class Deletion(NamedTuple):
 
 
 async def versioning(client: Client, bucket: str) -> str:
-    """``Enabled``, ``Suspended``, or empty if the bucket never had versions or the visitor may not know."""
+    """``Enabled``, ``Suspended``, ``UNKNOWN`` if the visitor may not know, or empty without versions."""
     try:
         root = await client.document("GET", f"/{bucket}", {"versioning": ""})
     except ClientError as error:
         if error.status < 500:
-            return ""
+            return UNKNOWN if error.status == 403 else ""
         raise
     return root.findtext("{*}Status") or ""
+
+
+async def has_history(client: Client, bucket: str, prefix: str, state: str) -> bool:
+    """Whether to offer the deleted objects and versions of a folder. ``state``: of :func:`versioning`."""
+    if state != UNKNOWN:
+        return state != ""
+    with suppress_error(403, 501):
+        page = await client.list_versions(bucket, prefix=prefix, limit=SAMPLED_VERSIONS)
+        return any(each.version not in (None, "null") for each in page.objects)
+    return False
 
 
 def deletion_path(state: str) -> str:

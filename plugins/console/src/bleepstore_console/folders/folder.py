@@ -10,12 +10,17 @@ from starlette.responses import JSONResponse, RedirectResponse, Response
 from bleepstore_console.allowance import gather
 from bleepstore_console.disconnects import while_connected
 from bleepstore_console.folders.ask_before_deletion import question
-from bleepstore_console.folders.deletions import deletion_path, keys_below, remember_deletion, versioning
+from bleepstore_console.folders.deletions import (
+    deletion_path,
+    has_history,
+    keys_below,
+    remember_deletion,
+    versioning,
+)
 from bleepstore_console.folders.entries import whole_folder
 from bleepstore_console.folders.object_search import Search
 from bleepstore_console.folders.ordering import MAX_SORTED, FolderPage, folder_page
-from bleepstore_console.folders.selection import MAX_CHOSEN as MAX_CHOSEN
-from bleepstore_console.folders.selection import Selection
+from bleepstore_console.folders.selection import MAX_CHOSEN, Selection
 from bleepstore_console.notices import Undo
 from bleepstore_console.objects.object_panel import object_panel
 from bleepstore_console.rendering import address, counted, folders_and_objects
@@ -58,7 +63,7 @@ async def show(visitor: Visitor) -> Response:
         max_sorted=MAX_SORTED,
         view=view if view in VIEWS else "list",
         has_thumbnail=has_thumbnail,
-        keeps_versions=versions != "",
+        keeps_versions=await has_history(visitor.client, bucket, prefix, versions),
         deletion_path=deletion_path(versions),
         rights=allowed,
         search=Search(bucket, folder=prefix),

@@ -56,7 +56,7 @@ addEventListener("click", (event) => {
 // Shift with a right click shows the menu of the browser. A long touch is left to dragging.
 addEventListener("contextmenu", (event) => {
   const row = event.target.closest(".files tbody tr");
-  if (!row || event.shiftKey || event.pointerType === "touch" || menu.contains(event.target)) return;
+  if (!menu || !row || event.shiftKey || event.pointerType === "touch" || menu.contains(event.target)) return;
   event.preventDefault();
   open(row, event.button === 2 ? { x: event.clientX, y: event.clientY } : undefined);
 });

@@ -16,5 +16,5 @@ export async function showUnfinished(folder, upload) {
       input.value = "";
     });
   }
-  folder.querySelector("header").after(document.adoptNode(section));
+  folder.querySelector(".creating").after(document.adoptNode(section));
 }
