@@ -47,7 +47,13 @@ FLAGS = [
     f"--disable-features={','.join(UNUSED_FEATURES)}",
 ]
 """Alone with the pages of the test: nothing of the machine is used, nobody else is asked."""
-KEYS = {"ArrowUp": "\ue013", "ArrowDown": "\ue015", "Escape": "\ue00c"}
+KEYS = {
+    "ArrowLeft": "\ue012",
+    "ArrowUp": "\ue013",
+    "ArrowRight": "\ue014",
+    "ArrowDown": "\ue015",
+    "Escape": "\ue00c",
+}
 """Codes of https://www.w3.org/TR/webdriver2/#keyboard-actions"""
 _STARTED = re.compile(r"was started successfully on port (\d+)")
 _ELEMENT = "element-6066-11e4-a52e-4f735466cecf"

@@ -20,6 +20,11 @@ def panel(console, bucket, key, **query):
     return reply.text.partition('<aside class="panel"')[2]
 
 
+def leaving(page):
+    """The page without the links that show or download the same result."""
+    return re.sub(r'data-step="full" href="[^"]*"|href="/buckets/[^/"]*/query[^"]*"', "", page)
+
+
 def rows(page):
     table = page.partition('class="cells"')[2].partition("</table>")[0]
     cells = (re.findall(r"<t[hd]>(.*?)</t[hd]>", row) for row in re.findall("<tr>.*?</tr>", table))
@@ -40,7 +45,7 @@ def test_result_of_query_is_escaped_and_links_drop_the_query(console, s3, bucket
     query = "SELECT s.city FROM S3Object s WHERE s.people = '230' OR s.city = '</textarea>'"
     page = panel(console, bucket, "a.csv", sql=query)
     assert rows(page) == [["city"], ["<b>Porto</b>"]]
-    assert ("<b>" in page, page.count("</textarea>"), "sql=" in page) == (False, 1, False)
+    assert ("<b>" in page, page.count("</textarea>"), "sql=" in leaving(page)) == (False, 1, False)
 
 
 def test_rows_columns_and_cells_are_bounded(console, s3, bucket):
@@ -67,7 +72,7 @@ def test_csv_shows_assumptions_and_follows_choices(console, s3, bucket, sql):
     assert re.search("Assumed that the encoding is windows-1250.* the first 2 lines are not", page)
     page = panel(console, bucket, "a.csv", sql=sql, encoding="windows-1252", delimiter=",", skip="3")
     assert rows(page) == [["£ódŸ", " PL;9"], ["P³ock", " PL;100"]]
-    assert ("Assumed" in page, "skip=" in page) == (False, False)
+    assert ("Assumed" in page, "skip=" in leaving(page)) == (False, False)
 
 
 def test_invalid_choices_are_ignored(console, s3, bucket):

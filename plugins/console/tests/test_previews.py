@@ -44,6 +44,11 @@ def test_image_without_type_is_shown_as_image():
     assert (shown.kind, shown.type, shown.note) == ("image", "image/png", "")
 
 
+@pytest.mark.parametrize("start", [PNG + b"\0\0\x80\0" * 2, b"GIF89a" + b"\0\x80" * 2], ids=["PNG", "GIF"])
+def test_image_that_unpacks_to_gigabytes_is_loaded_only_on_request(start):
+    assert preview(start).is_large
+
+
 def test_image_with_type_of_text_is_shown_as_image_with_a_note():
     shown = preview(PNG, declared="text/plain")
     assert shown.kind == "image"

@@ -17,7 +17,8 @@ from bleepstore_console.history import deleted_page, past_folder, versions
 from bleepstore_console.jobs import job_pages, new_job
 from bleepstore_console.manual import manual_pages
 from bleepstore_console.moving import destinations, moves, new_folder
-from bleepstore_console.objects import files, share
+from bleepstore_console.objects import files, query_download, share
+from bleepstore_console.objects.markdown_preview import markdown_pool
 from bleepstore_console.policies import policy_editor, policy_list
 from bleepstore_console.rendering import render
 from bleepstore_console.server import (
@@ -41,6 +42,7 @@ SCREENS = (
     ask_before_deletion,
     search,
     files,
+    query_download,
     thumbnails,
     object_changes,
     moves,
@@ -87,6 +89,7 @@ def create_console(
     application.state.sessions = Sessions()
     application.state.failures = FailedSignIns()
     application.state.thumbnails = thumbnails.thumbnail_pool()
+    application.state.markdown = markdown_pool()
     return Guards(application, names, public_url)
 
 

@@ -55,7 +55,7 @@ async def show(visitor: Visitor) -> Response:
     )
     view = query.get("view") if query.get("view") in VIEWS else visitor.request.cookies.get(VIEW_COOKIE)
     response = await visitor.page(
-        "folders/folder.html",
+        "objects/full_window.html" if panel["object"] and query.get("full") else "folders/folder.html",
         bucket=bucket,
         prefix=prefix,
         parents=parents(prefix),

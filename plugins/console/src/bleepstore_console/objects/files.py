@@ -60,9 +60,7 @@ async def content(visitor: Visitor) -> Response:
     asked = visitor.query.get("as") or reply.headers.get("content-type", "")
     shown = None if "download" in visitor.query else shown_type(asked)
     if shown is None:
-        sent["content-disposition"] = (
-            f"attachment; filename*=UTF-8''{quote(file_name(key) or bucket, safe='')}"
-        )
+        sent["content-disposition"] = attachment(file_name(key) or bucket)
     # Chrome does not show a PDF in a sandbox.
     sent["content-security-policy"] = NOTHING if shown == PDF else SANDBOX
     return ObjectResponse(reply, pieces, sent, shown or "application/octet-stream")
@@ -79,6 +77,11 @@ def shown_type(content_type: str) -> str | None:
     if essence(content_type) == TEXT:
         return f"{TEXT}; charset={charset(content_type)}"
     return essence(content_type) if kind_of(content_type) else None
+
+
+def attachment(name: str) -> str:
+    """The Content-Disposition of a download."""
+    return f"attachment; filename*=UTF-8''{quote(name, safe='')}"
 
 
 def file_name(key: str) -> str:

@@ -1,4 +1,4 @@
-"""The panel of one object, at the right of its folder."""
+"""The panel of one object, at the right of its folder. With ``full=1`` its preview fills the window."""
 
 from __future__ import annotations
 
@@ -11,12 +11,16 @@ from bleepstore.client import ClientError
 
 from bleepstore_console.allowance import gather
 from bleepstore_console.objects.csv_choices import DELIMITERS, ENCODINGS, FIELDS, CsvChoices
+from bleepstore_console.objects.markdown_preview import with_html
 from bleepstore_console.objects.object_properties import SYSTEM_METADATA, Properties, read_tags
 from bleepstore_console.objects.object_query import object_format, object_query
 from bleepstore_console.objects.previews import preview
 from bleepstore_console.objects.share import PERIODS
 from bleepstore_console.objects.who_can_read import who_can_read
 from bleepstore_console.visitor import Visitor
+
+OF_OBJECT = ("version", "source", "sql", *FIELDS)
+"""Parameters of the URL that apply only to the open object."""
 
 
 @dataclass
@@ -31,7 +35,7 @@ class FailedChange:
 
 def panel_address(visitor: Visitor, bucket: str, below: str = "", **changes: str | None) -> str:
     """The URL of this page with another object in the panel, or with ``object=None`` without panel."""
-    query = {**visitor.query, **dict.fromkeys(("version", "sql", *FIELDS)), **changes}
+    query = {**visitor.query, **dict.fromkeys(OF_OBJECT), **changes}
     given = {name: text for name, text in query.items() if text}
     path = f"/buckets/{quote(bucket, safe='')}{below}"
     return f"{path}?{urlencode(given, quote_via=quote, safe='/')}" if given else path
@@ -58,6 +62,9 @@ async def object_panel(visitor: Visitor, bucket: str, key: str | None) -> dict[s
         read_tags(client, bucket, key, version),
         who_can_read(client, bucket, key, version),
     )
+    if shown.is_markdown and not visitor.query.get("source"):
+        shown = await with_html(visitor, bucket, key, shown)
+    kept = {name: visitor.query.get(name) for name in OF_OBJECT}
     source = await object_format(found, shown, choices)
     # SelectObjectContent reads only the latest version.
     sql = None if version else await object_query(visitor, bucket, found, shown, source)
@@ -79,5 +86,6 @@ async def object_panel(visitor: Visitor, bucket: str, key: str | None) -> dict[s
         "share_periods": PERIODS,
         "system_metadata": SYSTEM_METADATA,
         "panel_address": lambda **changes: panel_address(visitor, bucket, **changes),
+        "view_address": lambda **changes: panel_address(visitor, bucket, **kept | changes),
         "change_address": lambda change: panel_address(visitor, bucket, f"/object/{change}"),
     }

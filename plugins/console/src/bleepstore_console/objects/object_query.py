@@ -16,6 +16,8 @@ from bleepstore_console.objects.previews import Preview
 from bleepstore_console.visitor import Visitor
 
 MAX_ROWS, MAX_COLUMNS, MAX_CELL = 100, 50, 200
+MAX_ROWS_IN_WINDOW = 500
+"""If the table fills the window."""
 TIMEOUT = 30
 """Seconds for which a page waits for a query."""
 
@@ -68,13 +70,13 @@ async def object_query(
 
 async def _run(visitor: Visitor, bucket: str, key: str, text: str, source: ObjectFormat) -> Query:
     rows: list[dict[str, str]] = []
-    is_cut = False
+    is_cut, max_rows = False, MAX_ROWS_IN_WINDOW if visitor.query.get("full") else MAX_ROWS
     notes: list[str] = []
     result = visitor.client.select_object_content(bucket, key, text, source, on_note=notes.append)
     async with aclosing(result):
         async for row in result_rows(result):
             await asyncio.sleep(0)  # one piece of the result can have many wide rows
-            if len(rows) == MAX_ROWS:
+            if len(rows) == max_rows:
                 is_cut = True
                 break
             rows.append({name: row[name][: MAX_CELL + 1] for name in list(row)[: MAX_COLUMNS + 1]})

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import codecs
+import struct
 import zlib
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -19,12 +20,15 @@ from bleepstore_console.objects.content_types import (
     kind_of,
 )
 from bleepstore_console.objects.csv_choices import DETECTED, CsvChoices
-from bleepstore_console.objects.text_formats import indented, table
+from bleepstore_console.objects.text_formats import MAX_ROWS, indented, table
 
 START = 64 * 1024
 """Bytes that are read of an object, and maximum size of the text that is shown."""
 MAX_IMAGE = 32 * 1024 * 1024
+MAX_PIXELS = 200_000_000
 """Larger images are shown when the person asks for them."""
+MARKDOWN_START = 256 * 1024
+"""START for Markdown."""
 TABLES = ("text/csv", "text/tab-separated-values")
 _BINARY = frozenset(range(32)) - {*b"\t\n\f\r\x1b"}
 """Bytes that text does not have: https://mimesniff.spec.whatwg.org/#binary-data-byte"""
@@ -51,6 +55,9 @@ class Preview:
     """How the text was read, if it is CSV."""
     start: bytes = b""
     """The first bytes of the object, as they are stored."""
+    is_markdown: bool = False
+    html: str | None = None
+    """Formatted Markdown, which a page includes without escaping."""
 
 
 async def preview(
@@ -59,10 +66,11 @@ async def preview(
     """The preview of an object. Reads only its beginning."""
     if found.size == 0:
         return Preview("empty")
-    headers = {"range": f"bytes=0-{START - 1}"}
+    length = MARKDOWN_START if _is_markdown(found.key, found.content_type) else START
+    headers = {"range": f"bytes=0-{length - 1}"}
     try:
         async with await client.get_object(bucket, found.key, version, headers) as reply:
-            start = await reply.read(START)
+            start = await reply.read(length)
     except ClientError as error:
         return Preview("none", note=error.message)
     stored, is_cut = start, found.size > len(start)
@@ -83,14 +91,15 @@ async def shown(
     source = await choices.format_of(key, declared, start, "csv") if is_csv else None
     if source and (result := _csv_preview(start, source, note, is_cut=is_cut)):
         return result
-    decoded = None if found else _text(start, declared, is_cut=is_cut)
+    decoded = None if found else _text(start, key, declared, is_cut=is_cut)
     if decoded is not None:
         text, encoding = decoded
         if encoding not in (charset(declared), "utf-16"):
             note = f"Assumed that the encoding is {encoding}."
         if name.endswith("json") or key.lower().endswith(("json", ".ipynb")):
             text = await indented(text, is_cut=is_cut) or text
-        return Preview("text", f"{TEXT}; charset={encoding}", text, is_cut=is_cut, note=note)
+        sent = f"{TEXT}; charset={encoding}"
+        return Preview("text", sent, text, is_cut=is_cut, note=note, is_markdown=_is_markdown(key, declared))
     content_type = found or name
     kind = kind_of(content_type)
     if kind is None:
@@ -103,9 +112,23 @@ async def shown(
     return Preview(
         kind,
         content_type,
-        is_large=kind == "image" and size > MAX_IMAGE,
+        is_large=kind == "image" and (size > MAX_IMAGE or _pixels(start) > MAX_PIXELS),
         note=_note(declared, content_type) if is_wrong else "",
     )
+
+
+def _is_markdown(key: str, declared: str) -> bool:
+    return key.lower().endswith((".md", ".markdown")) or essence(declared) == "text/markdown"
+
+
+def _pixels(start: bytes) -> int:
+    """Of a PNG or GIF, in which a few bytes can unpack to gigabytes. 0 for other content."""
+    width = height = 0
+    if len(start) >= 24 and start.startswith(b"\x89PNG"):
+        width, height = struct.unpack_from(">II", start, 16)
+    elif len(start) >= 10 and start.startswith(b"GIF8"):
+        width, height = struct.unpack_from("<HH", start, 6)
+    return width * height
 
 
 def _note(declared: str, content: str) -> str:
@@ -119,16 +142,17 @@ def _csv_preview(start: bytes, source: ObjectFormat, note: str, *, is_cut: bool)
         return None
     sent = f"{TEXT}; charset={source.encoding}"
     if rows := table(text, source.delimiter, source.skip_lines, is_cut=is_cut):
-        return Preview("table", sent, rows=rows, is_cut=is_cut, note=note, csv=source)
+        return Preview("table", sent, rows=rows, is_cut=is_cut or len(rows) > MAX_ROWS, note=note, csv=source)
     return Preview("text", sent, text, is_cut=is_cut, note=note, csv=source)
 
 
-def _text(content: bytes, declared: str, *, is_cut: bool) -> tuple[str, str] | None:
+def _text(content: bytes, key: str, declared: str, *, is_cut: bool) -> tuple[str, str] | None:
     """The content as text, and its encoding; ``None`` if it is not text."""
     encoding = next((name for mark, name in _MARKS if content.startswith(mark)), charset(declared))
     if not encoding.startswith("utf-16") and not _BINARY.isdisjoint(content):
         return None
-    names = (encoding, guess_encoding(content)) if declared.startswith("text/") else (encoding,)
+    is_text = declared.startswith("text/") or _is_markdown(key, declared)
+    names = (encoding, guess_encoding(content)) if is_text else (encoding,)
     for name in filter(is_text_encoding, names):
         try:
             text = codecs.getincrementaldecoder(name)().decode(content, final=not is_cut)

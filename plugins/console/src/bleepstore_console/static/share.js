@@ -1,6 +1,7 @@
 // Creates a link without leaving the page, and copies it.
 
 import { copy } from "./clipboard.js";
+import { tell } from "./notices.js";
 import { attempt } from "./requests.js";
 
 const form = document.querySelector("form.share"), output = form?.querySelector("output");
@@ -19,7 +20,9 @@ form?.addEventListener("submit", async (event) => {
     until.className = "hint";
     until.textContent = `It works until ${new Date(answer.until).toLocaleString()}. ${answer.warning}`;
     show(text, field, until);
-    text.textContent = (await copy(answer.link)) ? "The link is copied." : "Copy the link:";
+    const isCopied = await copy(answer.link);
+    text.textContent = isCopied ? "The link is copied." : "Copy the link:";
+    tell(isCopied ? "Created the link and copied it." : "Created the link.");
   } catch (error) {
     show(`No link was created: ${error.message}`);
   }
