@@ -1,5 +1,6 @@
 """The help of ``bleepstore``, and its advice for words that are not commands."""
 
+import json
 import re
 from pathlib import Path
 
@@ -31,7 +32,9 @@ def test_commands_of_plugins_have_their_own_groups():
     assert (listed["Commands of plugins"], listed["Kitchen"]) == (["heat"], ["cool"])
 
 
-@pytest.mark.parametrize("command", [(), ("serve",), ("user", "add"), ("admin", "inventory", "run")])
+@pytest.mark.parametrize(
+    "command", [(), ("version",), ("serve",), ("user", "add"), ("admin", "inventory", "run")]
+)
 def test_help_is_also_a_command(run, command):
     Path("bleepstore.yaml").write_text("plugins: {disabled: [no-such-plugin]}")
     code, out, err = run("help", *command)
@@ -46,6 +49,7 @@ def test_help_of_unknown_command_names_the_nearest(run):
 
 def test_version_is_also_a_command(run):
     assert run("version") == (0, f"bleepstore {__version__}\n", "")
+    assert json.loads(run("version", "--json")[1]) == {"version": __version__}
 
 
 def test_help_of_an_action_has_only_its_own_examples(run):

@@ -115,6 +115,8 @@ def test_the_installed_console_has_its_pages_and_styles(environment, tmp_path):
         (console,) = re.findall(r"console +(\S+)\n", (tmp_path / "log").read_text())
         with urlopen(console, timeout=60) as reply:
             page = reply.read().decode()
-        (style,) = re.findall(r'<link rel="stylesheet" href="([^"]+)"', page)
-        with urlopen(console + style, timeout=60) as reply:
-            assert reply.headers.get_content_type() == "text/css"
+        styles = re.findall(r'<link rel="stylesheet" href="([^"]+)"', page)
+        assert len(styles) > 1
+        for style in styles:
+            with urlopen(console + style, timeout=60) as reply:
+                assert reply.headers.get_content_type() == "text/css"

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from bleepstore import __version__
-from bleepstore.terminal import DONE, FAILED, INTERRUPTED, CommandFailed, print_error, printable
+from bleepstore.terminal import DONE, FAILED, INTERRUPTED, CommandFailed, print_error, print_result, printable
 from bleepstore.terminal_size import terminal_width
 
 if TYPE_CHECKING:
@@ -69,8 +69,8 @@ class Parser(argparse.ArgumentParser):
 def main(arguments: Sequence[str] | None = None) -> int:
     given = sys.argv[1:] if arguments is None else list(arguments)
     try:
-        given = _with_options_for_words(given)
-        options, unknown = parser_of(given).parse_known_args(given)
+        parser, given = _parser_and_arguments(given)
+        options, unknown = parser.parse_known_args(given)
         if unknown:  # the command's own parser shows the options of the command
             options.command_parser.error(f"unrecognized arguments: {' '.join(unknown)}")
         code: int = options.run(options)
@@ -90,14 +90,23 @@ def main(arguments: Sequence[str] | None = None) -> int:
     return code
 
 
-def _with_options_for_words(given: list[str]) -> list[str]:
-    """``help`` and ``version`` mean ``--help`` and ``--version``, unless a plugin has such a command."""
+def _parser_and_arguments(given: list[str]) -> tuple[Parser, list[str]]:
+    """``help`` and ``version`` are answered here, unless a plugin has a command with that name."""
     word, *rest = given or [""]
     if word not in ("help", "version") or word in parser_of(["--help"]).subcommands:
-        return given
-    if word == "version" and not {"-h", "--help"} & set(rest):
-        return ["--version"]
-    return ["--help"] if word == "version" or rest[:1] in (["help"], ["version"]) else [*rest, "--help"]
+        return parser_of(given), given
+    if word == "help":
+        return _parser_and_arguments([*rest, "--help"])
+    parser = Parser(prog="bleepstore version", description="Show the version.")
+    parser.add_argument("--json", action="store_true", help="print JSON")
+    parser.add_examples(["bleepstore version"])
+    parser.set_defaults(run=_print_version, command_parser=parser)
+    return parser, rest
+
+
+def _print_version(options: argparse.Namespace) -> int:
+    print_result(f'{{"version": "{__version__}"}}' if options.json else f"bleepstore {__version__}")
+    return DONE
 
 
 def parser_of(given: Sequence[str] | None) -> Parser:
