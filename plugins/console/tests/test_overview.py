@@ -87,7 +87,7 @@ def test_overview_has_usage_and_requests_from_before_the_first_visitor(start, si
         page = words(console.get("/overview", params={"span": span}))
         assert "Stored 2.0 KiB in 2 buckets Objects 2 " in page
         assert "b-large 1 2.0 KiB a-small 1 5 B" in page
-        assert f"0 server errors (5xx) {errors} client errors (4xx)" in page
+        assert f"0 server errors (5xx) {errors} client error" in page
         assert re.search(r"2\.\d KiB received", page)
         assert ("per 15 minutes" in page) == (span == "day")
     for text in ("No problems", "Free space", "New bucket", "before the server started"):
@@ -193,4 +193,5 @@ def test_chart_has_a_round_axis_and_shows_a_single_error():
         ("server_errors", 1.5),
         ("client_errors", 83.32),
     ]
+    assert bar.text == "00:01 UTC: 1 server error (5xx), 4,999 client errors (4xx)"
     assert "The maximum per minute was 5,000, at 00:01 UTC." in errors.summary

@@ -23,6 +23,12 @@ class Series(NamedTuple):
     """Its name in GetRequestHistory, and its class in the style sheet."""
     name: str
 
+    def name_after(self, amount: str) -> str:
+        return self.name.replace("errors", "error") if amount == "1" else self.name
+
+    def with_amount(self, amount: str) -> str:
+        return f"{amount} {self.name_after(amount)}"
+
 
 class Part(NamedTuple):
     """The rectangle of one series in a bar."""
@@ -90,13 +96,13 @@ class History:
                 x=round((index + (1 - BAR_WIDTH) / 2) * width, 2),
                 parts=_stack({each.field: 100 * step[each.field] / top for each in series}),
                 text=f"{step['time']:%H:%M} UTC: "
-                + ", ".join(f"{write(step[each.field])} {each.name}" for each in series),
+                + ", ".join(each.with_amount(write(step[each.field])) for each in series),
             )
             for index, step in enumerate(self._steps)
             if sums[index]
         ]
         totals = [(each, write(sum(step[each.field] for step in self._steps))) for each in series]
-        summary = f"{title}: {', '.join(f'{total} {each.name}' for each, total in totals)}."
+        summary = f"{title}: {', '.join(each.with_amount(total) for each, total in totals)}."
         if highest:
             time = self._steps[sums.index(highest)]["time"]
             summary += f" The maximum per {self.unit} was {write(highest)}, at {time:%H:%M} UTC."
