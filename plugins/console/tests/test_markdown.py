@@ -63,6 +63,11 @@ def test_link_leads_to_object_of_bucket_or_to_web(link, address):
     assert re.findall('href="(.*?)"', html(f"[a]({link})")) == [address]
 
 
+@pytest.mark.parametrize("line_end", ["\r\n", "\r", " \n"])
+def test_front_matter_is_found_with_any_line_end(line_end):
+    assert html("---\ntitle: a\n---\n".replace("\n", line_end)).startswith("<pre")
+
+
 def test_only_pictures_of_bucket_are_loaded():
     result = html("![a](../b.PNG) ![c](https://example.com/c.png) ![](//example.com/d.png) ![e](e.svg)")
     assert re.findall('src="(.*?)"', result) == ["/buckets/lake/file?key=docs/b.PNG&as=image/png"]

@@ -32,7 +32,7 @@ ANCHOR = "md-"
 TASK_MARKS = {"[ ] ": "☐ ", "[x] ": "☑ ", "[X] ": "☑ "}
 _SCHEME = re.compile(r"[a-z][a-z0-9+.-]*:", re.IGNORECASE)
 _EXTERNAL = re.compile(r"(https?:)?//|mailto:", re.IGNORECASE)
-_FRONT_MATTER = re.compile(r"---\n([\w-]+:.*?\n)---\n", re.DOTALL)
+_FRONT_MATTER = re.compile(r"---[ \t]*\n([\w-]+:.*?\n)---[ \t]*\n", re.DOTALL)
 
 
 class _Parser(MarkdownIt):
@@ -51,7 +51,7 @@ class Document:
 
     def html(self, text: str) -> str:
         parser = _Parser("commonmark", {"html": False, "maxNesting": 100}).enable(["table", "strikethrough"])
-        text, front_matter = text.replace("\r\n", "\n"), ""
+        text, front_matter = re.sub("\r\n?", "\n", text), ""
         if match := _FRONT_MATTER.match(text):
             text, front_matter = text[match.end() :], f"<pre><code>{escape(match[1])}</code></pre>\n"
         tokens = parser.parse(text)
