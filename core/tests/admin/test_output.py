@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from contextlib import nullcontext
 
 import pytest
+from bleepstore.arguments.bucket_addresses import address
 from bleepstore.cli.admin import output, uploads_command
 
 UPLOAD = {"bucket": "b", "key": "k", "begun": "then", "last_part": None, "parts": 0, "bytes": 0}
@@ -26,7 +27,7 @@ def test_uploads_are_printed_while_the_server_lists_them(
 
     monkeypatch.setattr(output, "GROUP", 1)
     monkeypatch.setattr(output, "admin_client", lambda _: nullcontext(Namespace(pages=pages)))
-    assert uploads_command.run(Namespace(json=as_json, bucket="b", abort=None)) == 0
+    assert uploads_command.run(Namespace(json=as_json, bucket=address("b"), abort=None)) == 0
     printed += capsys.readouterr().out
     assert [f"upload-{number}" in printed for number in range(6)] == [*[True] * 5, False]
     if as_json:
