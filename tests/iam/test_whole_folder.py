@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 from urllib.parse import urlencode
 
-from iam_policies import allow
+import pytest
+from iam_policies import allow, deny
 from signed_wire import Wire
 
 
@@ -21,6 +22,37 @@ def test_folder_is_listed_only_with_list_bucket_for_its_prefix(server, new_user,
     wire = Wire(server, new_user(below))
     assert list_folder(wire, bucket)[0] == 403
     assert list_folder(wire, bucket, prefix="private/")[1]["objects"]["key"] == ["private/b"]
+
+
+@pytest.mark.parametrize("effect", ["Allow", "Deny"])
+@pytest.mark.parametrize(
+    "condition",
+    [
+        {"StringEquals": {"s3:delimiter": "/"}},
+        {"StringEquals": {"s3:prefix": ["", "private/"], "s3:delimiter": "/"}},
+        {"StringNotLike": {"s3:prefix": "private/*"}},
+        {"Null": {"s3:delimiter": "true"}},
+        {"NumericLessThanEquals": {"s3:max-keys": "10"}},
+        {"NumericGreaterThanIfExists": {"s3:max-keys": "10"}},
+    ],
+)
+def test_folder_and_search_are_refused_exactly_if_the_listing_is(server, new_user, bucket, effect, condition):
+    statement = (allow if effect == "Allow" else deny)("s3:ListBucket", bucket) | {"Condition": condition}
+    wire = Wire(server, new_user(statement, *[allow("s3:ListBucket", bucket)] * (effect == "Deny")))
+
+    def status(path, **query):
+        return wire.ask("GET", f"{path}?{urlencode(query)}").status
+
+    calls = f"/_bleepstore/v1/buckets/{bucket}"
+    for prefix in ({}, {"prefix": ""}, {"prefix": "private/"}):
+        for query in (prefix, prefix | {"delimiter": "/"}, prefix | {"delimiter": "x"}):
+            assert status(f"{calls}/folder", **query) == status(f"/{bucket}", **query, **{"list-type": 2})
+        expected = status(f"/{bucket}", **prefix, **{"list-type": 2})
+        assert status(f"{calls}/find", **prefix, words="b") == expected
+        assert status(f"{calls}/sorted", **prefix, words="b", by="newest") == expected
+        # A parameter without effect must not meet a condition.
+        assert status(f"{calls}/find", **prefix, words="b", delimiter="/") in (400, 403)
+        assert status(f"{calls}/folder", **prefix, **{"max-keys": 1}) in (400, 403)
 
 
 def test_folder_beyond_the_limit_is_incomplete_and_its_marker_does_not_count(server, s3, bucket):

@@ -4,9 +4,11 @@ import sqlite3
 from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any, cast
+from unittest.mock import patch
 
 import pytest
 from bleepstore.metadata import Attributes, Checksum, ObjectEntry, UploadRecord
+from bleepstore.sqlite import key_listing
 from bleepstore.sqlite.key_listing import objects_page, uploads_page
 from bleepstore.sqlite.rows import dump_attributes
 from bleepstore.testing.metadata.listing_tests import model_listing, names
@@ -70,6 +72,20 @@ def test_pages_joined_are_the_whole_listing(
             break
         assert len(page.entries) == limit
     assert joined == model_listing(found, prefix, delimiter, "")
+
+
+@patient
+@given(st.sets(keys, min_size=8, max_size=40), pieces | st.just(""), delimiters, st.integers(1, 40))
+def test_page_that_is_read_in_mixed_blocks_equals_the_sorted_list(
+    new_database: NewDatabase, found: set[str], prefix: str, delimiter: str, limit: int
+) -> None:
+    """Random keys seldom alternate with common prefixes for long, so the thresholds are lowered."""
+    db, found = new_database(), {prefix + key for key in found} | found
+    fill(db, found)
+    wanted = model_listing(found, prefix, delimiter, "")
+    with patch.multiple(key_listing, MAX_SHORT_BLOCKS=1, MIXED_BLOCK=5):
+        page = objects_page(db, 2, prefix, delimiter, "", limit)
+    assert (names(page), page.truncated) == (wanted[:limit], len(wanted) > limit)
 
 
 tricky = st.sampled_from(

@@ -35,7 +35,9 @@ OBJECT_TAG, RESOURCE_TAG = "s3:requestobjecttag", "aws:requesttag"
 """Condition keys for the tags that a request sets: on an object, and on other resources."""
 _OBJECT_TAG_KEYS, _TAG_KEYS = "s3:requestobjecttagkeys", "aws:tagkeys"
 LOCATION, USER_ID = "s3:locationconstraint", "aws:userid"
-_LISTINGS = frozenset({"ListObjects", "ListObjectsV2", "ListObjectVersions", "ListMultipartUploads"})
+_LISTINGS = frozenset(
+    {"ListObjects", "ListObjectsV2", "ListObjectVersions", "ListMultipartUploads", "ListFolder"}
+)
 _WHOLE = frozenset({"PutObject", "PostObject", "CopyObject", "RenameObject", "CompleteMultipartUpload"})
 _RETAIN_UNTIL = "x-amz-object-lock-retain-until-date"
 
