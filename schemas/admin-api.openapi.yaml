@@ -484,6 +484,31 @@ paths:
                     items: {type: string}
         default:
           $ref: "#/components/responses/Error"
+  /_bleepstore/v1/iam-rights:
+    get:
+      operationId: ListIamRights
+      summary: The changes of users, keys, groups and policies that the caller may make.
+      description: Needs a signature, and no permission.
+      parameters:
+        - name: resource
+          in: query
+          description: The ARN of a user, a group or a policy. Without it, the changes that are allowed for any of them.
+          schema: {type: string, maxLength: 2048}
+      responses:
+        "200":
+          description: Actions of policies. A condition of a policy can still refuse a request.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [actions]
+                additionalProperties: false
+                properties:
+                  actions:
+                    type: array
+                    items: {type: string}
+        default:
+          $ref: "#/components/responses/Error"
   /_bleepstore/v1/own-folders:
     get:
       operationId: ListOwnFolders

@@ -82,8 +82,9 @@ async def test_every_call_without_signature_of_administrator_is_refused(client: 
     for keys, code in ((None, "AccessDenied"), (OTHER, "AccessDenied"), (wrong, "SignatureDoesNotMatch")):
         path = row.path.replace("{bucket}", "lake").replace("{", "").replace("}", "")
         reply = await client.send(row.method, path, keys)
-        if row.name == "ListOwnFolders" and keys is OTHER:  # the only call for everybody who signs
-            assert (reply.status_code, reply.json()["folders"]) == (200, [])
+        if row.name in ("ListOwnFolders", "ListIamRights") and keys is OTHER:  # for everybody who signs
+            member = "folders" if row.name == "ListOwnFolders" else "actions"
+            assert (reply.status_code, reply.json()[member]) == (200, [])
         else:
             assert (reply.status_code, reply.json()["code"]) == (403, code)
 

@@ -216,3 +216,29 @@ def test_delegate_creates_users_with_boundary_and_keeps_refused_text(iam, sign_i
     iam.add_user_to_group(GroupName=name, UserName=name)
     assert delegate.post("/users/groups/delete", data={"group": name, "typed": name}).status_code == 403
     assert iam.get_group(GroupName=name)["Users"]
+
+
+def test_pages_offer_only_the_changes_that_the_visitor_may_make(console, sign_in, iam, name):
+    def buttons(visitor) -> set[str]:
+        queries = (f"?user={name}", f"/groups?group={name}", "/policies", f"/policies/edit?arn={arn}")
+        pages = [visitor.get(f"/users{query}") for query in (*queries, f"/policies/edit?user={name}&name=p")]
+        assert {page.status_code for page in pages} == {200}
+        return set(re.findall(r">([\w ]+)</(?:button|summary|a)>", "".join(page.text for page in pages)))
+
+    document = policy(allow("s3:GetObject"))
+    arn = iam.create_policy(PolicyName=name, PolicyDocument=document)["Policy"]["Arn"]
+    iam.create_group(GroupName=name)
+    iam.add_user_to_group(GroupName=name, UserName=name)
+    iam.put_user_policy(UserName=name, PolicyName="p", PolicyDocument=document)
+    iam.create_access_key(UserName=name)
+    changes = {"Add rights", "Delete group", "Delete the policy", "Delete user", "Disable", "Remove", "Save"}
+    changes |= {"New group", "New key", "New policy", "New user"}
+    assert buttons(console) >= changes
+
+    reader = iam.create_user(UserName=f"r{name}")["User"]["UserName"]
+    key = iam.create_access_key(UserName=reader)["AccessKey"]
+    reads = allow(["iam:Get*", "iam:List*", "iam:GenerateCredentialReport"])
+    for user, expected in (("${aws:username}", set()), (name, {"New key", "Disable"})):
+        keys = allow("iam:*AccessKey") | {"Resource": f"arn:aws:iam::*:user/{user}"}
+        iam.put_user_policy(UserName=reader, PolicyName="p", PolicyDocument=policy(reads, keys))
+        assert buttons(sign_in(Account(key["AccessKeyId"], key["SecretAccessKey"]))) & changes == expected

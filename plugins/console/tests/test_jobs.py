@@ -2,6 +2,7 @@
 
 import html
 import json
+import re
 import time
 from urllib.parse import urlencode
 
@@ -160,6 +161,22 @@ def test_jobs_are_not_offered_without_the_right(console, sign_in_with, s3, bucke
         assert "/new-job" in console.get(path).text
         assert not any(text in reader.get(path).text for text in ("/new-job", '"/jobs"'))
     assert reader.post(f"/buckets/{bucket}/new-job", data={"key": "a"}).status_code == 403
+
+
+def test_form_offers_only_the_operations_that_the_visitor_may_run(server, console, sign_in, bucket):
+    def offered(visitor, folder: str) -> set[str]:
+        page = visitor.post(f"/buckets/{bucket}/new-job", data={"folder": folder}).text
+        return set(re.findall('name="action" value="(.*?)"', page))
+
+    iam = connect(server.url, "iam", FIRST)
+    iam.create_user(UserName=bucket)
+    rights = allow(["s3:CreateJob", "s3:List*", "s3:Get*"]), allow("s3:PutObjectTagging", f"{bucket}/in/*")
+    iam.put_user_policy(UserName=bucket, PolicyName="rights", PolicyDocument=policy(*rights))
+    key = iam.create_access_key(UserName=bucket)["AccessKey"]
+    tagger = sign_in(Account(key["AccessKeyId"], key["SecretAccessKey"]))
+    assert offered(console, "in/") == {"add-tags", "tag", "untag", "copy", "acl", "encrypt", "delete"}
+    assert offered(tagger, "in/") == {"add-tags", "tag", "copy"}
+    assert offered(tagger, "out/") == {"copy"}
 
 
 def test_disabled_jobs_have_no_page(tmp_path, sign_in):

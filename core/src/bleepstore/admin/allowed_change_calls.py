@@ -1,10 +1,16 @@
-"""Which changes the caller may make in a bucket, so that a user interface offers no others."""
+"""Which changes the caller may make in a bucket and in IAM, so that a user interface offers no others."""
 
 from __future__ import annotations
 
-from bleepstore.access import AclRight, Permission, Scope
+import asyncio
+
+from bleepstore.access import AclRight, Decision, Permission, Scope
 from bleepstore.admin.bucket_rights import LIST_BUCKET
-from bleepstore.admin_calls import Call, CallSpec, Json
+from bleepstore.admin_calls import AdminError, Call, CallSpec, Json
+from bleepstore.auth.actions import ARN
+from bleepstore.auth.decision import decide
+from bleepstore.exchange import Access
+from bleepstore.metadata import BucketRecord
 
 PUT_OBJECT = Permission(action="s3:PutObject", right=AclRight.WRITE, on=Scope.BUCKET)
 CHANGES = (
@@ -39,6 +45,27 @@ CHANGES = (
     ),
 )
 """CreateBucket: for a bucket with this name, if it did not exist."""
+PROPERTY_CHANGES = tuple(
+    Permission(action=f"s3:{action}", right=right, on=Scope.BUCKET)
+    for right, actions in (
+        (AclRight.WRITE, ("DeleteObjectTagging", "PutObjectAcl", "PutObjectTagging")),
+        (AclRight.OWNER, ("PutObjectLegalHold", "PutObjectRetention", "UpdateObjectEncryption")),
+    )
+    for action in actions
+)
+"""Of existing objects. Policies often allow them only for certain tags, ACLs or periods."""
+IAM_CHANGES = tuple(
+    f"iam:{action}"
+    for actions in (
+        ("CreateUser", "DeleteUser", "CreateAccessKey", "DeleteAccessKey", "UpdateAccessKey"),
+        ("AttachUserPolicy", "DetachUserPolicy", "PutUserPolicy", "DeleteUserPolicy"),
+        ("CreateGroup", "DeleteGroup", "AddUserToGroup", "RemoveUserFromGroup"),
+        ("AttachGroupPolicy", "DetachGroupPolicy", "PutGroupPolicy", "DeleteGroupPolicy"),
+        ("CreatePolicy", "CreatePolicyVersion", "DeletePolicy"),
+    )
+    for action in actions
+)
+MAX_ARN = 2048
 
 
 async def list_bucket_rights(call: Call) -> Json:
@@ -49,6 +76,38 @@ async def list_bucket_rights(call: Call) -> Json:
         for change in CHANGES
         if await call.may(change, bucket, prefix if change.right is AclRight.WRITE else None)
     ]
+    allowed += [one.action for one in PROPERTY_CHANGES if await _may_change(call, one, bucket, prefix)]
+    return {"actions": allowed}
+
+
+async def _may_change(call: Call, change: Permission, bucket: BucketRecord, prefix: str) -> bool:
+    """Also if the policies of the user allow it only under a condition."""
+    identity = call.identity
+    access = Access(identity=identity, permission=change, bucket=bucket, key=prefix, exchange=call.exchange)
+    decision = await decide(access)
+    if decision is not Decision.ABSTAIN or identity.user is None:
+        return decision is Decision.ALLOW
+    from bleepstore.auth.possible_actions import is_possible  # here, because most servers have no policy
+
+    return is_possible(identity, change.action, f"{ARN}{bucket.name}/{prefix}")
+
+
+async def list_iam_rights(call: Call) -> Json:
+    """ListIamRights: for the user, group or policy ``resource``, or else for any. No record is read."""
+    identity, resource = call.identity, call.query.get("resource") or None
+    if len(resource or "") > MAX_ARN:
+        raise AdminError("InvalidArgument", f"resource can have at most {MAX_ARN} characters.")
+    if identity.account is None or not identity.account.is_administrator or identity.is_restricted:
+        return {"actions": []}
+    if identity.user is None:
+        return {"actions": IAM_CHANGES}
+    from bleepstore.auth.possible_actions import is_possible  # here, because most servers have no policy
+
+    allowed = []
+    for action in IAM_CHANGES:
+        await asyncio.sleep(0)  # policies can be long, and other requests must not wait
+        if is_possible(identity, action, resource):
+            allowed.append(action)
     return {"actions": allowed}
 
 
@@ -61,5 +120,13 @@ CALLS = (
         query=("prefix",),
         permission=LIST_BUCKET,
         alternative=PUT_OBJECT,
+    ),
+    CallSpec(
+        name="ListIamRights",
+        method="GET",
+        path="/iam-rights",
+        handler=list_iam_rights,
+        query=("resource",),
+        for_everybody=True,
     ),
 )

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from bleepstore.access import Identity
 from bleepstore.auth.policy_language import Statement
-from bleepstore.auth.user_policy import statements_of
+from bleepstore.auth.user_policy import required_policies
 from bleepstore.http.wildcards import LITERAL_MARKS, Wildcard
 
 _WILDCARD = re.compile(r"[*?]")
@@ -37,9 +37,10 @@ class NamedFolder(NamedTuple):
 
 def named_folders(identity: Identity) -> Iterator[NamedFolder]:
     """With repetitions. Those of the key and the session come first, because they are the narrowest."""
-    for statement in statements_of(identity):
-        if any(map(statement.actions.has, _ACTIONS)):
-            yield from _of_statement(statement)
+    for policy in required_policies(identity):
+        for statement in policy.statements:
+            if any(map(statement.actions.has, _ACTIONS)):
+                yield from _of_statement(statement)
 
 
 def _of_statement(statement: Statement) -> Iterator[NamedFolder]:

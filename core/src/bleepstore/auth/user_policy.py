@@ -84,14 +84,13 @@ async def within_limits(access: Access, decision: Decision, resource: str | None
     return decision
 
 
-def statements_of(identity: Identity) -> Iterator[Statement]:
-    """The statements of the key, the session, the permissions boundary, and the user with its groups."""
-    user = identity.user
-    texts = [text for limit in identity.limits for text in limit]
+def required_policies(identity: Identity) -> Iterator[Policy]:
+    """Each must allow a request: the key, the session, the boundary, and the user with its groups."""
+    user, groups = identity.user, list(identity.limits)
     if user is not None:
-        texts += user.policies if user.boundary is None else (user.boundary, *user.policies)
-    for text in texts:
-        yield from _cached_policy(text, identity.access_key if user is None else user.name).statements
+        groups += [user.policies] if user.boundary is None else [(user.boundary,), user.policies]
+    for texts in groups:
+        yield _policy(texts, identity.access_key if user is None else user.name)
 
 
 def _without_bucket(access: Access, resource: str | None) -> tuple[list[str], list[str], str]:

@@ -10,6 +10,7 @@ ALL = frozenset(
         "s3:DeleteBucket",
         "s3:DeleteBucketWebsite",
         "s3:DeleteObject",
+        "s3:DeleteObjectTagging",
         "s3:DeleteObjectVersion",
         "s3:PutBucketCORS",
         "s3:PutBucketLogging",
@@ -23,7 +24,12 @@ ALL = frozenset(
         "s3:PutInventoryConfiguration",
         "s3:PutLifecycleConfiguration",
         "s3:PutObject",
+        "s3:PutObjectAcl",
+        "s3:PutObjectLegalHold",
+        "s3:PutObjectRetention",
+        "s3:PutObjectTagging",
         "s3:PutReplicationConfiguration",
+        "s3:UpdateObjectEncryption",
     )
 )
 

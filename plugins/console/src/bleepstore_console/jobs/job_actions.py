@@ -22,9 +22,9 @@ class JobAction(NamedTuple):
     title: str
     operation: Callable[[Form], JobOperation]
     """Raises ValueError."""
-    needs_lock: bool = False
     right: str = ""
     """Without this right in the folder, the action is not offered."""
+    needs_lock: bool = False
 
 
 class Effect(NamedTuple):
@@ -90,20 +90,28 @@ def _encrypt(form: Form) -> JobOperation:
         raise ValueError("enter the name or the ARN of a KMS key") from None
 
 
+def _add_tags(form: Form) -> JobOperation:
+    return job_requests.add_tags(_tags(form.get("added_tags", "")))
+
+
+def _replace_tags(form: Form) -> JobOperation:
+    return job_requests.replace_tags(_tags(form.get("tags", "")))
+
+
+def _legal_hold(form: Form) -> JobOperation:
+    return job_requests.set_legal_hold(is_on=form.get("hold") != "off")
+
+
 ACTIONS = {
-    "add-tags": JobAction("Add tags", lambda form: job_requests.add_tags(_tags(form.get("added_tags", "")))),
-    "tag": JobAction("Replace all tags", lambda form: job_requests.replace_tags(_tags(form.get("tags", "")))),
-    "untag": JobAction("Remove all tags", lambda _: job_requests.remove_tags()),
+    "add-tags": JobAction("Add tags", _add_tags, "s3:PutObjectTagging"),
+    "tag": JobAction("Replace all tags", _replace_tags, "s3:PutObjectTagging"),
+    "untag": JobAction("Remove all tags", lambda _: job_requests.remove_tags(), "s3:DeleteObjectTagging"),
     "copy": JobAction("Copy", _copy),
-    "retention": JobAction("Lock until a date", _retention, needs_lock=True),
-    "legal-hold": JobAction(
-        "Legal hold",
-        lambda form: job_requests.set_legal_hold(is_on=form.get("hold") != "off"),
-        needs_lock=True,
-    ),
-    "acl": JobAction("Replace the ACL", _acl),
-    "encrypt": JobAction("Change the encryption key", _encrypt),
-    "delete": JobAction("Delete", lambda _: job_requests.delete(), right="s3:DeleteObject"),
+    "retention": JobAction("Lock until a date", _retention, "s3:PutObjectRetention", needs_lock=True),
+    "legal-hold": JobAction("Legal hold", _legal_hold, "s3:PutObjectLegalHold", needs_lock=True),
+    "acl": JobAction("Replace the ACL", _acl, "s3:PutObjectAcl"),
+    "encrypt": JobAction("Change the encryption key", _encrypt, "s3:UpdateObjectEncryption"),
+    "delete": JobAction("Delete", lambda _: job_requests.delete(), "s3:DeleteObject"),
 }
 """The first is the default."""
 

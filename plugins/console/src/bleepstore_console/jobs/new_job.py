@@ -55,6 +55,8 @@ async def _form_page(
 ) -> Response:
     await job_calls(visitor).check_may_create()
     allowed = await rights(visitor.client, objects.bucket, objects.prefix)
+    if objects.keys or objects.folders:  # a policy can give more rights for these than for their folder
+        allowed |= await rights(visitor.client, objects.bucket, (*objects.folders, *objects.keys)[0])
     has_lock = True  # if the visitor may not read the configuration
     try:
         await visitor.client.document("GET", f"/{objects.bucket}", {"object-lock": ""})

@@ -23,7 +23,8 @@ from bleepstore_console.policies.policy_text import (
 from bleepstore_console.policies.stored_policies import BUILT_IN, LIST, PolicyPlace
 from bleepstore_console.rights import rights
 from bleepstore_console.users.account_details import AccountDetails, read_account
-from bleepstore_console.users.users_page import has_limited_key, sentence_of
+from bleepstore_console.users.iam_rights import iam_rights
+from bleepstore_console.users.users_page import sentence_of
 from bleepstore_console.visitor import Visitor, screen
 
 FORM = FormLimits(fields=16, size=512 * KIB, field_size=480 * KIB)
@@ -169,12 +170,22 @@ def _title(place: PolicyPlace) -> str:
     return f"the policy of {place.holder}" if place.kind == "bucket" else f"the {place.origin}"
 
 
-async def _page(visitor: Visitor, editor: Editor) -> Response:
-    place = editor.place
+async def _may_save_and_delete(visitor: Visitor, editor: Editor) -> tuple[bool, bool]:
+    place, account = editor.place, editor.account
     if place.kind == "bucket":
         may_change = "s3:PutBucketPolicy" in await rights(visitor.client, place.holder)
-    else:
-        may_change = not await has_limited_key(visitor)
+        return may_change, may_change
+    if place.kind == "managed":
+        may = await iam_rights(visitor, place.arn)
+        return may("CreatePolicyVersion" if place.arn else "CreatePolicy"), may("DeletePolicy")
+    holder = account and (account.user if place.kind == "user" else account.group)(place.holder)
+    may = await iam_rights(visitor, holder.arn if holder else "")
+    return may(f"Put{place.kind.title()}Policy"), may(f"Delete{place.kind.title()}Policy")
+
+
+async def _page(visitor: Visitor, editor: Editor) -> Response:
+    place = editor.place
+    may_change, may_delete = await _may_save_and_delete(visitor, editor)
     is_built_in = place.arn.startswith(BUILT_IN)
     question = Question.of(editor.form)
     if not editor.form:
@@ -190,6 +201,7 @@ async def _page(visitor: Visitor, editor: Editor) -> Response:
         holders=editor.account.holders().get(place.arn, []) if editor.account else [],
         is_built_in=is_built_in,
         is_editable=may_change and not is_built_in and not editor.is_configured,
+        may_delete=may_delete,
         may_ask=await may_ask(visitor),
         actions=ACTIONS,
         question=question,

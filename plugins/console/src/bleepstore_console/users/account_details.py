@@ -19,6 +19,7 @@ _KINDS = {"Filter.member.1": "User", "Filter.member.2": "Group", "Filter.member.
 @dataclass(frozen=True)
 class Group:
     name: str
+    arn: str
     rights: tuple[Right, ...]
     is_configured: bool
     is_disabled: bool
@@ -90,6 +91,7 @@ async def read_account(client: Client) -> AccountDetails:
 def _group(detail: Element) -> Group:
     return Group(
         name=detail.findtext("{*}GroupName", ""),
+        arn=detail.findtext("{*}Arn", ""),
         rights=tuple(read_rights(detail, "Group")),
         is_configured=detail.findtext("{*}Configured") == "true",
         is_disabled=detail.findtext("{*}Disabled") == "true",

@@ -13,15 +13,9 @@ from bleepstore_console.notices import Undo
 from bleepstore_console.rendering import address
 from bleepstore_console.users.account_details import Group, read_account
 from bleepstore_console.users.grants import add_rights, removed_rights
+from bleepstore_console.users.iam_rights import has_limited_key, iam_rights
 from bleepstore_console.users.named_rights import missing_buckets
-from bleepstore_console.users.users_page import (
-    Refusal,
-    back_to,
-    has_limited_key,
-    refusal_of,
-    refuse,
-    sentence_of,
-)
+from bleepstore_console.users.users_page import Refusal, back_to, refusal_of, refuse, sentence_of
 from bleepstore_console.visitor import Visitor, screen
 
 PAGE = "/users/groups"
@@ -34,9 +28,15 @@ async def show(visitor: Visitor, refusal: Refusal | None = None) -> Response:
     refusal, account = refusal or Refusal(), await read_account(visitor.client)
     group = account.group(refusal.typed.get("group") or visitor.query.get("group"))
     named = [each for right in (group.rights if group else ()) for each in right.named]
-    is_limited = await has_limited_key(visitor)
-    is_editable = group is not None and not group.is_configured and not is_limited
-    forms = {"group": not is_limited, "rights": is_editable, "panel": group is not None}
+    may_any = await iam_rights(visitor)
+    may = may_any if group is None else await iam_rights(visitor, group.arn)
+    is_editable = group is not None and not group.is_configured
+    offered = {
+        "group": may_any("CreateGroup"),
+        "rights": is_editable and may("AttachGroupPolicy", "PutGroupPolicy"),
+        "panel": group is not None,
+    }
+    forms = {form for form, is_offered in offered.items() if is_offered}
     return await visitor.page(
         "users/groups.html",
         refusal.status,
@@ -44,9 +44,11 @@ async def show(visitor: Visitor, refusal: Refusal | None = None) -> Response:
         members=account.members(),
         group=group,
         rights=RIGHTS,
-        is_limited=is_limited,
+        may=may,
+        forms=forms,
+        is_limited=await has_limited_key(visitor),
         is_editable=is_editable,
-        refusal=refusal if forms.get(refusal.form) else refusal._replace(form=""),
+        refusal=refusal if refusal.form in forms else refusal._replace(form=""),
         missing_buckets=await missing_buckets(visitor.client, named),
     )
 

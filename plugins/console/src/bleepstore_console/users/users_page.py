@@ -12,8 +12,9 @@ from starlette.responses import RedirectResponse, Response
 from bleepstore_console.client_calls import SIGNED_OUT, suppress_error
 from bleepstore_console.rendering import address
 from bleepstore_console.users.account_details import read_account
+from bleepstore_console.users.iam_rights import has_limited_key, iam_rights
 from bleepstore_console.users.named_rights import missing_buckets
-from bleepstore_console.users.user_list import MAX_KEYS, Key, User, keys_of, listed_keys, with_use_of_keys
+from bleepstore_console.users.user_list import MAX_KEYS, Key, User, keys_of, with_use_of_keys
 from bleepstore_console.visitor import Visitor
 
 
@@ -69,26 +70,30 @@ async def show(visitor: Visitor, refusal: Refusal | None = None) -> Response:
             keys = await keys_of(client, None)
     elif user is not None:
         keys = await keys_of(client, user.name)
-    is_limited = await has_limited_key(visitor)
+    may_any = await iam_rights(visitor)
+    may = may_any if user is None else await iam_rights(visitor, user.arn)
     is_editable = user is not None and not user.is_configured
+    has_keys = bool(keys) if users is None else is_editable
     offered = {
-        "user": users is not None,
-        "rights": is_editable,
-        "groups": is_editable,
-        "key": (bool(keys) if users is None else is_editable) and len(keys) < MAX_KEYS,
+        "user": users is not None and may_any("CreateUser"),
+        "rights": is_editable and may("AttachUserPolicy", "PutUserPolicy"),
+        "groups": is_editable and may_any("AddUserToGroup", "RemoveUserFromGroup"),
+        "key": has_keys and len(keys) < MAX_KEYS and may("CreateAccessKey"),
     }
-    forms = set() if is_limited else {form for form, is_offered in offered.items() if is_offered}
+    forms = {form for form, is_offered in offered.items() if is_offered}
     named = [each for right in (user.rights if user else ()) for each in right.named]
     named += [each for key in keys for each in key.named]
     values: dict[str, Any] = {
         "account": account,
-        "is_editable": "rights" in forms,
+        "is_editable": is_editable,
+        "may": may,
+        "may_any": may_any,
         "users": users,
         "user": user,
         "keys": keys,
         "max_keys": MAX_KEYS,
         "rights": RIGHTS,
-        "is_limited": is_limited,
+        "is_limited": await has_limited_key(visitor),
         "forms": forms,
         "refusal": refusal if refusal.form in forms else refusal._replace(form=""),
         "missing_buckets": await missing_buckets(client, named),
@@ -96,17 +101,6 @@ async def show(visitor: Visitor, refusal: Refusal | None = None) -> Response:
     return await visitor.page(
         "users/own_keys.html" if users is None else "users/users.html", refusal.status, **values
     )
-
-
-async def has_limited_key(visitor: Visitor) -> bool:
-    """Whether the visitor's key has an expiry or a policy. Such a key cannot manage users or keys.
-
-    If the visitor may not list the key, forms are offered, and the server refuses them with the reason.
-    """
-    with suppress_error(403, 404):
-        keys = await listed_keys(visitor.client, None)
-        return any(key.id == visitor.session.access_key and (key.expires or key.policy) for key in keys)
-    return False
 
 
 def back_to(user: str) -> Response:
