@@ -328,7 +328,7 @@ PATHS = {
         lambda c: c.job({"S3UpdateObjectEncryption": {"ObjectEncryption": OTHER_KEY}}),
     ),
     "S3DeleteObject": ("prefix version", delete_job),
-    "S3AddObjectTagging": ("prefix tag", add_tags_job),
+    "S3AddObjectTagging": ("prefix tag new-tag", add_tags_job),
     # Work that a configuration starts.
     "PutBucketReplication": (ALL, replicate),
     "PutBucketInventoryConfiguration": (
