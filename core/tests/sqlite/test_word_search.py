@@ -57,3 +57,12 @@ class TestSqlite(KitBase):
         for key in ("a" * 1024, "ä" * 512):
             await store.put(bucket, key)
         assert await _all(store, bucket, Search(limit=1), "a*" * 250 + "b*a") == []
+
+    async def test_long_words_end_a_call_after_fewer_keys(self, store, monkeypatch):
+        monkeypatch.setattr(key_search, "SLICE", 8)
+        bucket = await store.make_bucket()
+        for number in range(9):
+            await store.put(bucket, str(number))
+        for length, last in ((16, "7"), (64, "1"), (1024, "0")):
+            found = await store.engine.search_words(bucket.id, Search(limit=1), "a" * length, seconds=0)
+            assert found.after == last

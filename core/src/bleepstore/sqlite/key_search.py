@@ -21,6 +21,8 @@ SLICE = 20_000
 """Keys per slice, which takes about 20 ms."""
 FOLDED = 4000
 """Maximum number of keys in a slice that Python compares, which takes about as long."""
+SHORT_WORDS = 16
+"""Longer words get a shorter slice: at worst, LIKE compares all their characters at each place of a key."""
 # One row for all objects: fetching each row would wait for the interpreter lock.
 _OBJECTS = "json_group_array(json_array(CAST(key AS TEXT), size, modified))"
 _COLUMNS = "json_group_array(CAST(key AS TEXT)), json_group_array(size), json_group_array(modified)"
@@ -66,6 +68,8 @@ async def search_slice_for_words(
     from bleepstore.metadata.word_search import matching_keys, read_words  # Unicode's tables take memory
 
     words, values = read_words(text), _values(bucket, search, after)
+    length = sum(len(piece) for word in words for piece in word.pieces)
+    values["slice"] = max(1, SLICE * SHORT_WORDS // max(SHORT_WORDS, length))
     conditions = _conditions(search, last, values)
     query = _SLICE.format(objects=_COLUMNS, conditions=f"{conditions} AND NOT {_IS_PLAIN}", order="key")
     ((position, *columns),) = await connection.execute_fetchall(query, values | {"limit": FOLDED})
