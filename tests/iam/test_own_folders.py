@@ -144,3 +144,23 @@ def test_call_is_not_a_use_of_the_key(own, iam, new_user, bucket):
     assert (
         "LastUsedDate" not in iam.get_access_key_last_used(AccessKeyId=user.access_key)["AccessKeyLastUsed"]
     )
+
+
+def test_boundary_narrows_the_folders_and_a_disabled_key_gets_none(own, iam, new_user, bucket, name):
+    keys = new_user(*statements("read-write", bucket))
+    document = policy(*statements("read-only", f"{bucket}/raw/"), *statements("read-write", "other"))
+    boundary = iam.create_policy(PolicyName=name, PolicyDocument=document)["Policy"]["Arn"]
+    iam.put_user_permissions_boundary(UserName=keys.user, PermissionsBoundary=boundary)
+    assert summary(own(keys).folders) == {f"{bucket}/raw/": "lr"}
+    iam.update_access_key(UserName=keys.user, AccessKeyId=keys.access_key, Status="Inactive")
+    with pytest.raises(ClientError, match="InvalidAccessKeyId"):
+        own(keys)
+
+
+def test_bucket_of_another_account_is_returned_only_if_it_is_shared(own, connect, s3, new_session, bucket):
+    session = new_session(SECOND, *statements("read-only", f"{bucket}/raw/"))
+    assert summary(own(session).folders) == {}
+    account = connect("sts", SECOND).get_caller_identity()["Arn"]
+    shared = allow("s3:GetObject", f"{bucket}/*") | {"Principal": {"AWS": account}}
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(shared))
+    assert summary(own(session).folders) == {f"{bucket}/raw/": "r"}

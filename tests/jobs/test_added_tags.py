@@ -6,6 +6,7 @@ from contextlib import closing
 
 import pytest
 from bleepstore.cli.main import main
+from bleepstore.s3.tags import ADD_TAGS_HEADER
 from iam_policies import allow, deny, policy
 from job_server import JobServer
 from query_calls import add_access_key, connect
@@ -77,6 +78,32 @@ def test_add_without_the_right_to_read_tags_changes_nothing(server, tag):
     keys = add_access_key(server.url, FIRST, UserName="blind")
     assert tag(bucket, "--add", "a=b", keys=keys)[0] == {"a": "AccessDenied"}
     assert server.tags(bucket, "a") == {}
+
+
+def test_conditions_see_the_existing_and_the_added_tags_together(server, s3, tag):
+    bucket, iam = server.bucket(), connect(server.url, "iam", FIRST)
+    for key, tags in {"known": "kind=1", "foreign": "other=1", "frozen": "kind=frozen"}.items():
+        s3.put_object(Bucket=bucket, Key=key, Tagging=tags)
+    conditions = (
+        {"ForAnyValue:StringNotEquals": {"s3:RequestObjectTagKeys": ["kind", "year"]}},
+        {"StringEquals": {"s3:ExistingObjectTag/kind": "frozen"}},
+    )
+    rights = policy(allow("s3:*"), *(deny("s3:PutObjectTagging") | {"Condition": one} for one in conditions))
+    iam.create_user(UserName="narrow")
+    iam.put_user_policy(UserName="narrow", PolicyName="rights", PolicyDocument=rights)
+    failures, _ = tag(bucket, "--add", "year=1", keys=add_access_key(server.url, FIRST, UserName="narrow"))
+    assert failures == {"foreign": "AccessDenied", "frozen": "AccessDenied"}
+    assert server.tags(bucket, "known") == {"kind": "1", "year": "1"}
+
+
+def test_header_of_the_job_has_no_effect_in_a_request_of_a_client(server):
+    bucket, s3 = server.bucket(), connect(server.url, "s3", FIRST)
+    s3.put_object(Bucket=bucket, Key="a", Tagging="old=1")
+    s3.meta.events.register(
+        "before-sign.s3", lambda request, **_: request.headers.add_header(ADD_TAGS_HEADER, "true")
+    )
+    s3.put_object_tagging(Bucket=bucket, Key="a", Tagging={"TagSet": [{"Key": "new", "Value": "2"}]})
+    assert server.tags(bucket, "a") == {"new": "2"}
 
 
 def test_set_warns_that_it_removes_other_tags(server, tag):
