@@ -65,9 +65,9 @@ def test_filter_by_user_hides_other_requests(wait_for, s3, bucket):
 
 def test_requests_of_the_console_are_hidden_until_their_box_is_ticked(console, wait_for, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"")
-    console.get(f"/buckets/{bucket}")
-    wait_for("ListObjects ", **{"in": bucket, "console": "1"})
-    assert "ListObjects " not in wait_for(f"{bucket}/k", **{"in": bucket})
+    console.get(f"/buckets/{bucket}/settings")
+    wait_for("GetBucketTagging ", **{"in": bucket, "console": "1"})
+    assert "GetBucketTagging " not in wait_for(f"{bucket}/k", **{"in": bucket})
 
 
 def test_script_gets_only_requests_after_its_position(console, wait_for, s3, bucket):
@@ -93,3 +93,10 @@ def test_user_without_the_right_gets_an_explanation(server, sign_in):
     pair = SimpleNamespace(access_key=key["AccessKeyId"], secret_key=key["SecretAccessKey"])
     reply = sign_in(pair).get("/activity")
     assert (reply.status_code, "You may not do this" in reply.text) == (403, True)
+
+
+def test_absent_settings_that_the_console_reads_are_not_errors(console, bucket, wait_for):
+    query = {"in": bucket, "console": 1}
+    console.get(f"/buckets/{bucket}/settings")
+    assert 'class="failed"' not in wait_for("NoSuchTagSet", **query)
+    assert "NoSuchTagSet" not in console.get("/activity", params={**query, "errors": 1}).text

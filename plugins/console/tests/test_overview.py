@@ -81,8 +81,10 @@ def test_overview_has_usage_and_requests_from_before_the_first_visitor(start, si
         s3.get_object(Bucket="a-small", Key="none")
     assert total(server, "client_errors") == errors + 1
     console = sign_in(of=server)
-    console.get("/")  # the first page of a session asks for the visitor's rights, with requests that count
-    errors = total(server, "client_errors")
+    for path in ("/", "/buckets/a-small/settings", "/jobs/new?path=a-small"):  # they get replies with 404
+        assert console.get(path, follow_redirects=True).status_code == 200
+    errors += 1
+    assert total(server, "client_errors") == errors
     for span in ("hour", "day"):
         page = words(console.get("/overview", params={"span": span}))
         assert "Stored 2.0 KiB in 2 buckets Objects 2 " in page

@@ -18,7 +18,7 @@ from bleepstore.admin.processes import FAILURES, WATCHED, Processes
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json
 from bleepstore.exchange import EndedReply
 from bleepstore.monitoring.access_log import AccessLog
-from bleepstore.monitoring.reply_batches import ReplyBatches
+from bleepstore.monitoring.reply_batches import ReplyBatches, is_of_console
 from bleepstore.values import dataclass
 
 WATCH = 15_000
@@ -30,8 +30,6 @@ MAX_WAIT = 5
 INTERVAL = 0.2
 """Seconds between two checks for new requests."""
 MAX_LIMIT = 1000
-CONSOLE = "BleepStore-Console"
-"""User-Agent of the console. Each of its pages causes several requests."""
 _POSITION = re.compile(r"(?:[0-9]{1,4}-[0-9]{1,18}(?:\.|$))*")
 
 
@@ -60,7 +58,7 @@ class Recorder:
             if count >= UNWATCHED:
                 return
             self._recorded[kind] = count + 1
-        if getattr(reply.exchange, "headers", {}).get("user-agent") == CONSOLE:
+        if is_of_console(reply):
             self._console(reply)
         elif status == 403 or status >= 500:
             self._failures(reply)
@@ -86,15 +84,16 @@ class Filter:
     bucket: str | None
     user: str | None
     errors: bool
-    """Only failed and aborted requests."""
+    """Only failed and aborted requests. A reply with status 404 to the console is not a failure."""
     console: bool
     """Also requests of the console."""
 
     def __call__(self, request: Json) -> bool:
+        is_probe = request["console"] and request["status"] == 404
         return (
             self.bucket in (None, request["bucket"])
             and self.user in (None, request["user"])
-            and (not self.errors or request["status"] >= 400 or not request["whole"])
+            and (not self.errors or (request["status"] >= 400 and not is_probe) or not request["whole"])
             and (self.console or not request["console"])
         )
 

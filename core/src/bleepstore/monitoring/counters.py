@@ -30,6 +30,8 @@ RECEIVED, SENT, MICROSECONDS, DURATIONS = range(4)
 """Positions in a row: bytes received and sent, sum of durations, first bucket of the histogram."""
 FIELDS = DURATIONS + len(BOUNDS) + 1
 
+_PROBES = "probes of the console", 0
+"""A row that is not an operation. Its first number is a count."""
 _HEAD = struct.Struct("48sQ")
 _ROW = _HEAD.size // 8 + FIELDS
 """Length of a row in numbers of 8 bytes."""
@@ -69,6 +71,10 @@ class RequestCounters:
             for field, number in enumerate(row_sums, row):
                 self._numbers[field] += int(number)
 
+    def count_probes(self, count: int) -> None:
+        """Note that this number of the counted replies with status 404 went to the console."""
+        self._numbers[self._rows.get(_PROBES) or self._add_row(_PROBES)] += count
+
     def _read_rows(self) -> None:
         """Read the rows of the last process that used this slot."""
         self._numbers[0] = self._numbers[0] or 1
@@ -89,6 +95,10 @@ class RequestCounters:
 
     def totals(self) -> Totals:
         """The sums of all processes, including those that have exited."""
+        return self.totals_and_probes()[0]
+
+    def totals_and_probes(self) -> tuple[Totals, int]:
+        """The same, and the sum of :meth:`count_probes`."""
         totals: dict[tuple[str, int], list[int]] = {}
         for slot in range(SLOTS):
             data = self._area.read_bytes(0, SLOT_BYTES, slot)
@@ -102,7 +112,8 @@ class RequestCounters:
                 at += _HEAD.size // 8
                 for field in range(FIELDS):
                     total[field] += numbers[at + field]
-        return totals
+        probes = totals.pop(_PROBES, [0])[0]
+        return totals, probes
 
     def close(self) -> None:
         self._numbers.release()

@@ -37,12 +37,14 @@ class MonitoringPlugin:
     @hookimpl
     def bleepstore_start(self, services: Services) -> None:
         settings, receivers = services.settings, list[Callable[[Sequence[Entry]], None]]()
+        count_probes = None
         if settings.metrics.enabled:
             from bleepstore.monitoring.filter_counts import FilterCounts  # commands do not need it
 
             services.shared[RequestCounters] = counters = RequestCounters(SharedMemory.of(services))
             services.shared[FilterCounts] = FilterCounts(services)
             receivers.append(counters)
+            count_probes = counters.count_probes
         which = settings.server.access_log
         if which != "off":
             from bleepstore.monitoring.access_log import AccessLog
@@ -51,7 +53,7 @@ class MonitoringPlugin:
             as_json = any(getattr(formatter, "makes_json", False) for formatter in formatters)
             receivers.append(AccessLog(errors_only=which == "errors", as_json=as_json))
         if receivers:
-            services.shared[ReplyBatches] = ReplyBatches(*receivers)
+            services.shared[ReplyBatches] = ReplyBatches(*receivers, count_probes=count_probes)
 
     @hookimpl
     def bleepstore_reply_observers(self, context: Context) -> Iterable[ReplyObserver]:

@@ -63,12 +63,13 @@ class RequestHistory:
         return steps
 
     def _totals(self) -> Sequence[int]:
-        totals: Sequence[int] = [0] * len(COUNTS)
-        for (_, status), row in self._counters.totals().items():
+        rows, probes = self._counters.totals_and_probes()
+        totals: Sequence[int] = [-probes if name == "client_errors" else 0 for name in COUNTS]
+        for (_, status), row in rows.items():
             requests = sum(row[DURATIONS:])
             errors = requests * (status == 4), requests * (status == 5)
             totals = _sum(totals, (requests, *errors, row[RECEIVED], row[SENT]))
-        return totals
+        return [max(total, 0) for total in totals]  # another process may be writing its counts
 
 
 def _sum(first: Sequence[int], second: Sequence[int]) -> Sequence[int]:
