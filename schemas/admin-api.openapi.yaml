@@ -476,10 +476,14 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [actions]
+                required: [actions, refused]
                 additionalProperties: false
                 properties:
                   actions:
+                    type: array
+                    items: {type: string}
+                  refused:
+                    description: The other actions that were checked. Earlier releases do not send it, and check fewer.
                     type: array
                     items: {type: string}
         default:

@@ -7,8 +7,14 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+import aws
 import httpx
-from server_process import FIRST
+import pytest
+import upstreams
+from release_code import environment_of
+from server_process import FIRST, PATIENCE, ServerProcess
+
+NEED_VERSIONS = {"versioning", "replication", "object-lock"}
 
 
 @contextmanager
@@ -19,10 +25,24 @@ def console_of(endpoint: str) -> Iterator[httpx.Client]:
         try:
             assert process.stdout is not None
             url = re.search(r"(http://127\.0\.0\.1:\d+)\n", process.stdout.readline())[1]
-            with httpx.Client(base_url=url, headers={"Origin": url}, trust_env=False) as client:
+            with httpx.Client(
+                base_url=url, headers={"Origin": url}, timeout=PATIENCE, trust_env=False
+            ) as client:
                 yield client
         finally:
             process.terminate()
+
+
+def sign_in_with_bucket(client: httpx.Client) -> None:
+    keys = {"access_key": FIRST.access_key, "secret_key": FIRST.secret_key}
+    assert client.post("/sign-in", data=keys).status_code == 303
+    assert client.post("/buckets", data={"name": "photos"}).status_code == 303
+
+
+def tabs(client: httpx.Client) -> set[str]:
+    return set(
+        re.findall(r'href="/buckets/photos/settings/([\w-]+)"', client.get("/buckets/photos/settings").text)
+    )
 
 
 def test_console_shows_another_server(server, s3, bucket):
@@ -42,3 +62,36 @@ def test_console_without_a_server_is_an_error():
         command = [sys.executable, "-m", "bleepstore", "console", "--endpoint", endpoint, "--port", "0"]
         done = subprocess.run(command, capture_output=True, text=True)
     assert (done.returncode, "no server is running there" in done.stderr) == (2, True)
+
+
+def test_gateway_offers_nothing_that_needs_versions(tmp_path, sign_in):
+    with upstreams.gateway("memory-native", tmp_path) as gateway, console_of(gateway.url) as remote:
+        sign_in_with_bucket(remote)
+        for client in (sign_in(of=gateway), remote):
+            assert "lifecycle" in tabs(client)
+            assert not tabs(client) & NEED_VERSIONS
+            assert "keep_deleted" not in client.get("/").text
+            form = client.get("/jobs/new?path=photos", follow_redirects=True).text
+            assert ("Add tags" in form, "Change the encryption key" in form) == (True, False)
+
+
+def test_earlier_release_has_the_forms_whose_rights_it_does_not_report(tmp_path):
+    server = ServerProcess(tmp_path / "server", code=environment_of("d012972", tmp_path / "code"))
+    try:
+        with console_of(server.start().url) as client:
+            sign_in_with_bucket(client)
+            assert tabs(client) >= NEED_VERSIONS
+            for tab in ("replication", "encryption", "website", "inventory", "access-log"):
+                assert 'name="do"' in client.get(f"/buckets/photos/settings/{tab}").text, tab
+    finally:
+        server.kill()
+
+
+@pytest.mark.system
+def test_minio_has_no_forms_that_it_always_refuses(tmp_path):
+    with aws.minio(tmp_path) as endpoint, console_of(endpoint.url) as client:
+        sign_in_with_bucket(client)
+        assert tabs(client) >= NEED_VERSIONS
+        assert not tabs(client) & {"website", "access-log", "cors"}
+        assert 'name="do"' not in client.get("/buckets/photos/settings/replication").text
+        assert "notifications.targets" not in client.get("/buckets/photos/settings/notifications").text

@@ -5,6 +5,7 @@ import json
 import queue
 import re
 import threading
+from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from time import monotonic
 
@@ -262,7 +263,7 @@ def test_notification_shows_the_last_delivery(tmp_path, sign_in):
 
 
 def test_forms_of_disabled_features_show_the_refusal(tmp_path, sign_in):
-    settings = {"buckets": ["images"], "plugins": {"disabled": ["lifecycle", "notifications"]}}
+    settings = {"buckets": ["images"], "plugins": {"disabled": ["lifecycle", "notifications", "undo"]}}
     server = ServerProcess(tmp_path, settings=settings)
     try:
         console, path = sign_in(FIRST, server.start()), "/buckets/images/settings"
@@ -271,6 +272,10 @@ def test_forms_of_disabled_features_show_the_refusal(tmp_path, sign_in):
         for absent in ("Lifecycle", "Notifications", "Keep deleted objects for"):
             assert absent not in text
         assert console.get(f"{path}/lifecycle").headers["location"] == path
+        assert "keep_deleted" not in console.get("/").text
+        console.post(f"{path}/deleted", data={"do": "enable"})
+        earlier = console.get("/buckets/images/at", params={"time": datetime.now(UTC).isoformat()}).text
+        assert ("There was nothing here" in earlier, "Go back to this time" in earlier) == (True, False)
         rule = {"do": "add", "arn": "arn:bleepstore:sqs::jobs:webhook", "event": ["s3:ObjectCreated:*"]}
         for section, form, feature in (
             ("lifecycle", {"do": "add", "id": "old", "days": "5"}, "lifecycle"),

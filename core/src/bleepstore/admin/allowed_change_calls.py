@@ -77,7 +77,8 @@ async def list_bucket_rights(call: Call) -> Json:
         if await call.may(change, bucket, prefix if change.right is AclRight.WRITE else None)
     ]
     allowed += [one.action for one in PROPERTY_CHANGES if await _may_change(call, one, bucket, prefix)]
-    return {"actions": allowed}
+    refused = [one.action for one in (*CHANGES, *PROPERTY_CHANGES) if one.action not in allowed]
+    return {"actions": allowed, "refused": refused}
 
 
 async def _may_change(call: Call, change: Permission, bucket: BucketRecord, prefix: str) -> bool:

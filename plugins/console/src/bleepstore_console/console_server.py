@@ -13,6 +13,9 @@ from starlette.requests import Request
 USER_AGENT = "BleepStore-Console"
 """By this name the admin API knows the requests of consoles."""
 
+NEED_VERSIONS = frozenset(("versioning", "object_lock", "replication", "undo"))
+"""The features that a gateway does not have."""
+
 
 class ConsoleServer(ABC):
     """Opens clients of one S3 server."""
@@ -25,7 +28,8 @@ class ConsoleServer(ABC):
     has_select = False
     """Whether the server can run queries with SelectObjectContent."""
     disabled_features: frozenset[str] = frozenset()
-    """A server that is called by HTTP reports them when the first administrator opens a page."""
+    """Also those that this kind of server does not have. BleepStore that is called by HTTP reports them when
+    the first administrator opens a page."""
 
     def has_feature(self, name: str) -> bool:
         """Whether a feature of BleepStore is enabled, by its name in ``plugins.disabled``: ``jobs``."""

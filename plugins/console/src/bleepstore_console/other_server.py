@@ -19,6 +19,8 @@ HOST = "127.0.0.1"
 PORT = 9001
 LIVE = "/_bleepstore/health/live"
 """Only BleepStore answers here without a signature."""
+NOT_IN_MINIO = frozenset(("access_log", "cors", "websites"))
+"""MinIO answers a GET of these settings as if the bucket had none, and refuses each PUT."""
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -45,10 +47,12 @@ def run(options: Namespace) -> int:
 async def _serve(endpoint: str, region: str, listening: socket.socket) -> None:
     try:
         transport = HttpTransport(endpoint)
-        is_bleepstore = await answers_as_bleepstore(transport)
+        is_bleepstore, product = await identify(transport)
     except ClientError as error:
         raise CommandFailed(error.message) from error
     server = OtherServer(transport, region, is_bleepstore=is_bleepstore)
+    if product == "MinIO" and not is_bleepstore:
+        server.disabled_features = NOT_IN_MINIO
     port = listening.getsockname()[1]
     print_result(f"console of {endpoint}: http://{HOST}:{port}", "Ctrl-C stops it")
     try:
@@ -57,12 +61,12 @@ async def _serve(endpoint: str, region: str, listening: socket.socket) -> None:
         await transport.aclose()
 
 
-async def answers_as_bleepstore(transport: Transport) -> bool:
-    """Whether a server has the calls of BleepStore. Raises ClientError if it does not answer."""
+async def identify(transport: Transport) -> tuple[bool, str]:
+    """Whether a server has the calls of BleepStore, and its header ``Server``. Raises ClientError."""
     request = Request(method="GET", target=transport.root + LIVE, headers={"host": transport.host})
     reply = await transport.send(request)
     content = await reply.read()
-    return reply.status == 200 and b'"live"' in content
+    return reply.status == 200 and b'"live"' in content, reply.headers.get("server", "")
 
 
 class OtherServer(ConsoleServer):

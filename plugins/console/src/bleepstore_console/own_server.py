@@ -16,7 +16,7 @@ from starlette.types import Receive, Scope, Send
 
 from bleepstore_console.allowance import in_allowance
 from bleepstore_console.application import create_console
-from bleepstore_console.console_server import ConsoleServer
+from bleepstore_console.console_server import NEED_VERSIONS, ConsoleServer
 
 FORWARDED = ("forwarded", "via", "x-forwarded-for", "x-forwarded-proto", "x-real-ip")
 """Headers of proxies. The server decides whether it trusts them."""
@@ -35,6 +35,8 @@ class OwnServer(ConsoleServer):
         self._proxies = TrustedProxies(services.settings.server.trusted_proxies)
         self.region = services.settings.server.region.partition(",")[0].strip() or "us-east-1"
         self.disabled_features = services.disabled_features
+        if not services.objects.keeps_versions:
+            self.disabled_features |= NEED_VERSIONS
         is_disabled = "select" in services.settings.plugins.disabled
         self.has_select = not is_disabled and find_spec("bleepstore_select") is not None
 

@@ -32,6 +32,16 @@ ALL = frozenset(
         "s3:UpdateObjectEncryption",
     )
 )
+UNCHECKED_EARLIER = {
+    "s3:DeleteBucketWebsite": "s3:PutBucketCORS",
+    "s3:DeleteObjectVersion": "s3:DeleteObject",
+    "s3:PutBucketLogging": "s3:PutBucketCORS",
+    "s3:PutBucketWebsite": "s3:PutBucketCORS",
+    "s3:PutEncryptionConfiguration": "s3:PutBucketCORS",
+    "s3:PutInventoryConfiguration": "s3:PutLifecycleConfiguration",
+    "s3:PutReplicationConfiguration": "s3:PutLifecycleConfiguration",
+}
+"""Actions that an earlier release does not report, each with a similar one from which it is guessed."""
 
 
 async def rights(client: Client, bucket: str, prefix: str = "") -> frozenset[str]:
@@ -55,4 +65,8 @@ async def may_upload(client: Client, bucket: str, prefix: str) -> bool:
 
 async def _ask(client: Client, bucket: str, prefix: str) -> frozenset[str]:
     query = {"prefix": prefix} if prefix else {}
-    return frozenset((await client.admin("GET", "buckets", bucket, "rights", **query))["actions"])
+    reply = await client.admin("GET", "buckets", bucket, "rights", **query)
+    allowed = frozenset[str](reply["actions"])
+    if "refused" in reply:
+        return allowed
+    return allowed | {action for action, similar in UNCHECKED_EARLIER.items() if similar in allowed}

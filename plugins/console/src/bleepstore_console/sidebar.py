@@ -10,7 +10,7 @@ from bleepstore.client import Bucket, Client, ClientError
 from bleepstore.client.jobs import JobCalls
 
 from bleepstore_console.client_calls import suppress_error
-from bleepstore_console.console_server import ConsoleServer
+from bleepstore_console.console_server import NEED_VERSIONS, ConsoleServer
 
 MAX_SHOWN = 200
 """Buckets at the left of a page. Others are found by a part of their name."""
@@ -92,6 +92,8 @@ async def _may_administer(server: ConsoleServer, client: Client, notes: dict[str
 async def _learn_features(server: ConsoleServer, client: Client) -> None:
     node = await client.admin("GET", "server")
     server.disabled_features = frozenset(node.get("disabled_features", ()))  # an earlier release has none
+    if "encryption" in node and node["encryption"] is None:  # a gateway
+        server.disabled_features |= NEED_VERSIONS
 
 
 async def may_open(place: SidebarLink, client: Client, notes: dict[str, object]) -> bool:

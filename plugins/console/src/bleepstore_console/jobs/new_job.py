@@ -67,6 +67,8 @@ async def _form_page(
         for name, action in ACTIONS.items()
         if (has_lock or not action.needs_lock) and (not action.right or action.right in allowed)
     }
+    if not visitor.server.has_feature("versioning"):  # a gateway, which cannot change the key of an object
+        actions.pop("encrypt", None)
     return await visitor.page(
         "jobs/new_job.html",
         status,

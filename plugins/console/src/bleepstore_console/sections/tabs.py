@@ -40,7 +40,7 @@ class Section(NamedTuple):
     document: Document | None = None
     """The document that can be edited as text."""
     feature: str = ""
-    """The tab is missing if this feature is disabled."""
+    """The tab is missing if this feature is disabled, or the server does not have it."""
 
     @property
     def tab(self) -> str:
@@ -68,7 +68,9 @@ class Section(NamedTuple):
 
 
 SECTIONS = (
-    Section("deleted", "Versioning", "versioning settings", deleted_objects, documents.VERSIONING),
+    Section(
+        "deleted", "Versioning", "versioning settings", deleted_objects, documents.VERSIONING, "versioning"
+    ),
     Section("readers", "Policy", "policy", public_read, documents.POLICY),
     Section("lifecycle", "Lifecycle", "lifecycle rules", lifecycle_rules, documents.LIFECYCLE, "lifecycle"),
     Section(
@@ -80,10 +82,10 @@ SECTIONS = (
         "replication",
     ),
     Section("encryption", "Encryption", "default encryption", default_encryption, documents.ENCRYPTION),
-    Section("lock", "Object lock", "object lock settings", object_lock, documents.LOCK),
+    Section("lock", "Object lock", "object lock settings", object_lock, documents.LOCK, "object_lock"),
     Section("quota", "Quota", "quota", quota),
     Section("website", "Website", "website settings", website, documents.WEBSITE, "websites"),
-    Section("cors", "CORS", "CORS rules", cors_origins, documents.CORS),
+    Section("cors", "CORS", "CORS rules", cors_origins, documents.CORS, "cors"),
     Section(
         "notifications",
         "Notifications",
