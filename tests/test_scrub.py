@@ -162,7 +162,7 @@ def test_store_in_order_is_clean(store: Store) -> None:
     done = store.run()
     assert (done.returncode, done.stderr) == (0, "")
     assert re.fullmatch(
-        r"scrubbed 4 blobs \(13\.1 MiB\) and 1 inline objects \(0\.0 MiB\): clean\n", done.stdout
+        r"scrubbed 4 blobs \(13\.1 MiB\) and 1 inline object \(0\.0 MiB\): clean\n", done.stdout
     )
 
 

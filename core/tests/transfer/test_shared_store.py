@@ -58,7 +58,7 @@ async def test_import_and_export_work_while_the_server_runs(app, tree, tmp_path,
     assert await run("export", data, tmp_path / "out") == 0
     assert files(tmp_path / "out") == FILES
     assert await run("scrub", data) == 0
-    assert "scrubbed 1 blobs" in capsys.readouterr().out
+    assert "scrubbed 1 blob (" in capsys.readouterr().out
     assert app.services.metadata.is_writer
 
 

@@ -315,3 +315,9 @@ def test_import_over_a_locked_object_makes_a_version_that_is_locked_from_now_on(
     assert place.run("import", tree, "--overwrite").code == 0
     assert place.data("music", "song") == b"la la"
     assert place.do(removals) == [Reason.LOCKED] * 2
+
+
+def test_import_of_a_bucket_without_folder_points_to_into(place, tree):
+    ran = place.run("import", tree, "--bucket", "films", "--bucket", "music")
+    assert "has no folder films; to import into this bucket, use --into films" in ran.err
+    assert "no folder music" not in ran.err

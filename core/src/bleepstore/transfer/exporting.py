@@ -62,7 +62,8 @@ async def _export(options: Namespace, services: Services, report: Report) -> Non
                 rows = all_rows(services, bucket, prefix=options.prefix)
                 await for_each(rows, partial(export.export_object, bucket), at_once=target.at_once)
                 if older := await older_versions(services, bucket, prefix=options.prefix):
-                    left = f"{older:,} are not exported: an export has only the latest versions"
+                    verb = "is" if older == 1 else "are"
+                    left = f"{older:,} {verb} not exported: an export has only the latest versions"
                     report.add_note("older versions", bucket.name, "", left, number=older, versions=older)
     finally:
         await target.stop()

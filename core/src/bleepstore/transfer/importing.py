@@ -248,6 +248,12 @@ async def _copy(options: Namespace, services: Services, report: Report) -> None:
         async for item in _source(options, silent).items(options.bucket, options.prefix):
             yield item.size * (2 if options.verify else 1)
 
+    if isinstance(source, TreeSource) and options.bucket and options.into is None:
+        folders = {name async for name in source.buckets(options.bucket)}
+        for name in sorted(set(options.bucket) - folders):
+            print_error(
+                f"{options.source} has no folder {name}; to import into this bucket, use --into {name}"
+            )
     if not options.dry_run and not options.prefix:
         async for name in source.buckets(options.bucket):
             await find_bucket(services, name, make=True)

@@ -78,7 +78,10 @@ class Report:
         done = [counted(self.progress.objects, "object")] + (
             [f"{moved / MIB:,.1f} MiB read"] if moved else []
         )
-        done += [f"{number:,} {kind}" for kind, number in self.counts.items()]
+        done += [
+            counted(number, "older version") if kind == "older versions" else f"{number:,} {kind}"
+            for kind, number in self.counts.items()
+        ]
         omitted = f"{self.omitted:,} not copied" if self.omitted else ""
         return f"{', '.join(done)}: {', '.join(filter(None, (self._findings(), omitted))) or 'clean'}"
 

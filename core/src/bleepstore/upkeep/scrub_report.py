@@ -6,7 +6,7 @@ from dataclasses import asdict
 from typing import Any
 
 from bleepstore.metadata import Holder
-from bleepstore.terminal import printable
+from bleepstore.terminal import counted, printable
 from bleepstore.upkeep.scrub import Finding, Kind, Totals
 
 SHOWN = 5
@@ -29,8 +29,9 @@ def summary(totals: Totals) -> str:
     """One line with the numbers of checked blobs and of findings."""
     found = ", ".join(f"{count:,} {kind.value}" for kind, count in totals.found.items() if count)
     return (
-        f"scrubbed {totals.blobs:,} blobs ({totals.blob_bytes / MIB:,.1f} MiB) and "
-        f"{totals.inline:,} inline objects ({totals.inline_bytes / MIB:,.1f} MiB): {found or 'clean'}"
+        f"scrubbed {counted(totals.blobs, 'blob')} ({totals.blob_bytes / MIB:,.1f} MiB) and "
+        f"{counted(totals.inline, 'inline object')} ({totals.inline_bytes / MIB:,.1f} MiB): "
+        f"{found or 'clean'}"
     )
 
 

@@ -145,7 +145,7 @@ async def test_write_with_too_few_copies_is_a_problem_until_the_holder_has_its_c
     await cluster["b"].kill()  # too short for the log to notice
     blob = await put(cluster["a"], b"only here")
     await store.put(bucket, "key", blob=blob.name, size=blob.size)
-    assert (await rounds.until("too-few-copies:b"))["too-few-copies:b"].startswith("1 files were written")
+    assert (await rounds.until("too-few-copies:b"))["too-few-copies:b"].startswith("1 file was written")
     await rounds.stop("a")
     rounds.start("a")
     await rounds.until("too-few-copies:b")
@@ -167,7 +167,7 @@ async def test_cluster_with_fewer_nodes_than_replicas_has_too_few_copies(cluster
     blob = await staged.publish()
     await store.put(await store.make_bucket(), "key", blob=blob.name, size=blob.size)
     await staged.settle()
-    assert "the cluster has 1 nodes" in (await rounds.until("too-few-copies"))["too-few-copies"]
+    assert "the cluster has 1 node." in (await rounds.until("too-few-copies"))["too-few-copies"]
 
 
 async def test_file_without_copy_is_critical_until_its_object_is_deleted(cluster, store, fill, rounds):

@@ -26,6 +26,7 @@ from bleepstore.features.access_log.target import Target
 from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable, Refused
 from bleepstore.monitoring.failing_work import report_crash
 from bleepstore.storage import StorageFault
+from bleepstore.terminal import counted
 from bleepstore.turns import in_turns
 from bleepstore.xml.shapes import BucketLoggingStatus
 
@@ -151,7 +152,9 @@ class Delivery:
         waiting = self._refused.by_target()
         self._refusals = {digest: case for digest, case in self._refusals.items() if digest in waiting}
         await show_refused_logs(self._services, self._refusals.values())
-        _, text = next(iter(self._refusals.values()), ("", f"{self._count} lines in the last file"))
+        _, text = next(
+            iter(self._refusals.values()), ("", f"{counted(self._count, 'line')} in the last file")
+        )
         others = len(self._refusals) - 1
         self._services.report("access-log", f"{text} (and {others} other logs)" if others > 0 else text)
 

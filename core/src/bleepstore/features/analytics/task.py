@@ -14,6 +14,7 @@ from bleepstore.features.analytics.export import Analysis, read_analyses, write_
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.lifecycle_rules import DAY
 from bleepstore.monitoring.failing_work import lacks_nodes
+from bleepstore.terminal import counted
 from bleepstore.turns import in_turns
 from bleepstore.upkeep.reports.daily_schedule import DailySchedule, Failure
 
@@ -47,7 +48,7 @@ class AnalyticsSchedule(DailySchedule[Analysis]):
                 services.report("analytics", f"{name} failed: {export.problem}")
                 yield export.id, Failure(export.problem, lacks_nodes(services))
             else:
-                services.report("analytics", f"{name}: {export.objects:,} objects")
+                services.report("analytics", f"{name}: {counted(export.objects, 'object')}")
                 yield export.id, None
 
     async def _is_of_today(self, analysis: Analysis) -> bool:

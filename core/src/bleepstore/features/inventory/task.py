@@ -19,6 +19,7 @@ from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataFull, Metada
 from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.metadata.lifecycle_rules import DAY
 from bleepstore.monitoring.failing_work import is_outage
+from bleepstore.terminal import counted
 from bleepstore.upkeep.reports.daily_schedule import DailySchedule, Failure
 
 REPORTED = "inventory-reports"
@@ -74,7 +75,7 @@ class InventorySchedule(DailySchedule[Inventory]):
                 services.report("inventory", f"report {name} failed: {error}")
                 yield inventory.id, Failure(str(error), is_outage(services, error.__cause__ or error))
                 continue
-            text = f"{name}: {report.rows:,} rows in {report.seconds:.1f} s"
+            text = f"{name}: {counted(report.rows, 'row')} in {report.seconds:.1f} s"
             services.report("inventory", text)
             log.info("wrote inventory report %s, to %s/%s", text, report.destination, report.manifest)
             reported[inventory.id] = started

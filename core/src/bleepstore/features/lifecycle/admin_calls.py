@@ -26,6 +26,7 @@ from bleepstore.metadata.lifecycle_rules import (
     next_midnight,
 )
 from bleepstore.metadata.version_ids import VERSIONING
+from bleepstore.terminal import counted
 from bleepstore.turns import next_turn
 from bleepstore.upkeep.keep_deleted import keep_deleted, kept_days
 from bleepstore.upkeep.stored_rules import aged_versions, stored_rules, uploads
@@ -139,7 +140,7 @@ def explain(rule: ParsedLifecycleRule, version: Version, *, enabled: bool = True
     if version.since is not None:
         if rule.old_days is None:
             return "has no NoncurrentVersionExpiration, which older versions need"
-        return f"keeps the newest {rule.newest} older versions"
+        return f"keeps the newest {counted(rule.newest, 'older version')}"
     if version.marker:
         return "keeps the delete marker: it hides older versions, or the rule has no Expiration"
     if rule.old_days is not None:

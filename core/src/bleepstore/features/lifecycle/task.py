@@ -26,6 +26,7 @@ from bleepstore.metadata.lifecycle_rules import Action, Due, Rules
 from bleepstore.metadata.replication import REPLICATION
 from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.storage import StorageFault
+from bleepstore.terminal import counted
 from bleepstore.turns import cancel_all, next_turn
 from bleepstore.upkeep.keep_deleted import KEEP_DELETED, forget_if_versioned
 from bleepstore.upkeep.pacer import Pacer
@@ -281,7 +282,7 @@ async def _walk(services: Services, bucket: BucketRecord, stored: StoredRules, t
         whole = False
     done = ", ".join(f"{action} {count:,}" for action, count in sorted(walk.done.items())) or "nothing due"
     left = f"; {walk.left:,} skipped because they changed or are locked" if walk.left else ""
-    text = f"{bucket.name}: {done}{left}; {walk.seen:,} versions checked{problem}"
+    text = f"{bucket.name}: {done}{left}; {counted(walk.seen, 'version')} checked{problem}"
     services.report("lifecycle", text)
     for action, count in walk.done.items():
         ACTIONS.add(services, str(action), count=count)

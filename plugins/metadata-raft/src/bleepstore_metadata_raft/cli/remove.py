@@ -9,7 +9,7 @@ from urllib.parse import urlencode
 
 from bleepstore.settings import Settings
 from bleepstore.storage import Unavailable
-from bleepstore.terminal import DONE, CommandFailed, add_json_option, print_error, print_outcome
+from bleepstore.terminal import DONE, CommandFailed, add_json_option, counted, print_error, print_outcome
 
 from bleepstore_metadata_raft.cli.cluster_client import (
     SERVICE_TIMEOUT,
@@ -87,7 +87,8 @@ async def _check_last_copies(client: Client, status: ClusterStatus, id: str) -> 
         if answer["files"]:
             silent = f" that answers ({', '.join(answer['silent'])} did not)" if answer["silent"] else ""
             raise CommandFailed(
-                f"{id}: may have the last copy of {answer['files']} files, which are on no other "
+                f"{id}: may have the last copy of {counted(answer['files'], 'file')}, which "
+                f"{'is' if answer['files'] == 1 else 'are'} on no other "
                 f"node{silent}; start it and run `bleepstore cluster drain {id}`, or give these files up "
                 "with --force"
             )

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from time import monotonic
 
 from bleepstore.problems import Problem
+from bleepstore.terminal import counted
 
 from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
 
@@ -33,8 +34,8 @@ def _without_copy(schedule: RepairSchedule) -> Iterator[Problem]:
         yield Problem(
             kind="files-without-copy",
             severity="critical",
-            text=f"No node has an intact copy of {count.lost} files that this node should have. Their "
-            "objects cannot be read.",
+            text=f"No node has an intact copy of {counted(count.lost, 'file')} that this node should have. "
+            "Their objects cannot be read.",
             remedy="If a removed node still has its disk, run `bleepstore cluster join` there and start it. "
             "Otherwise `bleepstore scrub` on this node lists the objects: upload them again, or delete them.",
         )
@@ -43,8 +44,8 @@ def _without_copy(schedule: RepairSchedule) -> Iterator[Problem]:
             kind="files-without-copy",
             subject="unreachable",
             severity="critical",
-            text=f"No node that answers has a copy of {count.unreachable} files that this node should have. "
-            "Their objects cannot be read.",
+            text=f"No node that answers has a copy of {counted(count.unreachable, 'file')} that this node "
+            "should have. Their objects cannot be read.",
             remedy="Start the nodes that are down.",
         )
 
@@ -57,15 +58,16 @@ def _missing(schedule: RepairSchedule) -> Iterator[Problem]:
     if count.fault:
         progress += f" The last attempt failed: {count.fault}."
         remedy = "Mend the cause of the failure. The node then continues automatically."
+    lack = f"{counted(too_few, 'file')} {'has' if too_few == 1 else 'have'} fewer than {replicas} copies"
     if too_few > 0 and members < replicas:
-        text = f"{too_few} files have fewer than {replicas} copies, because the cluster has {members} nodes."
+        text = f"{lack}, because the cluster has {counted(members, 'node')}."
         remedy = "Add a node, or lower `storage.replicas`."
         yield Problem(kind="too-few-copies", severity="warning", text=text, remedy=remedy)
     elif too_few > 0:
-        text = f"{too_few} files have fewer than {replicas} copies. The node fetches its files: {progress}"
+        text = f"{lack}. The node fetches its files: {progress}"
         yield Problem(kind="too-few-copies", severity="warning", text=text, remedy=remedy)
     elif count.missing > count.lost + count.unreachable:
-        text = f"The node takes over {count.missing} files from other nodes: {progress}"
+        text = f"The node takes over {counted(count.missing, 'file')} from other nodes: {progress}"
         yield Problem(kind="files-moving", severity="warning", text=text, remedy=remedy)
 
 
@@ -78,7 +80,8 @@ def _draining(schedule: RepairSchedule) -> Iterator[Problem]:
         yield Problem(kind="node-draining", severity="warning", text=text, remedy=remedy)
     elif surplus := schedule.repair.count.surplus:
         text = (
-            f"The node hands {surplus} files over to other nodes: {schedule.draining.describe(monotonic())}"
+            f"The node hands {counted(surplus, 'file')} over to other nodes: "
+            f"{schedule.draining.describe(monotonic())}"
         )
         yield Problem(kind="node-draining", severity="warning", text=text, remedy=WAIT)
 
@@ -90,7 +93,8 @@ def _owed(owed: Mapping[str, int]) -> Iterator[Problem]:
                 kind="too-few-copies",
                 subject=member,
                 severity="warning",
-                text=f"{writes} files were written with too few copies, because node {member} did not store "
+                text=f"{counted(writes, 'file')} {'was' if writes == 1 else 'were'} written "
+                f"with too few copies, because node {member} did not store "
                 "its copy.",
                 remedy=f"Start node {member}, which then fetches the files, or remove it.",
             )
