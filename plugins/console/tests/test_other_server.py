@@ -1,5 +1,6 @@
 """``bleepstore console --endpoint URL``."""
 
+import json
 import re
 import socket
 import subprocess
@@ -75,7 +76,7 @@ def test_gateway_offers_nothing_that_needs_versions(tmp_path, sign_in):
             assert ("Add tags" in form, "Change the encryption key" in form) == (True, False)
 
 
-def test_earlier_release_has_the_forms_whose_rights_it_does_not_report(tmp_path):
+def test_earlier_release_has_all_settings_forms_and_checks_only_saved_policies(tmp_path):
     server = ServerProcess(tmp_path / "server", code=environment_of("d012972", tmp_path / "code"))
     try:
         with console_of(server.start().url) as client:
@@ -83,6 +84,16 @@ def test_earlier_release_has_the_forms_whose_rights_it_does_not_report(tmp_path)
             assert tabs(client) >= NEED_VERSIONS
             for tab in ("replication", "encryption", "website", "inventory", "access-log"):
                 assert 'name="do"' in client.get(f"/buckets/photos/settings/{tab}").text, tab
+            question = {"who": "anonymous", "action": "s3:GetObject", "resource": "photos/cat"}
+            statement = {
+                "Effect": "Allow",
+                "Principal": "*",
+                "Action": "s3:*",
+                "Resource": "arn:aws:s3:::photos/*",
+            }
+            draft = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
+            answer = client.post("/buckets/photos/policy", data={**question, "document": draft}).text
+            assert "The answer uses the saved policies" in answer
     finally:
         server.kill()
 

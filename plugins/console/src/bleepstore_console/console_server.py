@@ -25,6 +25,8 @@ class ConsoleServer(ABC):
     """Shown in titles."""
     is_bleepstore = True
     """Whether the server has the admin API and the other calls of BleepStore."""
+    checks_drafts = True
+    """Whether SimulatePrincipalPolicy uses a policy that is not saved. Earlier releases ignore it."""
     has_select = False
     """Whether the server can run queries with SelectObjectContent."""
     disabled_features: frozenset[str] = frozenset()

@@ -19,6 +19,7 @@ from bleepstore_console.users.user_list import User
 from bleepstore_console.visitor import Visitor
 
 ANONYMOUS = "anonymous"
+SAVED_ONLY = "The answer uses the saved policies, and not the text in the editor."
 OBJECT_ACTIONS = {
     "s3:GetObject": "download",
     "s3:PutObject": "upload",
@@ -88,6 +89,8 @@ async def explain(
     arn = (resource or "*") if is_arn else f"arn:aws:s3:::{resource}"
     user = account.user(who) if account else None
     parameters, note = _with_draft(draft, account, user, arn) if draft else ({}, "")
+    if parameters and not visitor.server.checks_drafts:
+        parameters, note = {}, SAVED_ONLY
     result = await visitor.client.iam(
         "SimulatePrincipalPolicy",
         **{"ActionNames.member.1": action, "ResourceArns.member.1": arn},
@@ -125,7 +128,7 @@ def _with_draft(
             return {"ResourcePolicy": document}, used
         return {}, f"The text in the editor applies only to the bucket {place.holder}."
     if account is None or not document:
-        return {}, "The answer uses the saved policies, and not the text in the editor."
+        return {}, SAVED_ONLY
     if user is None or user.is_configured:
         return {}, "The text in the editor applies only to users of this account."
     groups = [group for group in account.groups if group.name in user.groups]
