@@ -38,7 +38,7 @@ SCREENS = {
         EDITOR,
         ".denied",
         "$('[name=who]').value = 'kim'; $('[name=resource]').value = 'photos/private/a';"
-        "$('.question button').click()",
+        "$('.request-check button').click()",
     ),
     "mistake": Screen(
         "/buckets/photos/policy",

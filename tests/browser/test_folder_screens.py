@@ -65,3 +65,26 @@ def test_menu_deletes_its_row_and_not_the_selection(browser, server, s3, make_bu
     notice = browser.wait("return document.querySelector('.notice span')?.textContent")
     assert notice == f"Deleted {markup}/ (1 object)."
     assert [each["Key"] for each in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["selected"]
+
+
+COVERED_CONTROLS = """
+const controls = document.querySelectorAll(".creating :is(label, button), #list .about :is(a, .hint)");
+const isShown = (control) => control.checkVisibility({visibilityProperty: true});
+const isCovered = (control) => {
+  const {left, right, top, height} = control.getBoundingClientRect();
+  return [left + 3, right - 3].some((x) => !control.contains(document.elementFromPoint(x, top + height / 2)));
+};
+return [...controls].filter(isShown).filter(isCovered).map((control) => control.textContent);
+"""
+
+
+@pytest.mark.usefixtures("files")
+def test_upload_buttons_and_toolbar_share_a_row_without_covering_each_other(browser, server):
+    open_screen(browser, server.console, FIRST, SCREENS["list"])
+    middle = "const box = document.querySelector(arguments[0]).getBoundingClientRect();"
+    middle += "return box.y + box.height / 2"
+    for width in (360, 660, 800, 1030, 1190, 1280):
+        browser.look(width=width)
+        browser.run("await new Promise(requestAnimationFrame)")
+        assert browser.run(COVERED_CONTROLS) == [], width
+        assert browser.run(middle, ".upload .main") == pytest.approx(browser.run(middle, ".views"), abs=4)

@@ -13,13 +13,13 @@ def test_bucket_has_its_size_against_the_quota_and_a_mark_if_public(console, s3,
     s3.put_object(Bucket=bucket, Key="k", Body=bytes(2048))
     console.post(f"/buckets/{bucket}/settings/quota", data={"size": "1 MiB", "objects": ""})
     private = console.get("/", params={"bucket": bucket}).text
-    assert ("2.0 KiB of 1.0 MiB" in private, 'class="public"' in private) == (True, False)
+    assert ("2.0 KiB of 1.0 MiB" in private, 'class="badge public"' in private) == (True, False)
     s3.put_bucket_policy(
         Bucket=bucket,
         Policy=f"""{{"Statement": [{{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
             "Resource": "arn:aws:s3:::{bucket}/*"}}]}}""",
     )
-    assert 'class="public"' in console.get("/", params={"bucket": bucket}).text
+    assert 'class="badge public"' in console.get("/", params={"bucket": bucket}).text
 
 
 def test_last_of_more_than_a_thousand_buckets_is_found_with_its_size(tmp_path):

@@ -137,7 +137,7 @@ def test_form_that_needs_too_much_memory_is_refused_unread(console, bucket, acti
     with closing(HTTPConnection(console.base_url.netloc.decode(), timeout=PATIENCE)) as connection:
         connection.request("POST", f"/buckets/{bucket}/{action}", headers=headers)
         reply = connection.getresponse()
-        assert (reply.status, b"Choose fewer objects" in reply.read()) == (413, True)
+        assert (reply.status, b"Select fewer objects" in reply.read()) == (413, True)
 
 
 def test_missing_bucket_is_explained(console):

@@ -49,7 +49,7 @@ def run(console, job: str, stage: str = "Done") -> str:
 def test_job_changes_only_the_objects_that_were_confirmed(console, s3, bucket):
     put(s3, bucket, "a", "other", "in/1", "in/deep/2", "inner", Tagging="old=1")
     selection = {"key": ["a", "in/1"], "folder": "in/"}
-    assert "2 files and 1 folder" in console.post(f"/buckets/{bucket}/new-job", data=selection).text
+    assert "2 objects and 1 folder" in console.post(f"/buckets/{bucket}/new-job", data=selection).text
     job, question = create(console, bucket, **selection, **TAG)
     assert "Tag 3 objects with kind=photo?" in question
     assert tags(s3, bucket, "a") == {"old": "1"}

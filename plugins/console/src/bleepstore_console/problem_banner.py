@@ -31,10 +31,9 @@ class Banner(NamedTuple):
     is_known: bool = False
     """Whether the server has listed them."""
 
-    @property
-    def is_open(self) -> bool:
-        """Whether the list is unfolded."""
-        return self.total <= MAX_OPEN
+    def is_open(self, path: str) -> bool:
+        """Whether the list is unfolded on a page. Warnings take only one line, except on the overview."""
+        return self.total <= MAX_OPEN and (self.critical > 0 or path == "/overview")
 
 
 async def banner(client: Client, notes: dict[str, object]) -> Banner:

@@ -106,7 +106,7 @@ class Visitor:
         """A form with up to ``maximum`` object names. Raises ClientError if it needs too much memory."""
         length = self.request.headers.get("content-length", "")
         if not length.isdecimal() or len(length) > 15 or int(length) > MAX_LARGE_FORM:
-            message = f"A form can have at most {MAX_LARGE_FORM // 1024**2} MiB. Choose fewer objects."
+            message = f"A form can have at most {MAX_LARGE_FORM // 1024**2} MiB. Select fewer objects."
             raise ClientError(413, "EntityTooLarge", message)
         form = await self.fields(FormLimits(maximum + MORE_FIELDS, MAX_LARGE_FORM, MAX_NAME_FIELD))
         self.memory.reserve(FIELD_MEMORY * len(form.multi_items()))

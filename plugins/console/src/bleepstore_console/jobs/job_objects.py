@@ -67,7 +67,7 @@ class JobObjects:
             return f'all results for "{self.search.text}" in {place}' if self.search.text else place
         if len(names := (*self.keys, *self.folders)) <= 1:
             return f"{self.bucket}/{''.join(names)}"
-        kinds = ((self.keys, "file"), (self.folders, "folder"))
+        kinds = ((self.keys, "object"), (self.folders, "folder"))
         parts = " and ".join(counted(len(names), noun) for names, noun in kinds if names)
         return f"{parts} in {self.bucket}/{self.prefix}"
 

@@ -64,7 +64,7 @@ async def object_query(
         return Query(text, error=f"The query was stopped after {TIMEOUT} seconds. Use bleepstore sql for it.")
     except ClientError as error:
         if error.code == "InvalidTextEncoding" and source.type == "csv":
-            return Query(text, error=f"{error} If it is text, choose its encoding below.")
+            return Query(text, error=f"{error} If it is text, select its encoding below.")
         return None if error.status == HTTPStatus.NOT_IMPLEMENTED else Query(text, error=str(error))
 
 

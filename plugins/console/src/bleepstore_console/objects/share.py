@@ -56,7 +56,7 @@ async def _end_of_key(visitor: Visitor, seconds: int) -> datetime | None:
 def _warning(endpoint: str, key: str) -> str:
     """Why the link will not work for everybody; empty if it will."""
     if not {".", ".."}.isdisjoint(key.split("/")):
-        return "Browsers cannot open this link, because the name of the file has a part '.' or '..'."
+        return "Browsers cannot open this link, because the name of the object has a part '.' or '..'."
     if is_local(endpoint):
         return "The link works only on this machine. Set server.public_url to the address that others use."
     return ""

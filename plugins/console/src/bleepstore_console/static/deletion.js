@@ -1,8 +1,7 @@
 // Deletes a selection or one row. If the server asks first, its question is shown in a dialog.
 
+import { element } from "./elements.js";
 import { tell } from "./notices.js";
-
-const element = (name, properties) => Object.assign(document.createElement(name), properties);
 
 function post(action, fields) {
   const form = element("form", { method: "post", action, hidden: true });

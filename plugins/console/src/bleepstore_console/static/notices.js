@@ -1,5 +1,7 @@
 // The short message after an action. One without Undo disappears after some seconds.
 
+import { element } from "./elements.js";
+
 const SHOWN_FOR = 8_000; // milliseconds
 const notices = document.querySelector("#notices");
 
@@ -9,7 +11,6 @@ function expire(notice) {
 
 // Replaces the last message. `undo`: a function that an Undo button calls.
 export function tell(text, undo) {
-  const element = (name, properties) => Object.assign(document.createElement(name), properties);
   const notice = element("div", { className: "notice" });
   const close = element("button", { type: "button", className: "dismiss", textContent: "×" });
   close.setAttribute("aria-label", "Close this message");

@@ -2,6 +2,7 @@
 
 import "./deletion.js";
 import "./row_menu.js";
+import { element } from "./elements.js";
 import { tell } from "./notices.js";
 import { attempt } from "./requests.js";
 
@@ -9,7 +10,7 @@ const BOXES = "tbody .mark input";
 const visible = (selector) => [...document.querySelectorAll(selector)].filter((each) => each.offsetParent);
 const boxes = () => visible(`.list ${BOXES}`);
 const links = () => visible(".list tbody td:not(.more) > a");
-const boxOf = (element) => element?.closest("tr").querySelector(".mark input");
+const boxOf = (part) => part?.closest("tr").querySelector(".mark input");
 let last;
 
 // Entries of other pages are selected by hidden boxes in `.other-pages`. They last while all rows are selected.
@@ -40,10 +41,10 @@ async function selectEverything(form, button) {
   try {
     const entries = await attempt("GET", form.dataset.entries);
     const shown = new Set([...form.querySelectorAll(BOXES)].map((box) => box.value));
-    const others = Object.assign(document.createElement("div"), { className: "other-pages", hidden: true });
+    const others = element("div", { className: "other-pages", hidden: true });
     for (const [name, values] of Object.entries(entries)) {
       for (const value of values.filter((each) => !shown.has(each))) {
-        others.append(Object.assign(document.createElement("input"), { type: "checkbox", name, value, checked: true }));
+        others.append(element("input", { type: "checkbox", name, value, checked: true }));
       }
     }
     form.append(others);

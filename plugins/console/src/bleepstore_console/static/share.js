@@ -1,6 +1,7 @@
 // Creates a link without leaving the page, and copies it.
 
 import { copy } from "./clipboard.js";
+import { element } from "./elements.js";
 import { tell } from "./notices.js";
 import { attempt } from "./requests.js";
 
@@ -15,9 +16,8 @@ form?.addEventListener("submit", async (event) => {
   event.preventDefault();
   try {
     const answer = await attempt("POST", form.action, { body: new FormData(form) });
-    const field = document.createElement("input"), text = document.createElement("p"), until = document.createElement("p");
-    Object.assign(field, { className: "link", readOnly: true, value: answer.link, ariaLabel: "Link" });
-    until.className = "hint";
+    const field = element("input", { className: "link", readOnly: true, value: answer.link, ariaLabel: "Link" });
+    const text = element("p"), until = element("p", { className: "hint" });
     until.textContent = `It works until ${new Date(answer.until).toLocaleString()}. ${answer.warning}`;
     show(text, field, until);
     const isCopied = await copy(answer.link);

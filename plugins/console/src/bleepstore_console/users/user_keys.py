@@ -47,9 +47,9 @@ def key_options(form: Mapping[str, str]) -> dict[str, str]:
     rights, place = form.get("key_rights", ""), form.get("key_bucket", "").strip()
     document = form.get("policy", "").strip()
     if rights and document:
-        raise ValueError("choose rights or enter a policy document, not both")
+        raise ValueError("select rights or enter a policy document, not both")
     if place and not rights:
-        raise ValueError(f"choose the rights that the key has in {place}")
+        raise ValueError(f"select the rights that the key has in {place}")
     options = {
         "AccessKeyId": form.get("access_key", "").strip(),
         "SecretAccessKey": form.get("secret_key", ""),

@@ -34,7 +34,7 @@ async def add(visitor: Visitor) -> Response:
     result = "The user was not created"
     try:
         if place and rights is None:
-            raise ValueError(f"choose the rights that the user has in {place}")
+            raise ValueError(f"select the rights that the user has in {place}")
         grant, options = rights and call_to_grant(*rights), key_options(form)
         boundary = {"PermissionsBoundary": form["boundary"]} if form.get("boundary") else {}
         await client.iam("CreateUser", UserName=name, **boundary)

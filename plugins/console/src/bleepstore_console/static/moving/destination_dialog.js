@@ -1,5 +1,6 @@
 // Lets the person walk through buckets and folders, and select the open one as a destination.
 
+import { element } from "../elements.js";
 import { attempt } from "../requests.js";
 import { createFolder } from "./name_dialog.js";
 import { objection } from "./selected.js";
@@ -8,7 +9,6 @@ const dialog = document.querySelector("#destination-dialog");
 const part = (selector) => dialog.querySelector(selector);
 const [path, list, hint, alert] = ["nav", "ul", "[role=status]", "[role=alert]"].map(part);
 const [further, create, main] = [".further", ".create", ".main"].map(part);
-const element = (name, properties) => Object.assign(document.createElement(name), properties);
 let request, current, loading = new AbortController();
 
 function link(place, name, icon) {

@@ -2,6 +2,7 @@
 //
 // Authority: https://html.spec.whatwg.org/multipage/dnd.html
 
+import { element } from "../elements.js";
 import { checkedIn, describe, objection, selectionOf } from "./selected.js";
 
 const ROW = ".files tbody tr";
@@ -23,7 +24,7 @@ function mark(target) {
 function start(event, row, mayMove) {
   const isSelected = row.querySelector(".mark input").checked;
   selection = isSelected ? checkedIn(row.closest("form")) : selectionOf(row);
-  const label = Object.assign(document.createElement("div"), { className: "drag-label", textContent: describe(selection) });
+  const label = element("div", { className: "drag-label", textContent: describe(selection) });
   document.body.append(label);
   event.dataTransfer.clearData();
   event.dataTransfer.setData(TYPE, "rows");

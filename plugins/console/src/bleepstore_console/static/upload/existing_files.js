@@ -1,5 +1,6 @@
 // The question about files whose names are taken.
 
+import { element } from "../elements.js";
 import { files } from "./progress.js";
 
 const MAX_NAMED = 100;
@@ -12,7 +13,7 @@ export function askAboutExisting(dialog, items) {
   const names = items.slice(0, MAX_NAMED).map((item) => item.path);
   if (items.length > MAX_NAMED) names.push(`and ${(items.length - MAX_NAMED).toLocaleString("en")} more`);
   const list = dialog.querySelector("ul");
-  list.replaceChildren(...names.map((textContent) => Object.assign(document.createElement("li"), { textContent })));
+  list.replaceChildren(...names.map((textContent) => element("li", { textContent })));
   list.hidden = isOne;
   dialog.returnValue = "skip"; // also after Escape
   dialog.showModal();

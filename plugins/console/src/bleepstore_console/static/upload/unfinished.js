@@ -1,4 +1,4 @@
-// Shows the unfinished uploads of a folder. They continue when the person chooses the same file again.
+// Shows the unfinished uploads of a folder. They continue when the person selects the same file again.
 
 export async function showUnfinished(folder, upload) {
   const { bucket, prefix } = folder.dataset;
@@ -16,5 +16,5 @@ export async function showUnfinished(folder, upload) {
       input.value = "";
     });
   }
-  folder.querySelector(".creating").after(document.adoptNode(section));
+  folder.querySelector(".creating").before(document.adoptNode(section));
 }
