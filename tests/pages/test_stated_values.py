@@ -41,6 +41,7 @@ FIXED_LIMITS = {
     "managed policies attached to a user or group": "bleepstore.iam.attachments.MAX_ATTACHED",
     "characters of a managed policy, without white space": "bleepstore.iam.managed_policies.MAX_DOCUMENT",
     "versions of a managed policy": "bleepstore.iam.policy_versions.MAX_VERSIONS",
+    "folders of a user's policies that the console lists": "bleepstore.admin.own_folder_calls.MAX_FOLDERS",
     "characters of all inline policies of a user or group": "bleepstore.iam.inline_policies.MAX_DOCUMENT",
     "batch jobs of an account that have not ended": "bleepstore.metadata.job_records.MAX_OPEN_JOBS",
 }
