@@ -486,6 +486,9 @@ paths:
                     description: The other actions that were checked. Earlier releases do not send it, and check fewer.
                     type: array
                     items: {type: string}
+                  versioning:
+                    description: Only with s3:DeleteObject among the actions. null if it was never enabled.
+                    enum: [Enabled, Suspended, null]
         default:
           $ref: "#/components/responses/Error"
   /_bleepstore/v1/iam-rights:

@@ -142,7 +142,7 @@ def test_photos_are_uploaded_sorted_moved_deleted_and_restored(
     browser.look()
     sign_in(browser, server.console, user_of_folder(server, bucket, prefix) if prefix else FIRST)
     if f"/buckets/{bucket}" not in browser.url:
-        press(browser, f"main a[href^='/buckets/{bucket}']")
+        press(browser, f"{'main' if prefix else '.side'} a[href^='/buckets/{bucket}']")
     browser.wait(SHOWS, "#list .empty", "is empty")
     upload(browser, tmp_path / "Photos", count)
     names, uploaded = [f"{prefix}Photos/IMG_{number}.jpg" for number in range(1, count + 1)], stored()

@@ -6,6 +6,8 @@ import pytest
 from iam_policies import allow
 from kinds_of_keys import BUCKET, WORKING, create_keys, create_objects, reads_of_all
 from query_calls import connect, outcome, request_session
+from server_process import FIRST
+from signed_wire import Wire
 from upstreams import gateway
 
 pytestmark = pytest.mark.system
@@ -25,4 +27,6 @@ def test_gateway_applies_the_limits_of_keys_and_sessions(tmp_path: Path) -> None
         assert outcome(s3.copy_object, **at, CopySource=f"{BUCKET}/open") == ""
         assert outcome(s3.copy_object, **at, CopySource=f"{BUCKET}/closed") == "403 AccessDenied"
         assert outcome(s3.delete_object, Bucket=BUCKET, Key="closed") == "403 AccessDenied"
+        rights = Wire(server, FIRST).ask("GET", f"/_bleepstore/v1/buckets/{BUCKET}/rights", b"").body
+        assert (b"s3:PutObject" in rights, b"s3:PutBucketVersioning" in rights) == (True, False)
     assert "Traceback" not in server.log.read_text()

@@ -193,3 +193,22 @@ def test_folder_of_several_pages_moves_and_returns(run, console, s3, bucket):
         assert f"Undid the rename of {len(keys):,} objects." in console.post(undo, follow_redirects=True).text
 
     assert run(steps, keys) == keys[: plan.PAGE]
+
+
+def test_undo_restores_a_replaced_version_whose_acl_another_server_does_not_find(run, s3, bucket):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+
+    async def steps(client, move):
+        move.answer = "replace"
+        await move.run(client, is_bleepstore=False)
+        document = client.document
+
+        async def as_minio(method, path, query=None, *arguments, **options):
+            if {"acl", "versionId"} <= set(query or ()):
+                raise ClientError(404, "NoSuchKey", "")
+            return await document(method, path, query, *arguments, **options)
+
+        client.document = as_minio
+        await Reversal(move).run(client, is_bleepstore=False)
+
+    assert run(steps, ["a/k", "to/a/k"]) == ["a/k", "to/a/k"]

@@ -285,6 +285,6 @@ def test_cancelled_move_does_not_start_and_belongs_to_its_session(files, sign_in
 def test_buttons_without_scripts_lead_to_a_form(files):
     files.put("a/k")
     page = files.console.get(f"/buckets/{files.bucket}", params={"prefix": "a/"}).text
-    move = re.search(r'data-action="move" formaction="([^"]+)"', page)[1]
+    move = re.search(r'data-action="move"[^>]* formaction="([^"]+)"', page)[1]
     assert f'name="to" value="{files.bucket}/a/"' in files.post(move, key="a/k")
     assert 'name="name"' in files.console.get(f"/buckets/{files.bucket}/new-folder").text

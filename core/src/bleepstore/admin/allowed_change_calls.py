@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from typing import Any
 
 from bleepstore.access import AclRight, Decision, Permission, Scope
 from bleepstore.admin.bucket_rights import LIST_BUCKET
@@ -11,6 +12,7 @@ from bleepstore.auth.actions import ARN
 from bleepstore.auth.decision import decide
 from bleepstore.exchange import Access
 from bleepstore.metadata import BucketRecord
+from bleepstore.metadata.version_ids import VERSIONING
 
 PUT_OBJECT = Permission(action="s3:PutObject", right=AclRight.WRITE, on=Scope.BUCKET)
 CHANGES = (
@@ -77,8 +79,14 @@ async def list_bucket_rights(call: Call) -> Json:
         if await call.may(change, bucket, prefix if change.right is AclRight.WRITE else None)
     ]
     allowed += [one.action for one in PROPERTY_CHANGES if await _may_change(call, one, bucket, prefix)]
+    if not call.services.objects.keeps_versions:  # a gateway
+        allowed = [action for action in allowed if action != "s3:PutBucketVersioning"]
     refused = [one.action for one in (*CHANGES, *PROPERTY_CHANGES) if one.action not in allowed]
-    return {"actions": allowed, "refused": refused}
+    reply: dict[str, Any] = {"actions": allowed, "refused": refused}
+    if "s3:DeleteObject" in allowed:  # the reply to a deletion shows this state anyway
+        state = await call.services.metadata.bucket_document(bucket.id, VERSIONING)
+        reply["versioning"] = None if state is None else state.decode()
+    return reply
 
 
 async def _may_change(call: Call, change: Permission, bucket: BucketRecord, prefix: str) -> bool:

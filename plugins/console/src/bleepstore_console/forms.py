@@ -16,6 +16,8 @@ from starlette.datastructures import FormData, Headers, UploadFile
 from starlette.formparsers import MultiPartException, MultiPartParser
 from starlette.requests import Request
 
+from bleepstore_console.field_values import from_field
+
 KIB = 1024
 SLICE = 8 * KIB
 """Bytes that a parser gets at once. The worst input of this size takes a few milliseconds."""
@@ -104,7 +106,7 @@ async def _read_encoded(pieces: AsyncGenerator[bytes, None], limits: FormLimits)
 
 async def _name_and_value(field: bytearray) -> tuple[str, str]:
     name, _, value = bytes(field).replace(b"+", b" ").partition(b"=")
-    return await _decoded(name), await _decoded(value)
+    return await _decoded(name), from_field(await _decoded(value))
 
 
 async def _decoded(text: bytes) -> str:

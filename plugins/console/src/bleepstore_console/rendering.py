@@ -12,7 +12,9 @@ from bleepstore.client.pages import in_turns
 from bleepstore.terminal import format_bytes
 from starlette.responses import HTMLResponse, Response, StreamingResponse
 
+from bleepstore_console.field_values import to_field
 from bleepstore_console.file_types import file_type
+from bleepstore_console.rights import may_configure
 from bleepstore_console.static_files import STATIC, STYLE_SHEETS
 
 SPANS = ((86_400, "day"), (3600, "hour"), (60, "minute"))
@@ -88,8 +90,8 @@ def _environment() -> jinja2.Environment:
     )
     environment.filters.update(size=size, ago=ago, day=day, utc=utc)
     environment.globals.update(address=address, static=STATIC, style_sheets=STYLE_SHEETS)
-    environment.filters.update(counted=counted, file_type=file_type)
-    environment.globals.update(folders_and_objects=folders_and_objects)
+    environment.filters.update(counted=counted, file_type=file_type, exact=to_field)
+    environment.globals.update(folders_and_objects=folders_and_objects, may_configure=may_configure)
     return environment
 
 

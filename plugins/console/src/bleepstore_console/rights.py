@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from bleepstore.client import Client, ClientError
 
 ALL = frozenset(
@@ -55,6 +57,11 @@ async def rights(client: Client, bucket: str, prefix: str = "") -> frozenset[str
         return ALL
 
 
+def may_configure(allowed: frozenset[str]) -> bool:
+    """Whether one of these actions changes a setting of the bucket."""
+    return any("Bucket" in action or action.endswith("Configuration") for action in allowed)
+
+
 async def may_upload(client: Client, bucket: str, prefix: str) -> bool:
     """Whether the server confirms that the visitor may write to a folder."""
     try:
@@ -63,9 +70,14 @@ async def may_upload(client: Client, bucket: str, prefix: str) -> bool:
         return False
 
 
-async def _ask(client: Client, bucket: str, prefix: str) -> frozenset[str]:
+async def rights_reply(client: Client, bucket: str, prefix: str) -> Any:
+    """The reply of ListBucketRights. Raises ClientError."""
     query = {"prefix": prefix} if prefix else {}
-    reply = await client.admin("GET", "buckets", bucket, "rights", **query)
+    return await client.admin("GET", "buckets", bucket, "rights", **query)
+
+
+async def _ask(client: Client, bucket: str, prefix: str) -> frozenset[str]:
+    reply = await rights_reply(client, bucket, prefix)
     allowed = frozenset[str](reply["actions"])
     if "refused" in reply:
         return allowed

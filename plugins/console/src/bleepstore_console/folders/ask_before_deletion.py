@@ -47,7 +47,7 @@ async def question(visitor: Visitor, selection: Selection) -> Response:
         named=NAMED,
         contents=contents,
         total=Contents(sum(each.objects for each in folders), sum(each.size for each in folders)),
-        versioning=await versioning(client, bucket),
+        versioning=await versioning(client, bucket, selection.prefix),
         rights=await rights(client, bucket, selection.prefix),
     )
 

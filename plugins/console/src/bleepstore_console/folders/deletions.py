@@ -2,41 +2,56 @@
 
 from __future__ import annotations
 
+import secrets
 from collections.abc import Iterable, Sequence
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 from bleepstore.client import Client, ClientError
 
 from bleepstore_console.allowance import gather
 from bleepstore_console.client_calls import pages_of_keys, suppress_error
+from bleepstore_console.rights import rights, rights_reply
+from bleepstore_console.signing_in.sessions import Session
 from bleepstore_console.visitor import FIELD_MEMORY, Visitor
 
 AT_ONCE = 20
 UNKNOWN = "Unknown"
 SAMPLED_VERSIONS = 100
 MAX_SMALL_DELETION = 200
-"""Keys. Of all sessions of a person, only one remembers a larger deletion."""
-LAST_DELETION = "last_deletion"
-"""Name of the session's note with a :class:`Deletion`."""
+"""Keys. In all sessions of a person, only one larger deletion is remembered."""
+MAX_DELETIONS = 4
+"""That a session remembers."""
+DELETIONS = "deletions"
+"""Name of the session's note with a list of :class:`Deletion`, the oldest first."""
+LATEST = "1"
+"""In place of an id: the last deletion in the bucket."""
 
 
 class Deletion(NamedTuple):
     """The objects that a person has just deleted, and can bring back."""
 
+    id: str
     bucket: str
-    prefix: str
     keys: Sequence[str]
 
 
-async def versioning(client: Client, bucket: str) -> str:
+async def versioning(client: Client, bucket: str, prefix: str) -> str:
     """``Enabled``, ``Suspended``, ``UNKNOWN`` if the visitor may not know, or empty without versions."""
     try:
         root = await client.document("GET", f"/{bucket}", {"versioning": ""})
     except ClientError as error:
         if error.status < 500:
-            return UNKNOWN if error.status == 403 else ""
+            return await _versioning_of_folder(client, bucket, prefix) if error.status == 403 else ""
         raise
     return root.findtext("{*}Status") or ""
+
+
+async def _versioning_of_folder(client: Client, bucket: str, prefix: str) -> str:
+    """BleepStore names the state to a user who may delete objects in the folder."""
+    try:
+        return (await rights_reply(client, bucket, prefix)).get("versioning", UNKNOWN) or ""
+    except ClientError:
+        return UNKNOWN
 
 
 async def has_history(client: Client, bucket: str, prefix: str, state: str) -> bool:
@@ -57,28 +72,43 @@ def deletion_path(state: str) -> str:
     return "delete" if state == "Enabled" else "ask-before-deletion"
 
 
-async def remember_deletion(visitor: Visitor, bucket: str, prefix: str, keys: Sequence[str]) -> bool:
-    """Remember a deletion for an undo. Returns whether the bucket has kept the objects."""
-    visitor.session.notes.pop(LAST_DELETION, None)
-    try:
-        is_kept = bool(keys) and await _marker(visitor.client, bucket, keys[0]) is not None
-    except ClientError:  # the visitor may not list versions
-        return False
-    if not is_kept:
-        return False
+async def remember_deletion(visitor: Visitor, bucket: str, keys: Sequence[str]) -> str | None:
+    """Returns the id for an undo, or ``None`` if the visitor cannot bring the objects back."""
+    if not keys or not await _can_restore(visitor.client, bucket, keys[0]):
+        return None
     if len(keys) > MAX_SMALL_DELETION:
         for session in visitor.session.person.sessions.values():
-            last = session.notes.get(LAST_DELETION)
-            if isinstance(last, Deletion) and len(last.keys) > MAX_SMALL_DELETION:
-                del session.notes[LAST_DELETION]
-    visitor.session.notes[LAST_DELETION] = Deletion(bucket, prefix, keys)
-    return True
+            known = _deletions(session)
+            known[:] = [each for each in known if len(each.keys) <= MAX_SMALL_DELETION]
+    known = _deletions(visitor.session)
+    known.append(Deletion(secrets.token_urlsafe(12), bucket, keys))
+    del known[:-MAX_DELETIONS]
+    return known[-1].id
 
 
-def take_last_deletion(visitor: Visitor, bucket: str) -> Sequence[str]:
-    """The keys of the remembered deletion, which is then forgotten."""
-    last = visitor.session.notes.pop(LAST_DELETION, None)
-    return last.keys if isinstance(last, Deletion) and last.bucket == bucket else ()
+async def _can_restore(client: Client, bucket: str, key: str) -> bool:
+    try:
+        marker = await _marker(client, bucket, key)
+    except ClientError:  # the visitor may not list versions
+        return False
+    # While versioning is suspended, the marker "null" replaces the version "null".
+    if marker in (None, "null"):
+        return False
+    return "s3:DeleteObjectVersion" in await rights(client, bucket, key)
+
+
+def take_deletion(visitor: Visitor, bucket: str, deletion_id: str) -> Sequence[str]:
+    """The keys of a remembered deletion, which is then forgotten. Each tab can show an Undo of its own."""
+    known = _deletions(visitor.session)
+    for deletion in reversed(known):
+        if deletion.bucket == bucket and deletion_id in (deletion.id, LATEST):
+            known.remove(deletion)
+            return deletion.keys
+    return ()
+
+
+def _deletions(session: Session) -> list[Deletion]:
+    return cast("list[Deletion]", session.notes.setdefault(DELETIONS, []))
 
 
 async def keys_below(visitor: Visitor, bucket: str, folders: Iterable[str], maximum: int) -> list[str]:

@@ -17,6 +17,7 @@ from bleepstore_console.folders.deletions import (
     remember_deletion,
     versioning,
 )
+from bleepstore_console.folders.emptied_folder import is_parent, keep_folder
 from bleepstore_console.folders.entries import whole_folder
 from bleepstore_console.folders.object_search import Search
 from bleepstore_console.folders.ordering import MAX_SORTED, FolderPage, folder_page
@@ -50,7 +51,7 @@ async def show(visitor: Visitor) -> Response:
     listing, panel, versions, allowed = await gather(
         _listing(visitor, bucket, prefix),
         object_panel(visitor, bucket, key),
-        versioning(visitor.client, bucket),
+        versioning(visitor.client, bucket, prefix),
         rights(visitor.client, bucket, prefix),
     )
     view = query.get("view") if query.get("view") in VIEWS else visitor.request.cookies.get(VIEW_COOKIE)
@@ -106,15 +107,16 @@ async def delete(visitor: Visitor) -> Response:
     failed = await visitor.client.delete_objects(bucket, keys)
     remaining = {one.key for one in failed}
     deleted = [key for key in keys if key not in remaining]
-    is_kept = await remember_deletion(visitor, bucket, selection.prefix, deleted)
+    deletion_id = await remember_deletion(visitor, bucket, deleted)
     if deleted:
-        undo = Undo(address(f"/buckets/{bucket}/deleted"), {"prefix": selection.prefix, "undo": "1"})
+        if is_parent(selection.prefix, selection.keys + selection.folders):
+            await keep_folder(visitor.client, bucket, selection.prefix)
+        fields = {"prefix": selection.prefix, "undo": deletion_id or ""}
         text = f"Deleted {counted(len(deleted), 'object')}." if failed else _deletion_text(selection, deleted)
-        visitor.tell(text, undo if is_kept else None)
+        visitor.tell(text, Undo(address(f"/buckets/{bucket}/deleted"), fields) if deletion_id else None)
     if failed:
-        message = (
-            f"{len(failed):,} of {len(keys):,} objects were not deleted. {failed[0].key}: {failed[0].message}"
-        )
+        share = f"{len(failed):,} of {len(keys):,} objects were" if len(keys) > 1 else "The object was"
+        message = f"{share} not deleted. {failed[0].key}: {failed[0].message}"
         raise ClientError(403, failed[0].code, message)
     return RedirectResponse(selection.origin, 303)
 

@@ -60,7 +60,7 @@ async def show(visitor: Visitor) -> Response:
         found=found,
         after=following,
         rights=await rights(visitor.client, search.bucket, search.folder),
-        deletion_path=deletion_path(await versioning(visitor.client, search.bucket)),
+        deletion_path=deletion_path(await versioning(visitor.client, search.bucket, search.folder)),
     )
 
 

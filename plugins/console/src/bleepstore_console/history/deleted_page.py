@@ -14,7 +14,7 @@ from starlette.datastructures import FormData
 from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.disconnects import while_connected
-from bleepstore_console.folders.deletions import take_last_deletion, undelete
+from bleepstore_console.folders.deletions import take_deletion, undelete
 from bleepstore_console.folders.folder import MAX_KEY, parents
 from bleepstore_console.folders.selection import MAX_CHOSEN
 from bleepstore_console.history import deleted_objects
@@ -93,7 +93,7 @@ async def restore(visitor: Visitor) -> Response:
     bucket, form = visitor.bucket, await visitor.large_form(MAX_CHOSEN)
     prefix = str(form.get("prefix", ""))
     if "undo" in form:
-        keys = take_last_deletion(visitor, bucket)
+        keys = take_deletion(visitor, bucket, str(form["undo"]))
         await undelete(visitor.client, bucket, keys)
         visitor.tell("The deletion was undone." if keys else "Nothing was restored. See the deleted objects.")
     else:

@@ -35,8 +35,9 @@ async def begin(visitor: Visitor) -> Response:
     form = await visitor.large_form(MAX_SELECTED)
     if (action := visitor.query.get("ask")) in VERBS:
         return await _ask(visitor, action, form)
-    transfer = Transfer(await read_plan(visitor.client, visitor.bucket, form))
-    transfer.page = address(f"/buckets/{visitor.bucket}", prefix=str(form.get("prefix", ""))[:MAX_KEY])
+    prefix = str(form.get("prefix", ""))[:MAX_KEY]
+    transfer = Transfer(await read_plan(visitor.client, visitor.bucket, form), prefix)
+    transfer.page = address(f"/buckets/{visitor.bucket}", prefix=prefix)
     remember(visitor.session, transfer)
     return await _begun(visitor, transfer)
 
@@ -121,10 +122,11 @@ async def _state(visitor: Visitor, operation: Operation) -> Response:
 
 
 async def _values(visitor: Visitor, operation: Operation) -> dict[str, Any]:
-    is_asking = operation.state == "asking"
-    keeps_versions = is_asking and await versioning(visitor.client, operation.target_bucket) == "Enabled"
+    state = ""
+    if isinstance(operation, Transfer) and operation.state == "asking":
+        state = await versioning(visitor.client, *operation.plan.destination)
     is_undo = isinstance(operation, Reversal)
-    return {"operation": operation, "keeps_versions": keeps_versions, "is_undo": is_undo}
+    return {"operation": operation, "versioning": state, "is_undo": is_undo}
 
 
 def _is_settled(operation: Operation) -> bool:

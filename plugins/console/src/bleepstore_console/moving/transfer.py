@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator
 
 from bleepstore.client import ClientError
 
+from bleepstore_console.folders.emptied_folder import is_parent, keep_folder
 from bleepstore_console.moving.entry_names import MAX_NUMBERS, name_of, numbered, objects
 from bleepstore_console.moving.journal import Change
 from bleepstore_console.moving.operation import Operation
@@ -26,9 +27,11 @@ MAX_COUNTED = 20_000
 
 
 class Transfer(Operation):
-    def __init__(self, plan: Plan) -> None:
+    def __init__(self, plan: Plan, open_folder: str = "") -> None:
+        """``open_folder``: of the visitor's page. It stays if all its entries are moved."""
         super().__init__(plan.action, plan.bucket, plan.destination.bucket)
         self.plan = plan
+        self._open_folder = open_folder if is_parent(open_folder, [*plan.keys, *plan.folders]) else ""
         self.answer = ""
         """One of :data:`ANSWERS`: the treatment of all taken names."""
         self.waiting: list[tuple[str, str]] = []
@@ -107,6 +110,8 @@ class Transfer(Operation):
             page = await anext(self._pages, None)
             self.is_listed = page is None
             await self._for_each(page or (), handle)
+        if self.action == "move" and self.done and self._open_folder:
+            await keep_folder(mover.client, self.bucket, self._open_folder)
         return not self.waiting
 
     async def _count(self, mover: Mover) -> int | None:

@@ -124,7 +124,9 @@ class Mover:
 
     async def rewrite(self, source: Source, headers: Mapping[str, str]) -> None:
         """Copy an object or one of its versions onto its own key, with its ACL and lock."""
-        acl = await acl_headers(self.client, *source.location, source.version)
+        acl: dict[str, str] = {}
+        with suppress_error(*(() if self._is_bleepstore else (404,))):  # MinIO has none below a delete marker
+            acl = await acl_headers(self.client, *source.location, source.version)
         await self._write(source, source.location, {**Properties(source.object).for_copy(), **acl, **headers})
 
     async def delete(self, location: Location, etag: str) -> None:

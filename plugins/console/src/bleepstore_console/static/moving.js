@@ -1,5 +1,6 @@
 // New folder, rename, move and copy: for the buttons with data-action, for F2, and for rows that are dragged.
 
+import { dataOf, formBody } from "./field_values.js";
 import { pickDestination } from "./moving/destination_dialog.js";
 import { watchDrags } from "./moving/dragging.js";
 import { askName, createFolder } from "./moving/name_dialog.js";
@@ -9,12 +10,12 @@ import { tell } from "./notices.js";
 import { attempt } from "./requests.js";
 
 const root = document.querySelector("#moving");
-const { bucket, prefix } = root.dataset;
+const { bucket, prefix } = dataOf(root);
 const showError = (error) => tell(error.message);
 
 // Resolves when the server has accepted the selection. The work then has a dialog of its own.
 async function begin(selection, fields) {
-  const body = new URLSearchParams([...Object.entries(fields), ...selection]);
+  const body = formBody([["prefix", prefix], ...Object.entries(fields), ...selection]);
   follow(await attempt("POST", `/buckets/${encodeURIComponent(bucket)}/moves`, { body }));
 }
 

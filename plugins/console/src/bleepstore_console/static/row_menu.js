@@ -1,6 +1,7 @@
 // The menu of a row. All rows share one element, which is moved into the row, so its buttons find that row.
 
 import { remove } from "./deletion.js";
+import { dataOf } from "./field_values.js";
 
 const MARGIN = 8; // pixels to the edge of the window
 const menu = document.querySelector("#row-menu");
@@ -8,7 +9,7 @@ const items = () => [...menu.children].filter((item) => !item.hidden);
 let opener;
 
 function setLinks(row) {
-  const { key, folder } = row.dataset, bucket = encodeURIComponent(row.closest("form").dataset.bucket);
+  const { key, folder } = dataOf(row), bucket = encodeURIComponent(row.closest("form").dataset.bucket);
   const address = (path, query) => `/buckets/${bucket}/${path}?${new URLSearchParams(query)}`;
   const links = {
     open: row.querySelector(".name a").href,

@@ -3,6 +3,7 @@
 import "./deletion.js";
 import "./row_menu.js";
 import { element } from "./elements.js";
+import { toField } from "./field_values.js";
 import { tell } from "./notices.js";
 import { attempt } from "./requests.js";
 
@@ -43,7 +44,7 @@ async function selectEverything(form, button) {
     const shown = new Set([...form.querySelectorAll(BOXES)].map((box) => box.value));
     const others = element("div", { className: "other-pages", hidden: true });
     for (const [name, values] of Object.entries(entries)) {
-      for (const value of values.filter((each) => !shown.has(each))) {
+      for (const value of values.map(toField).filter((each) => !shown.has(each))) {
         others.append(element("input", { type: "checkbox", name, value, checked: true }));
       }
     }

@@ -15,7 +15,7 @@ function show(...parts) {
 form?.addEventListener("submit", async (event) => {
   event.preventDefault();
   try {
-    const answer = await attempt("POST", form.action, { body: new FormData(form) });
+    const answer = await attempt("POST", form.action, { body: new URLSearchParams(new FormData(form)) });
     const field = element("input", { className: "link", readOnly: true, value: answer.link, ariaLabel: "Link" });
     const text = element("p"), until = element("p", { className: "hint" });
     until.textContent = `It works until ${new Date(answer.until).toLocaleString()}. ${answer.warning}`;

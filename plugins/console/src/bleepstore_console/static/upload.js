@@ -1,5 +1,6 @@
 // The uploads of a folder's page: chosen or dropped files, their progress, and unfinished uploads.
 
+import { dataOf } from "./field_values.js";
 import { reloadAndTell } from "./notices.js";
 import { chosen, dropped } from "./upload/chosen_files.js";
 import { askAboutExisting } from "./upload/existing_files.js";
@@ -8,7 +9,7 @@ import { Queue } from "./upload/queue.js";
 import { showUnfinished } from "./upload/unfinished.js";
 
 const folder = document.querySelector("#folder");
-const { bucket, prefix } = folder.dataset;
+const { bucket, prefix } = dataOf(folder);
 const panel = document.querySelector("#transfers");
 const [status, bar, details] = ["[role=status]", "progress", "pre"].map((part) => panel.querySelector(part));
 const [cancel, close] = ["cancel", "close"].map((name) => panel.querySelector(`[name=${name}]`));

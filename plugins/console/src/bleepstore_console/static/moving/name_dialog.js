@@ -1,5 +1,6 @@
 // Asks for the name of a new folder, or for a new name.
 
+import { formBody } from "../field_values.js";
 import { attempt } from "../requests.js";
 
 const dialog = document.querySelector("#name-dialog");
@@ -31,7 +32,7 @@ export function askName({ title, button, name = "", hasExtension = false, save }
 // `created` gets the prefix of the new folder.
 export function createFolder({ bucket, prefix }, fields, created) {
   async function save(name) {
-    const body = new URLSearchParams({ ...fields, prefix, name });
+    const body = formBody(Object.entries({ ...fields, prefix, name }));
     created((await attempt("POST", `/buckets/${encodeURIComponent(bucket)}/new-folder`, { body })).prefix);
   }
   askName({ title: "New folder", button: "Create", save });

@@ -6,9 +6,16 @@ const MAX_FILES = 4; // at a time
 const FINAL = new Set(["QuotaExceeded", "InsufficientStorage", "NoSuchBucket"]); // Further files would fail, too.
 const MAX_NUMBER = 1000;
 
+// As numbered() of moving/entry_names.py: "cat (2).jpg", "logs (2).tar.gz", ".profile (2)".
+export function numbered(path, number) {
+  const start = path.lastIndexOf("/") + 1, name = path.slice(start);
+  const end = start + name.match(/^(.+?)(?:(?:\.tar)?\.[^.]*)?$/s)[1].length;
+  return `${path.slice(0, end)} (${number})${path.slice(end)}`;
+}
+
 // Stores a.jpg as "a (2).jpg", or with the next number that is free.
 async function storeWithNumber(item, signal) {
-  const { key, path } = item, numbered = (name, number) => name.replace(/(?:([^/])(\.[^./]+))?$/, `$1 (${number})$2`);
+  const { key, path } = item;
   for (let number = 2; ; number++) {
     Object.assign(item, { key: numbered(key, number), path: numbered(path, number) });
     try {
