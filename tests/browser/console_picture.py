@@ -18,7 +18,7 @@ from webdriver import Browser
 
 MOST = 150_000
 """Bytes that the picture may have."""
-WIDTH, HEIGHT = 1200, 640
+WIDTH, HEIGHT = 1240, 600
 BUCKETS = ("backups", "datasets", "photos", "website")
 PHOTOS = ("bay", "dunes", "fjord", "forest", "glacier", "hills", "meadow", "night", "sunrise")
 SCENES = (
@@ -97,7 +97,8 @@ def fill(server: ServerProcess) -> None:
     )
     for bucket in BUCKETS:
         s3.create_bucket(Bucket=bucket)
-    for folder in ("Family/", "Lisbon/", "Norway/", "Work/"):
+    s3.put_bucket_versioning(Bucket="photos", VersioningConfiguration={"Status": "Enabled"})
+    for folder in ("Family/", "Lisbon/", "Norway/", "Scans/", "Work/"):
         s3.put_object(Bucket="photos", Key=f"2026/{folder}notes.txt", Body=b"")
     for number, name in enumerate(PHOTOS):
         s3.put_object(Bucket="photos", Key=f"2026/{name}.jpg", Body=photo(number), ContentType="image/jpeg")
@@ -108,7 +109,9 @@ def take(browser: Browser, server: ServerProcess, path: Path) -> None:
     """Save the picture of a folder as a grid."""
     browser.look(width=WIDTH, height=HEIGHT)
     sign_in(browser, server.console)
-    browser.go(f"{server.console}/buckets/photos?prefix=2026/&view=grid")
+    browser.go(f"{server.console}/buckets/photos?prefix=2026/")
+    # The click also moves the pointer away from the tiles.
+    browser.click_until(".views [title=Grid]", f"{server.console}/buckets/photos")
     browser.wait("return document.querySelectorAll('.grid img').length === arguments[0]", len(PHOTOS))
     browser.picture(path, WIDTH, HEIGHT)
 
