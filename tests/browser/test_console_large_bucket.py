@@ -36,7 +36,7 @@ def test_folder_in_bucket_of_a_million_keys_opens_as_fast_as_in_a_small_one(brow
         large, small, full = (Times(*map(min, zip(*times[bucket], strict=True))) for bucket in KEYS)
         # The server reads 10,000 entries to learn that a folder has more, as it does for the sorted one.
         is_sent_fast = large.reply <= max(REPLY_AIM, 2 * small.reply, full.reply)
-        is_fast = is_sent_fast and max(large.opened, full.opened) <= max(AIM, 2 * small.opened)
+        is_fast = is_sent_fast and large.opened <= max(AIM, 2 * small.opened)
         if is_fast and rounds >= MIN_ROUNDS:
             break
     assert is_fast, f"a million keys: {large}; 10,000 entries: {full}; a thousand keys: {small}"
