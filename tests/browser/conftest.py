@@ -95,6 +95,13 @@ def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Browser]:
         browser.close()
 
 
+@pytest.fixture(autouse=True)
+def _list_view(request: pytest.FixtureRequest) -> None:
+    """Tests share the browser, which remembers if one of them has selected the grid."""
+    if "browser" in request.fixturenames:
+        request.getfixturevalue("browser").forget_cookie("bleepstore-view")
+
+
 @pytest.fixture(scope="session")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServerProcess]:
     server = ServerProcess(tmp_path_factory.mktemp("server"))

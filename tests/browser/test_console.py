@@ -97,7 +97,6 @@ def test_picture_for_the_manual_is_small_and_shows_a_picture(browser, tmp_path):
         server.start()
         console_picture.fill(server)
         console_picture.take(browser, server, tmp_path / "console.png")
-        browser.go(f"{server.console}/buckets/photos?view=list")  # other tests share the cookie with the view
     finally:
         server.kill()
     assert 10_000 < (tmp_path / "console.png").stat().st_size <= console_picture.MOST

@@ -43,10 +43,7 @@ def files(s3):
 @pytest.mark.parametrize("name", SCREENS)
 def test_folder_screen_has_no_faults(browser, server, name):
     open_screen(browser, server.console, FIRST, SCREENS[name])
-    try:
-        assert faults_of_screen(browser, name) == []
-    finally:
-        browser.go(server.console + LIST)  # other tests share the cookie with the view
+    assert faults_of_screen(browser, name) == []
 
 
 def test_menu_deletes_its_row_and_not_the_selection(browser, server, s3, make_bucket):

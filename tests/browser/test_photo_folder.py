@@ -122,11 +122,10 @@ def delete_all_pages(browser, entries, in_folder):
 
 
 @pytest.fixture
-def bucket(browser, server, s3, make_bucket):
+def bucket(s3, make_bucket):
     name = make_bucket()
     s3.put_bucket_versioning(Bucket=name, VersioningConfiguration={"Status": "Enabled"})
-    yield name
-    browser.go(f"{server.console}/buckets/{name}?prefix=ada/&view=list")  # other tests share the cookie
+    return name
 
 
 @pytest.mark.parametrize(("count", "prefix"), [(2_000, ""), (240, "ada/")], ids=["owner", "user of a folder"])

@@ -127,6 +127,10 @@ class Browser:
         """The cookies of the page that is shown, also those that its scripts cannot read."""
         return {cookie["name"]: cookie["value"] for cookie in self._ask("GET", f"{self._session}/cookie")}
 
+    def forget_cookie(self, name: str) -> None:
+        """Of all ports of 127.0.0.1."""
+        self._devtools("Network.deleteCookies", name=name, domain="127.0.0.1")
+
     def run(self, script: str, *arguments: object) -> Any:
         """What the body of an asynchronous function returns, called with ``arguments`` in the page."""
         whole = f"return (async function() {{ {script} }}).apply(null, arguments)"
