@@ -184,7 +184,8 @@ def test_command_without_origin_is_encoded_as_by_older_versions() -> None:
 def test_origin_and_replica_are_the_last_fields_and_raise_the_level(kind: type[Any], level: int) -> None:
     """Older versions of a cluster do not read these fields, so they must never get them."""
     last = ("origin",) if kind is commands.CopyObject else ("origin", "replica")
-    names = tuple(name for name in codec.FIELDS[kind] if name != "annotations_of")  # which was added later
+    added_later = ("annotations_of", "expected")
+    names = tuple(name for name in codec.FIELDS[kind] if name not in added_later)
     assert names[-len(last) :] == last
     required = {field.name: None for field in fields(kind) if field.default is field.default_factory}
     if "properties" in required:
@@ -198,6 +199,12 @@ def test_origin_and_replica_are_the_last_fields_and_raise_the_level(kind: type[A
     if "replica" in last:
         command.replica = True
         assert command.level == commands.REPLICATION_LEVEL
+
+
+def test_expected_tags_are_the_last_field_and_raise_the_level() -> None:
+    assert codec.FIELDS[commands.PutObjectDocument][-1] == "expected"
+    change = {"id": "", "at": 1, "bucket": 1, "key": "k", "version": None, "name": "tags", "body": b"a=1"}
+    assert [commands.PutObjectDocument(**change, expected=tags).level for tags in (None, b"")] == [1, 14]
 
 
 @pytest.mark.parametrize("kind", [commands.CommitObject, commands.CopyObject, commands.CreateUpload])
