@@ -1,5 +1,6 @@
 """A gateway checks chosen keys and sessions itself, before it calls its cloud."""
 
+import json
 from pathlib import Path
 
 import pytest
@@ -28,5 +29,6 @@ def test_gateway_applies_the_limits_of_keys_and_sessions(tmp_path: Path) -> None
         assert outcome(s3.copy_object, **at, CopySource=f"{BUCKET}/closed") == "403 AccessDenied"
         assert outcome(s3.delete_object, Bucket=BUCKET, Key="closed") == "403 AccessDenied"
         rights = Wire(server, FIRST).ask("GET", f"/_bleepstore/v1/buckets/{BUCKET}/rights", b"").body
-        assert (b"s3:PutObject" in rights, b"s3:PutBucketVersioning" in rights) == (True, False)
+        allowed = json.loads(rights)["actions"]
+        assert ("s3:PutObject" in allowed, "s3:PutBucketVersioning" in allowed) == (True, False)
     assert "Traceback" not in server.log.read_text()
