@@ -243,6 +243,13 @@ def _explained(breakage: griffe.Breakage) -> str:
     return re.sub(r"\x1b\[\d+m", "", text).partition(": ")[2]
 
 
+def _is_compatible(old: str | None, new: str | None) -> bool:
+    """Whether an attribute has its old type or a subclass, or is a Literal with further values."""
+    if old and new and old.startswith("Literal[") and new.startswith(f"{old.removesuffix(']')}, "):
+        return True
+    return new in (old, SUBCLASSES.get(old or ""))
+
+
 def _beyond(old: Json, new: Json) -> Iterator[str]:
     """Changes that griffe does not check: types, bases, coroutines and abstract methods."""
     for name, tree in new.get("members", {}).items():
@@ -258,7 +265,7 @@ def _beyond(old: Json, new: Json) -> Iterator[str]:
             if before != after and (abstract or _outcome(was) != _outcome(tree)):
                 yield f"{name}: was {before}, is {after}"
         elif tree["kind"] == "attribute":
-            if tree["annotation"] not in (was["annotation"], SUBCLASSES.get(was["annotation"])):
+            if not _is_compatible(was["annotation"], tree["annotation"]):
                 yield f"{name}: was {was['annotation']}, is {tree['annotation']}"
         else:
             if gone := set(was.get("bases", ())) - set(tree.get("bases", ())):

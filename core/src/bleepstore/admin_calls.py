@@ -121,7 +121,9 @@ class CallSpec:
     query: tuple[str, ...] = ()
     """Allowed parameters."""
     content: tuple[str, ...] = ()
-    """Required members of the body. Empty: the call has no body."""
+    """Required members of the body. If it and ``optional`` are empty, the call has no body."""
+    optional: tuple[str, ...] = ()
+    """Members that the body may have in addition. Since API 2.5."""
     permission: Permission | None = None
     """The permission of S3 that the call needs for the bucket in its path. ``None``: the call is for
     administrators."""

@@ -19,6 +19,7 @@ from bleepstore.metadata import (
     Refused,
     job_commands,
     object_annotations,
+    rehearsal_commands,
     replication_commands,
 )
 from bleepstore.metadata import commands as c
@@ -382,7 +383,7 @@ def test_apply_reads_no_clock_and_no_random_number(
             functions.add(name)
         return sqlite3.SQLITE_OK
 
-    scripts = script_of_everything(), script_of_job()
+    scripts = script_of_everything(), script_of_job(), script_of_rehearsal()
     for script in scripts:
         connection = new_database()
         connection.set_authorizer(authorize)
@@ -391,6 +392,14 @@ def test_apply_reads_no_clock_and_no_random_number(
         assert not [answer for answer in replica.answers if isinstance(answer, tuple)]
     assert {type(command) for script in scripts for command in script} == set(APPLY) - {Shrink}
     assert functions <= {"sum", "max", "min", "count", "coalesce", "iif", "json_extract", "length"}
+
+
+def script_of_rehearsal() -> list[Command]:
+    common: dict[str, Any] = {"id": "0", "at": 1}
+    return [
+        rehearsal_commands.MarkForTests(**common),
+        c.CreateBucket(**common, name="b", owner="o", region="r"),
+    ]
 
 
 def script_of_job() -> list[Command]:

@@ -192,8 +192,13 @@ def _members(body: bytes, row: CallSpec) -> Json:
         content = read_json(body)
     except (ValueError, RecursionError):
         content = None
-    if not isinstance(content, dict) or content.keys() != set(row.content):
-        wanted = f"a JSON object with {' and '.join(row.content)}" if row.content else "empty"
+    names = (*row.content, *row.optional)
+    if row.optional and isinstance(content, dict) and (unknown := sorted(content.keys() - set(names))):
+        message = f"{row.name} has no member {unknown[0][:100]!r}: it takes {', '.join(names)}."
+        raise AdminError("InvalidRequest", message)
+    if not isinstance(content, dict) or not set(row.content) <= content.keys() <= set(names):
+        wanted = "a JSON object" if names else "empty"
+        wanted += f" with {' and '.join(row.content)}" if row.content else ""
         raise AdminError("InvalidRequest", f"The body of {row.name} must be {wanted}.")
     return content
 

@@ -53,7 +53,9 @@ ADDED: dict[Version, dict[str, str]] = {
         """,
     },
     (2, 5): {
-        "plugin": "access_log analytics inventory lifecycle minio_compat notifications undo websites",
+        "plugin": """
+            access_log analytics inventory lifecycle minio_compat notifications rehearsal undo websites
+        """,
         "command": "salvage server status",
         "operation": "ListenBucketNotification ListenNotification",
         "configuration section": "groups policies users",

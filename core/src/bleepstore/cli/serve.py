@@ -38,6 +38,8 @@ def configure(parser: ArgumentParser) -> None:
         metavar="NAME[:public-read]",
         help="create this bucket if it does not exist (repeatable)",
     )
+    text = "serve a store for tests, which can fail requests and age buckets; DIR must be new or such a store"
+    parser.add_argument("--for-tests", action="store_true", help=text)
     parser.add_argument(
         "--json",
         action="store_true",
@@ -62,6 +64,8 @@ class Serve(Launcher):
     def sources(self) -> Sources:
         options = self._options
         given = {f"server.{name}": value for name in OPTIONS if (value := getattr(options, name)) is not None}
+        if options.for_tests:
+            given["server.for_tests"] = True
         if (console_address := options.console_address) is not None:
             given["console.enabled"] = console_address != "off"
             if console_address != "off":

@@ -24,6 +24,7 @@ def check_settings(settings: Settings, where: Where) -> None:
         if not minimum <= value <= maximum:
             raise ConfigError(f"{where(*name.split('.'))}: expected {minimum} to {maximum}, found {value}")
     _check_server(settings, where)
+    _check_for_tests(settings, where)
     _check_websites(settings, where)
     _check_console(settings, where)
     _check_accounts(settings, where)
@@ -79,6 +80,16 @@ def _check_server(settings: Settings, where: Where) -> None:
             raise ConfigError(f"{where('server', 'tls', name)}: {path}: {error.strerror}") from None
         if missing:
             raise ConfigError(f"{where('server', 'tls', name)}: {path}: no such file")
+
+
+def _check_for_tests(settings: Settings, where: Where) -> None:
+    server = settings.server
+    if server.for_tests and server.workers not in ("auto", 1):
+        raise ConfigError(f"{where('server', 'workers')}: a server with --for-tests has one worker")
+    if settings.storage.cold_classes == "archive" and not server.for_tests:
+        raise ConfigError(
+            f"{where('storage', 'cold_classes')}: 'archive' needs --for-tests; other servers can use 'accept'"
+        )
 
 
 def _check_websites(settings: Settings, where: Where) -> None:

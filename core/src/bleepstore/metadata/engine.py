@@ -38,6 +38,7 @@ from bleepstore.metadata.records import (
     UploadRecord,
     VersionEntry,
 )
+from bleepstore.metadata.rehearsal_commands import RehearsalReads
 from bleepstore.metadata.replication import ReplicationReads
 from bleepstore.metadata.search import FoundObject, FoundObjects, Search, key_matcher, search_slices
 from bleepstore.metadata.usage_reads import UsageReads
@@ -171,6 +172,11 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
     @property
     def watch_reads(self) -> WatchReads | None:
         """The reads for watched buckets. Without them, listeners are refused with 501."""
+        return None
+
+    @property
+    def rehearsal_reads(self) -> RehearsalReads | None:
+        """The reads for a store for tests. Without them, ``--for-tests`` is refused. Since API 2.5."""
         return None
 
     @property

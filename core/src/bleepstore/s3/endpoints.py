@@ -7,7 +7,15 @@ from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Iterable
 from typing import NamedTuple
 
-from bleepstore.exchange import AddressResolver, Exchange, Handler, Operation, Reply, Services
+from bleepstore.exchange import (
+    AddressResolver,
+    Exchange,
+    ExchangeWrapper,
+    Handler,
+    Operation,
+    Reply,
+    Services,
+)
 
 
 class HostEndpoint(AddressResolver):
@@ -53,3 +61,11 @@ class ControlRow(NamedTuple):
 
 class ControlRows(list[Callable[[], Iterable[ControlRow]]]):
     """In ``Services.shared``: sources of further rows, called if no row of the kernel matches."""
+
+
+class Interceptors(list[ExchangeWrapper]):
+    """In ``Services.shared``: wrappers that get each authenticated request before any record is loaded.
+
+    Unlike exchange wrappers, they also get requests that are denied or name a missing object. Add them in
+    ``bleepstore_start``.
+    """

@@ -158,7 +158,7 @@ def _refused(refused: Refused, x: Exchange) -> S3Error:
             return S3Error("ReplicaExists", Key=key)
         case Reason.TOKEN_REUSED:
             return S3Error("IdempotencyParameterMismatch")
-        case Reason.RESERVATION_LOST:
+        case Reason.RESERVATION_LOST | Reason.NOT_FOR_TESTS:
             return S3Error("InternalError")
 
 

@@ -14,7 +14,7 @@ become S3Errors here.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 
 from bleepstore.access import Scope
@@ -28,6 +28,7 @@ from bleepstore.s3.authorization import REQUESTER_PAYS, authorize, is_owner, loa
 from bleepstore.s3.cors_headers import CORS_DOCUMENT, VARY, origin_headers, preflight
 from bleepstore.s3.documents import read_body
 from bleepstore.s3.encryption_headers import key_of_read
+from bleepstore.s3.endpoints import Interceptors
 from bleepstore.s3.error_replies import ACCOUNT_ID, CONTROL_PATH, FAULTS, s3_error
 from bleepstore.s3.foreign_requests import EVENTS, TIGRIS, lacks_foreign_features, refuse_foreign
 from bleepstore.s3.router import OperationTable
@@ -70,6 +71,10 @@ class Pipeline:
         self._control = control
         self._reserved = reserved or {}
         self._wrappers = wrappers
+        self._run: Callable[[Exchange, Operation], Awaitable[Reply]] = self._run_operation
+        if interceptors := services.shared.get(Interceptors):
+            intercepted = wrapped(self._run_intercepted, interceptors)
+            self._run = lambda x, _: intercepted(x)
         self._handlers = {
             row.name: wrapped(_handler_of(row), wrappers) for row in table.rows if row.handler is not None
         }
@@ -149,8 +154,14 @@ class Pipeline:
                 await self._services.metadata.current()
             if operation.loads is _LOAD_DATA or operation.source is not None:
                 with self._services.metadata.reading():
-                    return await self._run_operation(x, operation)
-            return await self._run_operation(x, operation)
+                    return await self._run(x, operation)
+            return await self._run(x, operation)
+        except FAULTS as fault:
+            raise s3_error(fault, x) from fault
+
+    async def _run_intercepted(self, x: Exchange) -> Reply:
+        try:
+            return await self._run_operation(x, x.operation)
         except FAULTS as fault:
             raise s3_error(fault, x) from fault
 

@@ -84,7 +84,8 @@ def _serve(
     from bleepstore.server.http_server import run_loop, serve
 
     autoscaler = None
-    if settings.server.workers == "auto" and (maximum := min(processors(), MAX_PROCESSES)) > 1:
+    scales = settings.server.workers == "auto" and not settings.server.for_tests  # faults are in one process
+    if scales and (maximum := min(processors(), MAX_PROCESSES)) > 1:
         autoscaler = Autoscaler(settings, plugins, sockets, maximum)
 
     def on_hang_up(server: HttpServer) -> None:

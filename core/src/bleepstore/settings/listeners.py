@@ -61,6 +61,11 @@ class ServerSettings:
         "Number of worker processes. 'auto' starts one worker and adds more while the workers are busy, up "
         "to the number of processors, and at most 8.",
     )
+    for_tests: bool = setting(
+        False,
+        "Serve a store for tests, whose requests can be made to fail and whose buckets can be aged. It must "
+        "be new, or have been created with this setting.",
+    )
     http: Literal["fast", "asgi"] = setting(
         "fast",
         "'fast': answer S3 requests directly on the connection. 'asgi': through ASGI, as other servers do.",

@@ -153,10 +153,11 @@ class StorageSettings:
         "Declares that the disk is encrypted. Replies then have x-amz-server-side-encryption: AES256, and "
         "the server does not encrypt such uploads again, unless it has a root key.",
     )
-    cold_classes: Literal["refuse", "accept"] = setting(
+    cold_classes: Literal["refuse", "accept", "archive"] = setting(
         "refuse",
         "'refuse': reject the storage classes GLACIER and DEEP_ARCHIVE. 'accept': record only the name of "
-        "the class. The data does not move, and the object can be read at once.",
+        "the class. The data does not move, and the object can be read at once. 'archive', only "
+        "with server.for_tests: the object can be read only after RestoreObject, as on AWS.",
     )
 
 

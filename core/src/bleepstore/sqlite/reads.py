@@ -40,6 +40,7 @@ from bleepstore.metadata import (
 from bleepstore.metadata.commands import ENCRYPTION_LEVEL, QUOTA_LEVEL
 from bleepstore.metadata.job_records import JobReads
 from bleepstore.metadata.object_annotations import AnnotationReads
+from bleepstore.metadata.rehearsal_commands import RehearsalReads
 from bleepstore.metadata.replication import ReplicationReads
 from bleepstore.metadata.version_ids import place_id
 from bleepstore.metadata.watch_commands import WatchReads
@@ -51,6 +52,7 @@ from bleepstore.sqlite.job_reads import SqliteJobReads
 from bleepstore.sqlite.key_listing import objects_page, uploads_page
 from bleepstore.sqlite.read_horizon import ReadHorizon
 from bleepstore.sqlite.reader import INTENTS, LEVEL, Reader
+from bleepstore.sqlite.rehearsal_reads import SqliteRehearsalReads
 from bleepstore.sqlite.replication_reads import SqliteReplicationReads
 from bleepstore.sqlite.rows import (
     BUCKET_COLUMNS,
@@ -109,6 +111,10 @@ class SqliteReads(MetadataEngine):
     @property
     def watch_reads(self) -> WatchReads:
         return SqliteWatchReads(self._reader)
+
+    @property
+    def rehearsal_reads(self) -> RehearsalReads:
+        return SqliteRehearsalReads(self._reader)
 
     async def bucket(self, name: str) -> BucketRecord | None:
         return self._reader.bucket(name)

@@ -29,7 +29,7 @@
     write_times       bucket_id, key, seq -> when a version was written, if that is not its date
     rename_tokens     client tokens of the latest renames, with their results
     jobs, job_tasks   batch jobs, and the objects of each with their outcomes
-    notes             other facts about the store, by name (``first_account``)
+    notes             other facts about the store, by name (``first_account``, ``for_tests``)
     log_writers       the last entry of each writer of a replicated log
 
 If the bytes of a version are one blob, its own row has the name; otherwise ``segments`` has a list. Keys are

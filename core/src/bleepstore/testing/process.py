@@ -93,7 +93,7 @@ def main(folder: str, access_key: str, secret_key: str) -> int:
         else:
             plugins = discover(found=(*PLUGINS, *OF_TESTS))
             settings = Settings(
-                server=ServerSettings(workers=1),
+                server=ServerSettings(workers=1, for_tests=True),
                 auth=AuthSettings(access_key=access_key, secret_key=Secret(secret_key)),
                 metadata=MetadataSettings(durability="relaxed"),
             )

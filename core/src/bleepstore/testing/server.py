@@ -121,6 +121,21 @@ class Server:
         for name in re.findall("<Name>(.+?)</Name>", self._request("GET", "")):
             self.delete_bucket(name)
 
+    def _admin(
+        self, method: str, *path: str, content: Any = None, **query: str | int | None
+    ) -> dict[str, Any]:
+        """Call the admin API. Raises RuntimeError."""
+        from bleepstore.client.blocking import BlockingClient, Refusal
+        from bleepstore.secret import Secret
+
+        client = BlockingClient(self.endpoint, self.access_key, Secret(self.secret_key), self.region)
+        try:
+            return client.call(method, *path, content=content, **query)
+        except Refusal as error:
+            raise RuntimeError(str(error)) from None
+        finally:
+            client.close()
+
     def _request(self, method: str, bucket: str, query: Mapping[str, str] | None = None) -> str:
         """Return the body of the response. For DELETE, a 404 is not an error."""
         from bleepstore.client.blocking import BlockingClient, Refusal

@@ -19,7 +19,7 @@ _shtab_bleepstore_cluster_subparsers=(dev status join drain remove restart-log e
 _shtab_bleepstore_key_subparsers=(create add rotate)
 _shtab_bleepstore_subparsers=(serve config status health find mv sql presign user plugins plugin conformance completion admin batch lifecycle events replication undo cluster server backup restore salvage console scrub import export rescan compact key rekey)
 
-_shtab_bleepstore_serve_option_strings=(-h --help --config --host --port --console-address --workers --bucket --json --json-logs)
+_shtab_bleepstore_serve_option_strings=(-h --help --config --host --port --console-address --workers --bucket --for-tests --json --json-logs)
 _shtab_bleepstore_config_check_option_strings=(-h --help --json --config)
 _shtab_bleepstore_config_show_option_strings=(-h --help --json --config)
 _shtab_bleepstore_config_schema_option_strings=(-h --help --json)
@@ -245,6 +245,7 @@ _shtab_bleepstore_pos_0_choices=(serve config status health find mv sql presign 
 
 _shtab_bleepstore_serve__h_nargs=0
 _shtab_bleepstore_serve___help_nargs=0
+_shtab_bleepstore_serve___for_tests_nargs=0
 _shtab_bleepstore_serve___json_nargs=0
 _shtab_bleepstore_serve___json_logs_nargs=0
 _shtab_bleepstore_config_check__h_nargs=0

@@ -1178,6 +1178,7 @@ _shtab_bleepstore_serve_options=(
   "--console-address[address of the console (default\: port 9001)\; \'off\' turns the console off]:[HOST]:PORT:"
   "--workers[number of worker processes (default\: auto)]:N:"
   "*--bucket[create this bucket if it does not exist (repeatable)]:NAME[:public-read]:"
+  "--for-tests[serve a store for tests, which can fail requests and age buckets\; DIR must be new or such a store]"
   "--json[when ready, print one line of JSON\: endpoint, console, access_key, secret_key, region, pid]"
   "--json-logs[write the log as JSON, one object per line]"
   ":data directory (default\: .\/bleepstore-data):_files -/"

@@ -14,6 +14,7 @@ from bleepstore.metadata import commands as c
 from bleepstore.metadata import job_commands, object_annotations, rename_commands, replication_commands
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.job_records import TASK_PREFIX
+from bleepstore.metadata.rehearsal_commands import MarkForTests
 from bleepstore.metadata.watch_commands import ExpireWatches, WatchBucket
 from bleepstore.metadata.write_times import RecordWriteTimes
 from bleepstore.sqlite.apply import (
@@ -27,6 +28,7 @@ from bleepstore.sqlite.apply import (
     job_progress,
     object_commands,
     object_renames,
+    rehearsal_mark,
     replication_progress,
     upkeep_commands,
     upload_commands,
@@ -82,6 +84,7 @@ APPLY: dict[type[c.Command], Callable[[Transaction, Any], Any]] = {
     job_commands.AddJobTasks: job_progress.add_tasks,
     job_commands.RecordJobTasks: job_progress.record_tasks,
     job_commands.ForgetJobTasks: job_progress.forget_tasks,
+    MarkForTests: rehearsal_mark.mark_for_tests,
     Shrink: lambda transaction, command: shrink(transaction.connection, command),
 }
 

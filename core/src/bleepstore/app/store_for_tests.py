@@ -1,0 +1,32 @@
+"""Lets a server with ``server.for_tests`` open only a store that was created for tests."""
+
+from __future__ import annotations
+
+from bleepstore.app.hooks import StartFailed
+from bleepstore.exchange import Stamp
+from bleepstore.metadata import MetadataEngine, Refused
+from bleepstore.metadata.rehearsal_commands import MarkForTests
+from bleepstore.settings import Settings
+from bleepstore.storage import StorageBackend
+
+OPTION = "--for-tests (server.for_tests)"
+
+
+def check_engines(settings: Settings, metadata: MetadataEngine, storage: StorageBackend) -> None:
+    """Call this before the engines start. Raises StartFailed."""
+    if metadata.replicated:
+        raise StartFailed(f"{OPTION} needs a single server, and this is a node of a cluster")
+    if storage.capabilities.shared:
+        raise StartFailed(
+            f"{OPTION} needs its own storage, and this is a gateway to {settings.storage.backend}"
+        )
+
+
+async def mark_store(settings: Settings, metadata: MetadataEngine, stamp: Stamp) -> None:
+    """Mark a new store. Raises StartFailed for an existing one without the mark, which stays unchanged."""
+    if metadata.rehearsal_reads is None:
+        raise StartFailed(f"{OPTION}: the metadata engine {settings.metadata.engine} cannot mark a store")
+    try:
+        await metadata.apply(MarkForTests(**stamp))
+    except Refused:
+        raise StartFailed(f"{OPTION}: this store was not created for tests; use an empty directory") from None

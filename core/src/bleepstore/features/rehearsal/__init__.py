@@ -1,0 +1,4 @@
+"""A server for tests that can fail, age and count: ``bleepstore serve --for-tests`` (``specs/rehearsal.md``).
+
+Without that option the feature registers nothing that runs during a request, and its admin calls refuse.
+"""

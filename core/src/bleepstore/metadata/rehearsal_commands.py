@@ -1,0 +1,34 @@
+"""The commands and reads that only a store for tests has (``specs/rehearsal.md``).
+
+:class:`MarkForTests` makes a new store a store for tests, and no command removes the mark. ``apply`` refuses
+the other commands of this module in a store without the mark, so that nobody can shorten a real object lock.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+
+from bleepstore.metadata.commands import Command
+from bleepstore.values import dataclass
+
+REHEARSAL_LEVEL = 15
+"""Feature level of a store for tests."""
+
+
+@dataclass(slots=True, kw_only=True)
+class MarkForTests(Command):
+    """Mark the store as one for tests. Result: None.
+
+    Refused: NOT_FOR_TESTS unless the store is marked already, or has had no command at all. It does not count
+    as a change: the store is still ``fresh``.
+    """
+
+    level = REHEARSAL_LEVEL
+
+
+class RehearsalReads(ABC):
+    """The reads of an engine that can hold a store for tests."""
+
+    @abstractmethod
+    async def is_for_tests(self) -> bool:
+        """Whether :class:`MarkForTests` was applied."""
