@@ -14,6 +14,8 @@ OPTION = "--for-tests (server.for_tests)"
 
 def check_engines(settings: Settings, metadata: MetadataEngine, storage: StorageBackend) -> None:
     """Call this before the engines start. Raises StartFailed."""
+    if "rehearsal" in settings.plugins.disabled:
+        raise StartFailed(f"{OPTION} needs a feature that is disabled: plugins.disabled has rehearsal")
     if metadata.replicated:
         raise StartFailed(f"{OPTION} needs a single server, and this is a node of a cluster")
     if storage.capabilities.shared:
@@ -26,6 +28,8 @@ async def mark_store(settings: Settings, metadata: MetadataEngine, stamp: Stamp)
     """Mark a new store. Raises StartFailed for an existing one without the mark, which stays unchanged."""
     if metadata.rehearsal_reads is None:
         raise StartFailed(f"{OPTION}: the metadata engine {settings.metadata.engine} cannot mark a store")
+    if not metadata.is_writer:
+        raise StartFailed(f"{OPTION} needs one process, and another one serves this store")
     try:
         await metadata.apply(MarkForTests(**stamp))
     except Refused:

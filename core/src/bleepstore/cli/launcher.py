@@ -156,6 +156,11 @@ def _banner(loaded: Configuration, port: int, console: ConsolePort) -> list[str]
         f"  endpoint    {endpoint}",
         *([f"  console     {shown}"] if (shown := console.url or console.problem) else ()),
         *(f"  data        {place}" for place in _data(settings)),
+        *(
+            ["  for tests   requests can be made to fail, and buckets can be aged"]
+            if server.for_tests
+            else ()
+        ),
         f"  access key  {access_key}",
     ]
     if not loaded.credentials:

@@ -2,11 +2,29 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
+from bleepstore.exchange import Services
 from bleepstore.features import Feature
+from bleepstore.plugin import Context, ProblemCheck, hookimpl
+from bleepstore.problems import Problem
 
 
 class RehearsalPlugin(Feature):
     name = "rehearsal"
+
+    @hookimpl
+    def bleepstore_problems(self, context: Context) -> Iterable[ProblemCheck]:
+        return () if context.settings.server.for_tests else (ProblemCheck(name=self.name, run=_check_mark),)
+
+
+async def _check_mark(services: Services) -> Iterable[Problem]:
+    reads = services.metadata.rehearsal_reads
+    if reads is None or not await reads.is_for_tests():
+        return ()
+    from bleepstore.features.rehearsal.problems import STORE_FOR_TESTS
+
+    return (STORE_FOR_TESTS,)
 
 
 plugin = RehearsalPlugin()
