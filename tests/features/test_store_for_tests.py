@@ -9,6 +9,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from bleepstore.app.application import StartFailed, create_app
 from bleepstore.settings import ServerSettings, Settings
+from bleepstore.sqlite import directory_locks
 from encrypting_server import EncryptingServer, refused, run
 from status_client import problems, wait_for_problem
 
@@ -118,8 +119,9 @@ def test_archive_is_refused_without_the_option(tmp_path):
 
 
 @pytest.mark.anyio
-async def test_second_application_on_a_store_for_tests_is_refused(tmp_path):
+async def test_second_worker_of_an_asgi_server_is_refused(tmp_path, monkeypatch):
+    monkeypatch.setenv(directory_locks.TOKEN, directory_locks.new_token())
     settings = replace(Settings(), server=ServerSettings(for_tests=True))
     async with create_app(settings, data=tmp_path).lifespan():
-        with pytest.raises(StartFailed, match="one process|in use"):
+        with pytest.raises(StartFailed, match="needs one process"):
             await create_app(settings, data=tmp_path).start()
