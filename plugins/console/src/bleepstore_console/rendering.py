@@ -9,7 +9,7 @@ from urllib.parse import quote, urlencode
 
 import jinja2
 from bleepstore.client.pages import in_turns
-from bleepstore.terminal import format_bytes
+from bleepstore.terminal import counted, format_bytes
 from starlette.responses import HTMLResponse, Response, StreamingResponse
 
 from bleepstore_console.field_values import to_field
@@ -26,11 +26,6 @@ PIECE = 1024 * 1024
 def size(count: int | None) -> str:
     """A number of bytes as the command line writes it: ``2.4 MiB``. Scripts have ``static/sizes.js``."""
     return "" if count is None else format_bytes(count)
-
-
-def counted(count: int, noun: str) -> str:
-    """``1 object``, ``1,200 objects``."""
-    return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
 def folders_and_objects(folders: int, objects: int, separator: str = ", ") -> str:

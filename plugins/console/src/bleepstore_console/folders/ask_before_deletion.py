@@ -5,12 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from bleepstore.client import Client, ClientError
+from bleepstore.terminal import counted
 from starlette.responses import Response
 
 from bleepstore_console.disconnects import while_connected
 from bleepstore_console.folders.deletions import too_many_objects, versioning
 from bleepstore_console.folders.selection import MAX_CHOSEN, Selection
-from bleepstore_console.rendering import counted, size
+from bleepstore_console.rendering import size
 from bleepstore_console.rights import rights
 from bleepstore_console.visitor import Visitor, screen
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from bleepstore.client import ClientError
+from bleepstore.terminal import counted
 from starlette.responses import JSONResponse, RedirectResponse, Response
 
 from bleepstore_console.allowance import gather
@@ -23,13 +24,13 @@ from bleepstore_console.folders.object_search import Search
 from bleepstore_console.folders.ordering import MAX_SORTED, FolderPage, folder_page
 from bleepstore_console.folders.selection import MAX_CHOSEN, Selection
 from bleepstore_console.notices import Undo
+from bleepstore_console.objects.object_mover import MAX_KEY
 from bleepstore_console.objects.object_panel import object_panel
-from bleepstore_console.rendering import address, counted, folders_and_objects
+from bleepstore_console.rendering import address, folders_and_objects
 from bleepstore_console.rights import may_upload, rights
 from bleepstore_console.thumbnails.requests import has_thumbnail
 from bleepstore_console.visitor import Visitor, screen
 
-MAX_KEY = 1024
 VIEWS = ("list", "grid")
 VIEW_COOKIE = "bleepstore-view"
 """Keeps the choice of a view beyond the session."""

@@ -10,16 +10,18 @@ from datetime import UTC, datetime
 from typing import NamedTuple
 
 from bleepstore.client import Client, ClientError, FailedDeletion
+from bleepstore.terminal import counted
 from starlette.datastructures import FormData
 from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.disconnects import while_connected
 from bleepstore_console.folders.deletions import take_deletion, undelete
-from bleepstore_console.folders.folder import MAX_KEY, parents
+from bleepstore_console.folders.folder import parents
 from bleepstore_console.folders.selection import MAX_CHOSEN
 from bleepstore_console.history import deleted_objects
 from bleepstore_console.history.deleted_objects import Deleted, deleted_among, next_deleted, position_after
-from bleepstore_console.rendering import address, counted
+from bleepstore_console.objects.object_mover import MAX_KEY
+from bleepstore_console.rendering import address
 from bleepstore_console.rights import rights
 from bleepstore_console.visitor import Visitor, screen
 
@@ -40,7 +42,7 @@ class Rows:
         return len(self.folders) + len(self.objects)
 
 
-class Selection(NamedTuple):
+class DeletedSelection(NamedTuple):
     folders: Sequence[str]
     keys: Sequence[str]
 
@@ -78,14 +80,16 @@ async def _search(client: Client, bucket: str, prefix: str, after: str) -> Rows:
             return rows
 
 
-def _selection(form: FormData) -> Selection:
+def _selection(form: FormData) -> DeletedSelection:
     """The button of a row counts instead of the boxes. ``all`` is the whole folder of the page."""
     if "all" in form:
-        return Selection([str(form.get("prefix", ""))], [])
+        return DeletedSelection([str(form.get("prefix", ""))], [])
     folder, key = (
         ("only-folder", "only-key") if {"only-folder", "only-key"} & set(form) else ("folder", "key")
     )
-    return Selection(*([str(value) for value in form.getlist(name) if value] for name in (folder, key)))
+    return DeletedSelection(
+        *([str(value) for value in form.getlist(name) if value] for name in (folder, key))
+    )
 
 
 async def restore(visitor: Visitor) -> Response:
@@ -143,7 +147,7 @@ async def purge(visitor: Visitor) -> Response:
 
 async def _change(
     visitor: Visitor,
-    selection: Selection,
+    selection: DeletedSelection,
     action: Callable[[Client, str, Sequence[Deleted]], Awaitable[list[FailedDeletion]]],
     result: str,
     until: datetime | None = None,

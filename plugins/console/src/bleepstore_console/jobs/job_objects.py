@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from urllib.parse import parse_qsl
 
 from bleepstore.client import Client, ClientError
+from bleepstore.terminal import counted
 from starlette.datastructures import FormData
 
 from bleepstore_console.client_calls import pages_of_keys
@@ -18,10 +19,6 @@ MAX_KEYS = 200_000
 """That the console lists for a job. The server lists folders itself, without this limit."""
 MAX_PREFIXES = 10
 """Folders that fit into the request for a job, also with the longest names."""
-
-
-def counted(count: int, noun: str = "object") -> str:
-    return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
 @dataclass(frozen=True)

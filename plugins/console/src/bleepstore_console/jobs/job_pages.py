@@ -8,11 +8,11 @@ from urllib.parse import quote
 from bleepstore.client import ClientError
 from bleepstore.client.jobs import JobCalls, JobDescriptor, is_restored, report_folder, wait_cause
 from bleepstore.metadata.job_records import DRY_RUN, UPLOADED
+from bleepstore.terminal import counted
 from starlette.responses import JSONResponse, RedirectResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.jobs.job_actions import effect_of
-from bleepstore_console.jobs.job_objects import counted
 from bleepstore_console.jobs.job_state import JobState
 from bleepstore_console.visitor import Visitor, screen
 
@@ -63,7 +63,9 @@ async def show(visitor: Visitor) -> Response:
         "jobs/job.html",
         job=job,
         effect=effect,
-        sentence=effect.on(counted(job.total - (job.done if is_asking else 0)) if job.total else "objects"),
+        sentence=effect.on(
+            counted(job.total - (job.done if is_asking else 0), "object") if job.total else "objects"
+        ),
         tasks=tasks,
         following=following,
         reasons=[reason.failure_reason or reason.failure_code for reason in stored.failure_reasons or ()],

@@ -9,8 +9,7 @@ from datetime import datetime
 from typing import NamedTuple
 
 from bleepstore.client.jobs import ENDED, JobDescriptor, JobListDescriptor, counts
-
-from bleepstore_console.jobs.job_objects import counted
+from bleepstore.terminal import counted
 
 _STAGES = {
     "New": "Listing objects",
@@ -72,11 +71,11 @@ class JobState(NamedTuple):
     @property
     def progress(self) -> str:
         if self.is_listing:
-            return f"{counted(self.total)} so far"
+            return f"{counted(self.total, 'object')} so far"
         if not self.is_busy and self.succeeded in (0, self.total) and not self.failed:
-            return counted(self.total)
+            return counted(self.total, "object")
         failed = f", {self.failed:,} failed" if self.failed else ""
-        return f"{self.succeeded:,} of {counted(self.total)}{failed}"
+        return f"{self.succeeded:,} of {counted(self.total, 'object')}{failed}"
 
     def for_script(self) -> dict[str, str | int]:
         return {name: getattr(self, name) for name in ("id", "stage", "done", "total", "progress")}

@@ -8,10 +8,11 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 
 from bleepstore.client import ClientError
+from bleepstore.terminal import counted
 from starlette.requests import ClientDisconnect
 from starlette.responses import RedirectResponse, Response
 
-from bleepstore_console.rendering import address, counted
+from bleepstore_console.rendering import address
 from bleepstore_console.request_body import receive
 from bleepstore_console.uploads.form_files import FormFile, FormFiles
 from bleepstore_console.uploads.resumable_uploads import MIN_PART_SIZE
