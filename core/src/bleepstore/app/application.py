@@ -134,7 +134,7 @@ class App:
             self._running.callback(memory.close)
             operations = self._hooks.by_plugin("operations", Operation, context=self._context())
             rows, replacements = choose_operations(self._manager, operations)
-            table = OperationTable(rows)
+            self._shared[OperationTable] = table = OperationTable(rows)
             self.services = services = await self._open_engines()
             context, users = self._context(), await _user_provisioning(services)
             if services.metadata.is_writer:

@@ -5,13 +5,21 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from bleepstore.exchange import Services
-from bleepstore.features import Feature
+from bleepstore.features import Feature, lazy
 from bleepstore.plugin import Context, ProblemCheck, hookimpl
 from bleepstore.problems import Problem
+from bleepstore.s3.endpoints import Interceptors
 
 
 class RehearsalPlugin(Feature):
     name = "rehearsal"
+
+    @hookimpl
+    def bleepstore_start(self, services: Services) -> None:
+        if services.settings.server.for_tests:
+            services.shared[Services] = services
+            inject = lazy("bleepstore.features.rehearsal.faults.injection.inject")
+            services.shared.setdefault(Interceptors, Interceptors()).append(inject)
 
     @hookimpl
     def bleepstore_problems(self, context: Context) -> Iterable[ProblemCheck]:

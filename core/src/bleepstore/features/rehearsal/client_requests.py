@@ -1,0 +1,27 @@
+"""Tells the requests of a test from those of the fixtures and of the server itself."""
+
+from __future__ import annotations
+
+from bleepstore.access import Identity
+from bleepstore.exchange import Exchange, Services
+from bleepstore.monitoring.reply_batches import CONSOLE
+
+OWN_HEADER = "x-bleepstore-rehearsal"
+"""With the value ``own``, a request is neither failed nor counted."""
+
+
+def is_of_test(x: Exchange) -> bool:
+    """Whether faults and the request log apply to a request, which may lack its headers."""
+    headers = getattr(x, "headers", {})
+    return (
+        x.services is x.services.shared[Services]  # jobs and replication use a copy with other authenticators
+        and headers.get(OWN_HEADER) != "own"
+        and headers.get("user-agent") != CONSOLE
+    )
+
+
+def user_name(identity: Identity) -> str:
+    """The name of the user, or of the account if its own key signed, or ``-`` without a signature."""
+    if identity.user is not None:
+        return identity.user.name
+    return "-" if identity.account is None else identity.account.display_name

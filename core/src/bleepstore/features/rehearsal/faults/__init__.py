@@ -1,0 +1,12 @@
+"""Faults and holds (``specs/rehearsal.md``).
+
+=====================  ===========================================================
+``fault.py``           the value: which requests it selects, and its effects
+``fault_members.py``   reads and validates the members of CreateFault
+``fault_errors.py``    the errors that a fault can send
+``active_faults.py``   the faults in effect, their counts and waiting requests
+``injection.py``       the interceptor: delays, holds, errors and disconnects
+``body_effects.py``    the effects on bodies and listings
+``fault_calls.py``     the admin calls
+=====================  ===========================================================
+"""

@@ -1,0 +1,56 @@
+"""Applies the faults to a request.
+
+1. The faults with ``when="before"``, the oldest first: delay, hold, then error or disconnect.
+2. The operation, inside the effects on bodies and listings.
+3. If it has succeeded, the faults with ``when="after"``, as in step 1.
+
+An error or a disconnect ends the request. The remaining faults do not count it.
+"""
+
+from __future__ import annotations
+
+from bleepstore.exchange import Exchange, Handler, Reply
+from bleepstore.features.rehearsal.client_requests import is_of_test
+from bleepstore.features.rehearsal.faults.active_faults import ActiveFaults, Match
+from bleepstore.features.rehearsal.faults.body_effects import with_body_effects
+from bleepstore.features.rehearsal.faults.fault_errors import error_of
+from bleepstore.http.cycle import ClientGone
+
+
+async def inject(x: Exchange, handler: Handler) -> Reply:
+    """The reply of ``handler`` with the effects of the faults that exist now."""
+    matches = [Match(active, x) for active in ActiveFaults.of(x.services).values() if active.matches(x)]
+    if not matches or not is_of_test(x):
+        return await handler(x)
+    for match in matches:
+        if match.fault.when != "after":
+            await _act(match)
+    for match in reversed(matches):
+        handler = with_body_effects(match, handler)
+    reply = await handler(x)
+    try:
+        for match in matches:
+            if match.fault.when == "after":
+                await _act(match)
+    except BaseException:
+        if not isinstance(reply.body, bytes):
+            await reply.body.aclose()
+        raise
+    return reply
+
+
+async def _act(match: Match) -> None:
+    fault, x = match.fault, match.x
+    if fault.fails_keys_of(x.operation.name):
+        return
+    fails = fault.error is not None and fault.when != "body"
+    if not (fails or fault.disconnect or fault.delay or fault.hold) or not match.take():
+        return
+    if fault.delay is not None:
+        await match.active.sleep(x, fault.delay)
+    if fault.hold:
+        await match.active.wait_for_release(x)
+    if fault.disconnect is not None:
+        raise ClientGone  # the server aborts the connection and logs nothing
+    if fails:
+        raise error_of(fault, x)
