@@ -10,10 +10,16 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Mapping
+from functools import cached_property
 from importlib import import_module
 from pathlib import Path
 from types import TracebackType
-from typing import Any, Self
+from typing import TYPE_CHECKING, Any, Self
+
+from bleepstore.testing.rehearsing import Rehearsing, obstacle_in
+
+if TYPE_CHECKING:
+    from bleepstore.testing.own_requests import OwnClient
 
 SETTINGS = "settings.yaml"
 """The file with the settings, in the temporary directory. Without settings it does not exist."""
@@ -23,7 +29,7 @@ RECORDED_EVENTS = "recorded-events"
 """Query parameter of GET requests for buckets. Only the test server has it (``testing.event_recording``)."""
 
 
-class Server:
+class Server(Rehearsing):
     """Runs an empty S3 server on this machine during a block: ``with Server() as s3:``.
 
     The server answers writes without waiting for the disk. It logs warnings and errors to standard error.
@@ -41,6 +47,8 @@ class Server:
         With settings, the server also loads the installed plugins and takes longer to start.
         """
         given = dict(settings or {})
+        super().__init__(obstacle_in(given))
+        for_tests = {} if self._obstacle else {"for_tests": True}
         auth, server = (given.get(name) or {} for name in ("auth", "server"))
         self.access_key = auth.get("access_key", self.access_key)
         self.secret_key = auth.get("secret_key", self.secret_key)
@@ -48,7 +56,7 @@ class Server:
         self._settings = given and {
             **given,
             "auth": {"access_key": self.access_key, "secret_key": self.secret_key, **auth},
-            "server": {"workers": 1, **server},
+            "server": {"workers": 1, **server, **for_tests},
             "metadata": {"durability": "relaxed", **(given.get("metadata") or {})},
         }
 
@@ -64,7 +72,7 @@ class Server:
             stdout=subprocess.PIPE,
             start_new_session=True,  # Ctrl-C ends the tests, which then end the server
         )
-        import_module("bleepstore.client.blocking")  # while the server starts
+        import_module("bleepstore.testing.own_requests")  # while the server starts
         assert self._process.stdout is not None
         port = self._process.stdout.readline().decode().strip()
         if not port:
@@ -77,6 +85,8 @@ class Server:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         """Kill the server and delete its data."""
+        if client := vars(self).pop("_client", None):
+            client.close()
         self._process.kill()
         self._process.communicate()
         shutil.rmtree(
@@ -117,39 +127,38 @@ class Server:
         return events
 
     def reset(self) -> None:
-        """Delete all buckets."""
+        """Remove all faults and holds, delete all buckets, and begin a new list of ``requests()``."""
+        self._reset_rehearsal()
         for name in re.findall("<Name>(.+?)</Name>", self._request("GET", "")):
             self.delete_bucket(name)
+
+    @cached_property
+    def _client(self) -> OwnClient:
+        from bleepstore.testing.own_requests import OwnClient
+
+        return OwnClient(self.endpoint, self.access_key, self.secret_key, self.region)
 
     def _admin(
         self, method: str, *path: str, content: Any = None, **query: str | int | None
     ) -> dict[str, Any]:
-        """Call the admin API. Raises RuntimeError."""
-        from bleepstore.client.blocking import BlockingClient, Refusal
-        from bleepstore.secret import Secret
+        from bleepstore.client.transport import ClientError
 
-        client = BlockingClient(self.endpoint, self.access_key, Secret(self.secret_key), self.region)
         try:
-            return client.call(method, *path, content=content, **query)
-        except Refusal as error:
-            raise RuntimeError(str(error)) from None
-        finally:
-            client.close()
+            return self._client.admin(method, *path, content=content, **query)
+        except ClientError as error:
+            is_bad_argument = error.status == 400 or error.code == "NoSuchBucket"
+            raise (ValueError(error.message) if is_bad_argument else RuntimeError(str(error))) from None
 
     def _request(self, method: str, bucket: str, query: Mapping[str, str] | None = None) -> str:
         """Return the body of the response. For DELETE, a 404 is not an error."""
-        from bleepstore.client.blocking import BlockingClient, Refusal
-        from bleepstore.secret import Secret
+        from bleepstore.client.transport import ClientError
 
-        client = BlockingClient(self.endpoint, self.access_key, Secret(self.secret_key), self.region)
         try:
-            return client.request(method, f"/{bucket}", query).decode()
-        except Refusal as error:
+            return self._client.request(method, f"/{bucket}", query).decode()
+        except ClientError as error:
             if error.status == 404 and method == "DELETE":
                 return ""
             raise RuntimeError(f"{method} /{bucket}: {error.status} {error}") from None
-        finally:
-            client.close()
 
 
 class Environment(dict[str, str]):

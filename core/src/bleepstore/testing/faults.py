@@ -1,0 +1,115 @@
+"""The results of :meth:`bleepstore.testing.Server.fail` and :meth:`~bleepstore.testing.Server.hold`."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Mapping
+from threading import RLock
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, Self
+
+from bleepstore.testing.recorded_requests import last_lines
+
+if TYPE_CHECKING:
+    from bleepstore.testing.rehearsing import Rehearsing
+
+MAX_WAIT = 5.0
+"""Seconds for which the server may wait before it answers."""
+
+
+class Fault:
+    """A fault of the server. It is in effect until :meth:`remove`, or the end of its ``with`` block or test.
+
+    If it is required and has affected no request, the end of the block raises AssertionError. Without a
+    block, the test fails.
+    """
+
+    id: str
+    """The same as ``fault`` of the requests that it has affected."""
+
+    def __init__(self, server: Rehearsing, call: str, members: Mapping[str, Any], *, required: bool) -> None:
+        """Create the fault in the server. ``call``: the text of the call, for messages."""
+        self._server, self._call, self._required = server, call, required
+        self._state = server._rehearse("POST", "rehearsal", "faults", content=members)
+        self.id = self._state["id"]
+        self._lock = RLock()
+        self._is_removed = False
+        self._complaint = ""
+        """Why the removed fault fails the test. Empty after it was reported."""
+
+    def __repr__(self) -> str:
+        """The call that created the fault."""
+        return f"<{self._call}>"
+
+    @property
+    def hits(self) -> int:
+        """The number of requests that it has affected. After its removal, the last number."""
+        with self._lock:
+            hits: int = (self._state if self._is_removed else self._admin("GET"))["hits"]
+        return hits
+
+    def wait(self, count: int = 1, timeout: float = 10) -> None:
+        """Wait until ``count`` requests are held or stalled. Raises TimeoutError after that many seconds."""
+        left = timeout  # no clock is read, because the test may have frozen it
+        while not self._is_removed:
+            seconds = max(0, min(left, MAX_WAIT))
+            waiting = self._admin("GET", waiting=count, wait=f"{seconds:.3f}")["waiting"]
+            if waiting >= count:
+                return
+            if (left := left - MAX_WAIT) <= 0:
+                text = f"{self._call} has {waiting} of {count} waiting requests after {timeout:g} s."
+                raise TimeoutError(f"{text} {self._other_requests()}")
+        raise RuntimeError(f"{self._call} was removed, so no request can wait for it")
+
+    def release(self) -> None:
+        """Let the held or stalled requests continue."""
+        with self._lock:
+            if not self._is_removed:
+                self._admin("POST", "release")
+
+    def remove(self) -> None:
+        """End the fault and release its requests. A second call does nothing."""
+        with self._lock:
+            if self._is_removed:
+                return
+            self._is_removed = True
+            self._state = state = self._admin("DELETE")
+            spared_all = state.get("share") is not None and state["matched"] > (state.get("skip") or 0)
+            if self._required and not (state["hits"] or spared_all):
+                result = f"matched {state['matched']} but affected no request"
+                result = result if state["matched"] else "matched no request"
+                self._complaint = f"{self._call} {result} (required=False allows that). "
+                self._complaint += self._other_requests()
+
+    def __enter__(self) -> Self:
+        """Return the fault, which is already in effect."""
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        """Remove the fault. Raises AssertionError if it was not used, unless the block has raised."""
+        __tracebackhide__ = True
+        if error is not None:
+            with contextlib.suppress(RuntimeError):  # a dead server must not hide the first error
+                self._finish()
+        elif complaint := self._finish():
+            raise AssertionError(complaint)
+
+    def _finish(self) -> str:
+        """Remove the fault. Returns the reason for which it fails the test, but only once."""
+        with self._lock:
+            self.remove()
+            complaint, self._complaint = self._complaint, ""
+        return complaint
+
+    def _admin(self, method: str, *path: str, **query: str | int) -> dict[str, Any]:
+        return self._server._rehearse(method, "rehearsal", "faults", self.id, *path, **query)
+
+    def _other_requests(self) -> str:
+        lines = last_lines(self._server._requests_after(self._state["position"]))
+        return "\n  ".join(["Requests since then:", *lines]) if lines else "No request came since then."
+
+
+class Hold(Fault):
+    """Keeps requests waiting: :meth:`wait` until they have arrived, and then :meth:`release` them."""

@@ -1,0 +1,111 @@
+"""Sends the requests of :class:`bleepstore.testing.Server` itself, which are neither failed nor counted.
+
+There is no thread and no event loop: tests may fork, and may check that they leave no thread behind.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import socket
+from collections.abc import AsyncIterator, Coroutine, Mapping
+from http.client import HTTPException, HTTPResponse
+from typing import Any, TypeVar
+from urllib.parse import urlsplit
+
+from bleepstore.client.signed_client import Client
+from bleepstore.client.transport import UNREACHABLE, ClientError, Reply, Request, Transport
+from bleepstore.secret import Secret
+
+OWN = {"x-bleepstore-rehearsal": "own"}
+TIMEOUT = 60.0
+"""Seconds that the server may take for a reply."""
+
+T = TypeVar("T")
+
+
+class OwnClient:
+    """Waits for the calls of a :class:`Client`. Any thread may use it. The methods raise ClientError."""
+
+    def __init__(self, endpoint: str, access_key: str, secret_key: str, region: str) -> None:
+        self._transport = _SocketTransport(endpoint)
+        self._client = Client(self._transport, access_key, Secret(secret_key), region)
+
+    def request(self, method: str, path: str, query: Mapping[str, str] | None) -> bytes:
+        """The body of the reply to a request of S3."""
+        return _result(_result(self._client.request(method, path, query, OWN)).read())
+
+    def admin(self, method: str, *path: str, content: Any, **query: str | int | None) -> dict[str, Any]:
+        """See :meth:`Client.admin`."""
+        return _result(self._client.admin(method, *path, content=content, **query))
+
+    def close(self) -> None:
+        """Close the idle connections."""
+        self._transport.close()
+
+
+def _result(call: Coroutine[Any, Any, T]) -> T:
+    """Run a coroutine that never suspends, because its transport blocks."""
+    try:
+        call.send(None)
+    except StopIteration as end:
+        result: T = end.value
+        return result
+    call.close()
+    raise ClientError(400, "InvalidArgument", "The request is too large.")  # the client wanted a thread
+
+
+class _SocketTransport(Transport):
+    """Blocks until it has the whole reply. Each thread that sends at the same time has its own connection."""
+
+    def __init__(self, endpoint: str) -> None:
+        self._address = urlsplit(endpoint)
+        self.host = self._address.netloc
+        self._idle: list[tuple[int, socket.socket]] = []
+        """Connections with the process that opened them."""
+
+    async def send(self, request: Request) -> Reply:
+        try:
+            while connection := self._idle_connection():
+                with contextlib.suppress(ConnectionError):  # the server closes idle connections
+                    return self._exchange(connection, request)
+            address = self._address.hostname, self._address.port
+            return self._exchange(socket.create_connection(address, TIMEOUT), request)
+        except (OSError, HTTPException) as error:
+            raise ClientError(502, UNREACHABLE, f"http://{self.host} does not answer: {error}") from error
+
+    def close(self) -> None:
+        while connection := self._idle_connection():
+            connection.close()
+
+    def _idle_connection(self) -> socket.socket | None:
+        with contextlib.suppress(IndexError):
+            while True:
+                process, connection = self._idle.pop()
+                if process == os.getpid():
+                    return connection
+                connection.close()  # after a fork; it stays open in the parent
+        return None
+
+    def _exchange(self, connection: socket.socket, request: Request) -> Reply:
+        assert isinstance(request.body, bytes)
+        lines = [f"{name}: {value}" for name, value in {"host": self.host, **request.headers}.items()]
+        head = "\r\n".join([f"{request.method} {request.target} HTTP/1.1", *lines, "", ""])
+        try:
+            connection.sendall(head.encode("latin-1") + request.body)
+            with HTTPResponse(connection, method=request.method) as response:
+                response.begin()
+                body = response.read()
+        except BaseException:
+            connection.close()
+            raise
+        if response.will_close:
+            connection.close()
+        else:
+            self._idle.append((os.getpid(), connection))
+        headers = {name.lower(): value for name, value in response.getheaders()}
+        return Reply(response.status, headers, _pieces(body), self.aclose)
+
+
+async def _pieces(body: bytes) -> AsyncIterator[bytes]:
+    yield body

@@ -1,0 +1,70 @@
+"""The requests that the test server has received, and their text in reports."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, fields
+from typing import Any, Self
+
+SHOWN = 20
+"""Maximum number of requests in a report."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Request:
+    """A request that the server has received. ``str(request)`` is one line."""
+
+    number: int
+    """Later requests have higher numbers."""
+    time: str
+    """When the request arrived, in ISO 8601."""
+    operation: str | None
+    """The name in S3, such as ``PutObject``."""
+    method: str
+    bucket: str | None
+    key: str | None
+    keys: list[str] | None
+    """The keys of DeleteObjects."""
+    source: str | None
+    """``BUCKET/KEY`` of the source of a copy."""
+    version: str | None
+    range: str | None
+    """The header Range, such as ``bytes=0-99``."""
+    status: int | None
+    """``None`` if there is no reply yet, or if a fault closed the connection instead."""
+    error: str | None
+    """The code of the error, such as ``NoSuchKey``."""
+    reason: str | None
+    """Why the request was refused."""
+    received: int
+    """Bytes of the request's body."""
+    sent: int
+    """Bytes of the reply's body."""
+    user: str | None
+    fault: str | None
+    """The ``id`` of the fault or hold that affected the request."""
+
+    @classmethod
+    def _from_reply(cls, members: Mapping[str, Any]) -> Self:
+        return cls(**{field.name: members[field.name] for field in fields(cls)})
+
+    def __str__(self) -> str:
+        """Operation, target and result."""
+        target = "/".join(filter(None, (self.bucket, self.key)))
+        parts = (
+            self.operation or self.method,
+            target if target.isprintable() else repr(target),
+            self.version and f"version {self.version}",
+            self.range,
+            self.user and f"by {self.user}",
+            f"-> {self.status or 'no reply'}",
+            self.error,
+            self.fault and f"(fault {self.fault})",
+        )
+        return " ".join(filter(None, parts)) + (f": {self.reason}" if self.reason else "")
+
+
+def last_lines(requests: Sequence[Request]) -> list[str]:
+    """A line for each of the last requests, and one for the number of the others."""
+    omitted = len(requests) - SHOWN
+    return [f"... {omitted} earlier"] * (omitted > 0) + [str(request) for request in requests[-SHOWN:]]
