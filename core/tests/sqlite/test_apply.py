@@ -399,6 +399,8 @@ def script_of_rehearsal() -> list[Command]:
     return [
         rehearsal_commands.MarkForTests(**common),
         c.CreateBucket(**common, name="b", owner="o", region="r"),
+        c.CreateBucket(id="0", at=10, name="aged", owner="o", region="r"),
+        rehearsal_commands.AgeBucket(**common, bucket=2, milliseconds=1),
     ]
 
 

@@ -15,7 +15,7 @@ from bleepstore.metadata import object_annotations as a
 from bleepstore.metadata import replication_commands as r
 from bleepstore.metadata.commands import Command
 from bleepstore.metadata.event_commands import DropEvents
-from bleepstore.metadata.rehearsal_commands import MarkForTests
+from bleepstore.metadata.rehearsal_commands import AgeBucket, MarkForTests
 from bleepstore.metadata.rename_commands import RenameObject
 from bleepstore.metadata.version_ids import version_id
 from bleepstore.metadata.watch_commands import ExpireWatches, WatchBucket
@@ -124,6 +124,7 @@ def attempts(lock: Lock) -> dict[type[Command], Iterable[Command]]:
         RecordWriteTimes: [RecordWriteTimes(**common)],
         DropEvents: [DropEvents(**common, seqs=(1, 2, 3))],
         WatchBucket: [WatchBucket(**common, bucket=1, watcher="w", until=FAR)],
+        AgeBucket: [AgeBucket(**common, bucket=1, milliseconds=1)],
         MarkForTests: [MarkForTests(**common)],
         ExpireWatches: [ExpireWatches(**common)],
         r.WalkExisting: [r.WalkExisting(**common, bucket=1, target="t", keys=1)],

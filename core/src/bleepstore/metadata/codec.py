@@ -101,6 +101,7 @@ _RECORDS: dict[str, type] = {
         records.ObjectProperties,
         records.Reserved,
         records.UploadRecord,
+        rehearsal_commands.AgeBucket,
         rehearsal_commands.MarkForTests,
         rename_commands.RenameCondition,
         rename_commands.RenameObject,

@@ -13,6 +13,8 @@ from bleepstore.values import dataclass
 
 REHEARSAL_LEVEL = 15
 """Feature level of a store for tests."""
+INVENTORY_REPORTS = "inventory-reports"
+"""Name of a bucket document: a JSON object with the time of the last report of each configuration."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -24,6 +26,20 @@ class MarkForTests(Command):
     """
 
     level = REHEARSAL_LEVEL
+
+
+@dataclass(slots=True, kw_only=True)
+class AgeBucket(Command):
+    """Move all stored times of one bucket back, also the ends of retentions. Result: None.
+
+    Refused: NOT_FOR_TESTS; NO_SUCH_BUCKET; BUCKET_STATE if a time would not be after the beginning of 1970,
+    or ``milliseconds`` is not positive.
+    """
+
+    level = REHEARSAL_LEVEL
+
+    bucket: int
+    milliseconds: int
 
 
 class RehearsalReads(ABC):

@@ -11,6 +11,7 @@ from bleepstore.features import DisabledFeature, Feature, lazy
 from bleepstore.plugin import BackgroundTask, CommandSpec, ProblemCheck, hookimpl
 from bleepstore.problems import Problem
 from bleepstore.settings import Duration
+from bleepstore.upkeep.due_work import add_due_work
 from bleepstore.upkeep.store_listing import all_buckets
 from bleepstore.upkeep.used_documents import NAMED_BUCKETS
 
@@ -69,6 +70,11 @@ class LifecyclePlugin(Feature):
             examples=("bleepstore admin keep-deleted photos 30d",),
         ),
     )
+
+    @hookimpl
+    def bleepstore_start(self, services: Services) -> None:
+        if not services.settings.lifecycle.paused:
+            add_due_work(services, self.name, lazy("bleepstore.features.lifecycle.task.apply_now"))
 
     @hookimpl
     def bleepstore_background_tasks(self) -> Iterable[BackgroundTask]:

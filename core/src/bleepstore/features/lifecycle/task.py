@@ -28,6 +28,7 @@ from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.storage import StorageFault
 from bleepstore.terminal import counted
 from bleepstore.turns import cancel_all, next_turn
+from bleepstore.upkeep.due_work import DueWorkFailed, exclusive
 from bleepstore.upkeep.keep_deleted import KEEP_DELETED, forget_if_versioned
 from bleepstore.upkeep.pacer import Pacer
 from bleepstore.upkeep.store_listing import all_buckets
@@ -43,6 +44,8 @@ BUCKETS_PER_SECOND = 1000
 """The pause after a round is one second for this many buckets, as configurations may change all the time."""
 RETRY_INTERVAL = 60.0
 """Seconds until the next attempt after an error."""
+MAX_WALKS = 10
+"""Maximum of walks after a bucket was aged. One action can make another one due."""
 
 log = logging.getLogger("bleepstore.upkeep")
 
@@ -61,9 +64,18 @@ async def _is_space_low(services: Services) -> bool:
 class Walk:
     """Does what is due in a bucket when the walk starts."""
 
-    def __init__(self, services: Services, bucket: BucketRecord, stored: StoredRules, turns: Slots) -> None:
-        """``turns``: one slot for all walks of a process."""
+    def __init__(
+        self,
+        services: Services,
+        bucket: BucketRecord,
+        stored: StoredRules,
+        turns: Slots,
+        *,
+        paced: bool = True,
+    ) -> None:
+        """``turns``: one slot for all walks of a process. ``paced``: give way to clients."""
         self._turns = turns
+        self._is_paced = paced
         self._has_turn = self._is_urgent = False
         self._pacer = Pacer.of(services)
         self._services = services
@@ -93,7 +105,7 @@ class Walk:
     async def _begin_turn(self) -> None:
         await self._turns.acquire(self._bucket.owner)
         self._has_turn = True
-        self._is_urgent = await _is_space_low(self._services)
+        self._is_urgent = not self._is_paced or await _is_space_low(self._services)
 
     def _end_turn(self) -> None:
         if self._has_turn:
@@ -254,10 +266,11 @@ class Lifecycle:
             state = _state(services, stored)
             if self._walked.get(bucket.id) == state:
                 continue
-            if await _walk(services, bucket, stored, self._turns):
-                self._walked[bucket.id] = state
-            else:
-                whole = False
+            async with exclusive(services, bucket.id):
+                if await _walk(services, bucket, stored, self._turns):
+                    self._walked[bucket.id] = state
+                else:
+                    whole = False
         return whole
 
 
@@ -280,6 +293,11 @@ async def _walk(services: Services, bucket: BucketRecord, stored: StoredRules, t
     except StorageFault as fault:
         problem = f"; stopped, will try again in {RETRY_INTERVAL:.0f} s: {fault}"
         whole = False
+    _report(services, bucket, walk, problem)
+    return whole
+
+
+def _report(services: Services, bucket: BucketRecord, walk: Walk, problem: str = "") -> None:
     done = ", ".join(f"{action} {count:,}" for action, count in sorted(walk.done.items())) or "nothing due"
     left = f"; {walk.left:,} skipped because they changed or are locked" if walk.left else ""
     text = f"{bucket.name}: {done}{left}; {counted(walk.seen, 'version')} checked{problem}"
@@ -287,7 +305,29 @@ async def _walk(services: Services, bucket: BucketRecord, stored: StoredRules, t
     for action, count in walk.done.items():
         ACTIONS.add(services, str(action), count=count)
     log.log(logging.WARNING if problem else logging.INFO, "lifecycle of %s", text)
-    return whole
+
+
+async def apply_now(services: Services, bucket: BucketRecord, _milliseconds: int) -> dict[str, int]:
+    """Do all that is due in a bucket that was aged. Raises DueWorkFailed and the errors of the engines."""
+    done = Counter[str]()
+    for _ in range(MAX_WALKS):
+        stored = await stored_rules(services.metadata, bucket.id)
+        if stored is None:
+            return done
+        walk = Walk(services, bucket, stored, Slots(1), paced=False)
+        try:
+            await walk.run()
+        except RulesChanged:
+            continue
+        finally:
+            done.update(map(str, walk.done.elements()))
+            if walk.done:
+                _report(services, bucket, walk)
+        if walk.without_room:
+            raise DueWorkFailed(f"{counted(walk.without_room, 'action')} failed because the disk is full")
+        if not walk.done:
+            return {**done, "skipped": walk.left}
+    raise DueWorkFailed(f"the bucket or its rules still changed after {MAX_WALKS} checks")
 
 
 async def run(services: Services) -> None:

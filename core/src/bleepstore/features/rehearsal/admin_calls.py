@@ -60,5 +60,12 @@ _SPECS: tuple[CallSpec, ...] = (
         path="/rehearsal/reset",
         handler=lazy(f"{_FAULT_CALLS}.reset_rehearsal"),
     ),
+    CallSpec(
+        name="AgeBucket",
+        method="POST",
+        path="/buckets/{bucket}/age",
+        handler=lazy("bleepstore.features.rehearsal.age_call.age_bucket"),
+        optional=("days", "hours", "minutes", "seconds"),
+    ),
 )
 CALLS = tuple(map(_only_for_tests, _SPECS))

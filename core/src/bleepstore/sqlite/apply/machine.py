@@ -14,12 +14,13 @@ from bleepstore.metadata import commands as c
 from bleepstore.metadata import job_commands, object_annotations, rename_commands, replication_commands
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.job_records import TASK_PREFIX
-from bleepstore.metadata.rehearsal_commands import MarkForTests
+from bleepstore.metadata.rehearsal_commands import AgeBucket, MarkForTests
 from bleepstore.metadata.watch_commands import ExpireWatches, WatchBucket
 from bleepstore.metadata.write_times import RecordWriteTimes
 from bleepstore.sqlite.apply import (
     adopt_object,
     annotation_commands,
+    bucket_ageing,
     bucket_commands,
     bucket_watches,
     encryption_commands,
@@ -85,6 +86,7 @@ APPLY: dict[type[c.Command], Callable[[Transaction, Any], Any]] = {
     job_commands.RecordJobTasks: job_progress.record_tasks,
     job_commands.ForgetJobTasks: job_progress.forget_tasks,
     MarkForTests: rehearsal_mark.mark_for_tests,
+    AgeBucket: bucket_ageing.age_bucket,
     Shrink: lambda transaction, command: shrink(transaction.connection, command),
 }
 

@@ -1,0 +1,54 @@
+"""The work that becomes due when a bucket of a store for tests is aged (``specs/rehearsal.md``).
+
+A plugin calls :func:`add_due_work` in ``bleepstore_start``. Its background task enters :func:`exclusive` for
+each bucket. Both do nothing without ``server.for_tests``.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import AbstractAsyncContextManager, nullcontext
+from typing import TypeAlias
+from weakref import WeakValueDictionary
+
+from bleepstore.exchange import Services
+from bleepstore.metadata import BucketRecord
+
+Work: TypeAlias = Callable[[Services, BucketRecord, int], Awaitable[Mapping[str, int]]]
+"""Gets the aged bucket, and by how many milliseconds it was aged. Returns counts of its actions, by name."""
+
+
+class DueWorkFailed(Exception):
+    """Some of the work was not done. The message has the reason."""
+
+
+class DueWork:
+    """In ``Services.shared`` of a server for tests."""
+
+    def __init__(self) -> None:
+        self.changes: dict[str, Work] = {}
+        self.reports: dict[str, Work] = {}
+        """They run after the changes, and so describe the result."""
+        self.locks = WeakValueDictionary[int, asyncio.Lock]()
+        """By the id of the bucket."""
+
+    @classmethod
+    def of(cls, services: Services) -> DueWork:
+        if cls not in services.shared:
+            services.shared[cls] = cls()
+        return services.shared[cls]
+
+
+def add_due_work(services: Services, name: str, work: Work, *, is_report: bool = False) -> None:
+    """Run ``work`` after each AgeBucket, inside :func:`exclusive`. ``name``: its member in the reply."""
+    if services.settings.server.for_tests:
+        due = DueWork.of(services)
+        (due.reports if is_report else due.changes)[name] = work
+
+
+def exclusive(services: Services, bucket: int) -> AbstractAsyncContextManager[None]:
+    """A lock that keeps the background work for a bucket from running while the bucket is aged."""
+    if not services.settings.server.for_tests:
+        return nullcontext()
+    return DueWork.of(services).locks.setdefault(bucket, asyncio.Lock())
