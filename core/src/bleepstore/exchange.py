@@ -400,7 +400,7 @@ class Exchange:
     """The reason of the last denied authorization. Not set if there was none."""
     deletions: Sequence[tuple[str, str | None, str]]
     """Key, version id and error code (or ``""``) of each deletion of a DeleteObjects. Set only if the bucket
-    has an access log."""
+    has an access log, or the server is for tests."""
     is_website: bool
     """Set only for a request to the host of a website."""
 

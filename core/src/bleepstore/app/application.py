@@ -33,7 +33,7 @@ from bleepstore.app.plugin_apis import plugin_apis
 from bleepstore.app.plugin_manager import Manager, Replacement
 from bleepstore.app.provisioning import check_buckets, provision, provision_unless_full, warn_of_keys
 from bleepstore.app.quota_report import report_full_quotas
-from bleepstore.app.request_handling import request_handling
+from bleepstore.app.request_handling import entry_factory, request_handling
 from bleepstore.app.store_for_tests import check_engines, mark_store
 from bleepstore.auth.account_ids import fill_account_ids
 from bleepstore.auth.accounts import ConfiguredAccounts
@@ -160,7 +160,7 @@ class App:
             resolvers = self._hooks.all("address_resolvers", AddressResolver, context=context)
             wrappers = self._hooks.all("exchange_wrappers", callable, context=context)
             addressing, answer = request_handling(services, table, resolvers, wrappers)
-            self._entry = entry = S3Entry(
+            self._entry = entry = entry_factory(services)(
                 answer,
                 services,
                 self._other_application(context),

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import cache, partial
 
 from bleepstore.exchange import AddressResolver, Exchange, ExchangeWrapper, Handler, Reply, Services
 from bleepstore.http.address import Addressing
-from bleepstore.s3.endpoints import DomainEndpoint, DomainPipelines, HostEndpoint
+from bleepstore.s3.endpoints import DomainEndpoint, DomainPipelines, HostEndpoint, RequestWatcher
+from bleepstore.s3.entry import S3Entry
 from bleepstore.s3.pipeline import Pipeline
 from bleepstore.s3.router import OperationTable
 
@@ -49,3 +50,13 @@ def request_handling(
         if isinstance(resolver, HostEndpoint):
             answer = resolver.in_front_of(answer, services)
     return addressing, answer
+
+
+def entry_factory(services: Services) -> Callable[..., S3Entry]:
+    """Creates the entry. Without a watcher, requests do not even check for one."""
+    watcher = services.shared.get(RequestWatcher)  # type: ignore[type-abstract]
+    if watcher is None:
+        return S3Entry
+    from bleepstore.s3.watched_entry import WatchedEntry  # only a server for tests needs it
+
+    return partial(WatchedEntry, watcher)

@@ -172,6 +172,11 @@ class RequestCycle:
         """Whether the client may still be sending. Closing at once could then make it lose the reply."""
         return self.more_body and not self.half_closed
 
+    @property
+    def has_sent_head(self) -> bool:
+        """Whether the status of the reply was written, or the complete reply is in the outbox."""
+        return self.response_complete or (self.response_started and not self._head)
+
     def wake(self) -> None:
         """Let :meth:`receive` continue, after bytes, the end of the body, or a disconnect."""
         waiter = self._waiter

@@ -32,7 +32,7 @@ class S3Control(Service):
     async def find(self, x: Exchange) -> Operation:
         """Find the operation of a path. Raises S3Error NotImplemented."""
         path = percent_decode(x.raw_path.removeprefix(CONTROL_PATH))
-        for row in _rows(x.services):
+        for row in control_rows(x.services):
             match = row.path.fullmatch(path)
             if match is not None and row.operation.method == x.method:
                 x.bucket_name = match.groupdict().get("bucket")
@@ -53,7 +53,7 @@ class S3Control(Service):
         return await wrapped(row.operation.handler, self._wrappers)(x)
 
 
-def _rows(services: Services) -> Iterator[ControlRow]:
+def control_rows(services: Services) -> Iterator[ControlRow]:
     yield from resource_tags.ROWS
     for source in services.shared.get(ControlRows) or ():
         yield from source()

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
-from abc import abstractmethod
+from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Iterable
 from typing import NamedTuple
 
+from bleepstore.errors import S3Error
 from bleepstore.exchange import (
     AddressResolver,
     Exchange,
@@ -16,6 +17,7 @@ from bleepstore.exchange import (
     Reply,
     Services,
 )
+from bleepstore.http.reply_writer import ReplyWriter
 
 
 class HostEndpoint(AddressResolver):
@@ -69,3 +71,22 @@ class Interceptors(list[ExchangeWrapper]):
     Unlike exchange wrappers, they also get requests that are denied or name a missing object. Add them in
     ``bleepstore_start``.
     """
+
+
+class RequestWatcher(ABC):
+    """In ``Services.shared``: follows each request. Set it in ``bleepstore_start``.
+
+    Unlike reply observers, it also gets requests that still run or that end without a reply.
+    """
+
+    @abstractmethod
+    def arrived(self, x: Exchange, writer: ReplyWriter) -> None:
+        """Called when ``x`` has its headers. A request with malformed headers gets only the other calls."""
+
+    @abstractmethod
+    def refused(self, x: Exchange, error: S3Error) -> None:
+        """Called before ``error`` is sent."""
+
+    @abstractmethod
+    def ended(self, x: Exchange, *, whole: bool) -> None:
+        """``whole``: whether the reply was sent completely."""

@@ -209,7 +209,7 @@ class Rehearsing(ABC):
     def _position(self) -> int:
         """The position of the server's log of requests."""
         with contextlib.suppress(RuntimeError):
-            return int(self._rehearse("GET", "rehearsal", "requests", limit=1)["position"])
+            return int(self._rehearse("GET", "rehearsal", "requests", limit=0)["position"])
         return 0
 
     @abstractmethod

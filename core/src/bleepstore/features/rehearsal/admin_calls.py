@@ -67,5 +67,12 @@ _SPECS: tuple[CallSpec, ...] = (
         handler=lazy("bleepstore.features.rehearsal.age_call.age_bucket"),
         optional=("days", "hours", "minutes", "seconds"),
     ),
+    CallSpec(
+        name="ListRecordedRequests",
+        method="GET",
+        path="/rehearsal/requests",
+        handler=lazy("bleepstore.features.rehearsal.request_log_calls.list_recorded_requests"),
+        query=("after", "operation", "bucket", "key", "user", "status", "limit"),
+    ),
 )
 CALLS = tuple(map(_only_for_tests, _SPECS))

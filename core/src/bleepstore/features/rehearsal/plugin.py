@@ -8,7 +8,7 @@ from bleepstore.exchange import Services
 from bleepstore.features import Feature, lazy
 from bleepstore.plugin import Context, ProblemCheck, hookimpl
 from bleepstore.problems import Problem
-from bleepstore.s3.endpoints import Interceptors
+from bleepstore.s3.endpoints import Interceptors, RequestWatcher
 
 
 class RehearsalPlugin(Feature):
@@ -17,7 +17,10 @@ class RehearsalPlugin(Feature):
     @hookimpl
     def bleepstore_start(self, services: Services) -> None:
         if services.settings.server.for_tests:
+            from bleepstore.features.rehearsal.request_log import RequestLog  # other servers do not need it
+
             services.shared[Services] = services
+            services.shared[RequestWatcher] = RequestLog()
             inject = lazy("bleepstore.features.rehearsal.faults.injection.inject")
             services.shared.setdefault(Interceptors, Interceptors()).append(inject)
 

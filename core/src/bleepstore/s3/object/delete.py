@@ -88,7 +88,7 @@ async def delete_objects(x: Exchange) -> Reply:
         if len(request.objects) > GROUP_SIZE:
             await next_turn()
         results += await _delete_group(x, request.objects[at : at + GROUP_SIZE])
-    if LOGGING in x.loaded_bucket.documents:
+    if LOGGING in x.loaded_bucket.documents or x.services.settings.server.for_tests:
         x.deletions = [(one.key or "", one.version_id, getattr(one, "code", None) or "") for one in results]
     return document(
         DeleteResult(

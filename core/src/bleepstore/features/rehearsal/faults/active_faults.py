@@ -9,6 +9,7 @@ from random import Random
 from bleepstore.exchange import Exchange, Services
 from bleepstore.features.rehearsal.client_requests import user_name
 from bleepstore.features.rehearsal.faults.fault import Fault
+from bleepstore.features.rehearsal.request_log import RequestLog
 from bleepstore.http.wildcards import Wildcard
 
 
@@ -104,6 +105,8 @@ class Match:
         """Whether the fault affects the request. The first call counts it: call it just before an effect."""
         if self._hit is None:
             self._hit = self.active.count()
+            if self._hit:
+                RequestLog.of(self.x.services).note_fault(self.x, self.active.id)
         return self._hit
 
 

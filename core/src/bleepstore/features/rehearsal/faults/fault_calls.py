@@ -6,10 +6,10 @@ from dataclasses import asdict
 
 from bleepstore.admin_calls import AdminError, Call, Json
 from bleepstore.errors import CODES
-from bleepstore.exchange import Services
 from bleepstore.features.rehearsal.faults.active_faults import ActiveFault, ActiveFaults
 from bleepstore.features.rehearsal.faults.fault_members import read_fault
-from bleepstore.s3.router import OperationTable
+from bleepstore.features.rehearsal.operation_names import s3_operations
+from bleepstore.features.rehearsal.request_log import RequestLog
 
 MAX_FAULTS = 100
 MAX_WAIT = 60
@@ -23,11 +23,11 @@ class FaultError(AdminError):
 
 async def create_fault(call: Call) -> Json:
     services, faults = call.services, ActiveFaults.of(call.services)
-    fault = read_fault(call.content, _operation_names(services))
+    fault = read_fault(call.content, s3_operations(services))
     if len(faults) >= MAX_FAULTS:
         message = f"A server has at most {MAX_FAULTS} faults and holds: remove those that you no longer need."
         raise AdminError("InvalidArgument", message)
-    active = ActiveFault(services.new_id(), fault, 0)
+    active = ActiveFault(services.new_id(), fault, RequestLog.of(services).position)
     faults[active.id] = active
     return _shown(active)
 
@@ -55,12 +55,8 @@ async def delete_fault(call: Call) -> Json:
 
 async def reset_rehearsal(call: Call) -> Json:
     faults = ActiveFaults.of(call.services)
+    RequestLog.of(call.services).clear()
     return {"faults": [_shown(faults.remove(id)) for id in list(faults)]}
-
-
-def _operation_names(services: Services) -> dict[str, str]:
-    rows = services.shared[OperationTable].rows
-    return {name: row.name for row in rows for name in (row.name, *row.aliases)}
 
 
 def _named(call: Call) -> ActiveFault:

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from bleepstore.admin_calls import AdminError, Json
-from bleepstore.config.setting_values import nearest
 from bleepstore.features.rehearsal.faults.fault import ERROR_IN_BODY, LISTINGS, Fault
 from bleepstore.features.rehearsal.faults.fault_errors import InjectedError
+from bleepstore.features.rehearsal.operation_names import unknown_name
 
 MAX_TEXT = 1024
 MAX_NUMBER = 2**53
@@ -46,17 +46,13 @@ def _invalid(message: str) -> AdminError:
     return AdminError("InvalidArgument", message)
 
 
-def _unknown(kind: str, name: str, names: Mapping[str, object]) -> AdminError:
-    return _invalid(f"There is no {kind} {name[:100]!r}{nearest(name[:100], names) or '.'}")
-
-
 def _operations(value: object, operations: Mapping[str, str]) -> tuple[str, ...]:
     names = [value] if isinstance(value, str) else value
     if not (isinstance(names, list) and names and all(isinstance(name, str) for name in names)):
         raise _invalid("operation must be a name, or a list of at least one name.")
     for name in names:
         if name not in operations:
-            raise _unknown("operation", name, operations)
+            raise unknown_name("operation", name, operations)
     return tuple(dict.fromkeys(operations[name] for name in names))
 
 
@@ -76,7 +72,7 @@ def _check_value(name: str, value: object) -> None:
     elif not isinstance(value, str) or not 0 < len(value) <= MAX_TEXT:
         raise _invalid(f"{name} must be a string of 1 to {MAX_TEXT} characters.")
     elif name == "error" and value not in InjectedError.codes:
-        raise _unknown("error code", value, InjectedError.codes)
+        raise unknown_name("error code", value, InjectedError.codes)
     elif name == "message" and not value.isprintable():
         raise _invalid("message must not contain control characters.")
 

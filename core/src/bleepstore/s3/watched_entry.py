@@ -1,0 +1,44 @@
+"""An entry that reports each request from its arrival on. Only a server with a watcher uses it."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Any
+
+from bleepstore.errors import S3Error
+from bleepstore.exchange import Exchange, Handler, Reply
+from bleepstore.http.reply_writer import ReplyWriter
+from bleepstore.http.request_body import Receive
+from bleepstore.http.request_head import Headers
+from bleepstore.s3.endpoints import RequestWatcher
+from bleepstore.s3.entry import S3Entry
+
+
+class WatchedEntry(S3Entry):
+    def __init__(self, watcher: RequestWatcher, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self._watcher = watcher
+        self._unreported: dict[Exchange, ReplyWriter] = {}
+        """Requests whose headers are not parsed yet."""
+
+    async def _serve(
+        self, answer: Handler, x: Exchange, pairs: Headers, receive: Receive, writer: ReplyWriter
+    ) -> None:
+        self._unreported[x], whole = writer, False
+        try:
+            await super()._serve(partial(self._report_and_answer, answer), x, pairs, receive, writer)
+            whole = True
+        finally:
+            self._unreported.pop(x, None)
+            self._watcher.ended(x, whole=whole)
+
+    async def _report_and_answer(self, answer: Handler, x: Exchange) -> Reply:
+        self._watcher.arrived(x, self._unreported.pop(x))
+        return await answer(x)
+
+    def _error_reply(self, error: S3Error, x: Exchange) -> Reply:
+        writer = self._unreported.pop(x, None)
+        if writer is not None and hasattr(x, "headers"):
+            self._watcher.arrived(x, writer)
+        self._watcher.refused(x, error)
+        return super()._error_reply(error, x)
