@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from typing import Any
 from urllib.parse import unquote_to_bytes
@@ -60,12 +60,14 @@ ACTIONS: Mapping[str, Mapping[str, Action]] = {
     "sts": sts.ACTIONS,
 }
 """Handlers by service and action."""
+Around = Callable[[Handler, Exchange], Awaitable[Reply]]
+"""Calls the handler of an authenticated call inside the interceptors of the server."""
 
 
-async def answer(x: Exchange, operations: Sequence[Operation]) -> Reply:
+async def answer(x: Exchange, operations: Sequence[Operation], around: Around | None = None) -> Reply:
     """The reply to a call. ``operations``: the operations of S3. Raises IamError with its document."""
     service = "sts" if "/sts/aws4_request" in x.headers["authorization"] else "iam"
-    return await QueryService(service, operations).answer(x)
+    return await QueryService(service, operations, around).answer(x)
 
 
 def operation_of(service: str, action: str, method: str, handler: Handler | None = None) -> Operation:
@@ -86,7 +88,8 @@ class QueryService(Service):
 
     max_body_bytes = MAX_FORM_BYTES
 
-    def __init__(self, name: str, operations: Sequence[Operation]) -> None:
+    def __init__(self, name: str, operations: Sequence[Operation], around: Around | None = None) -> None:
+        self._around = around
         self._name = name
         self._operations = operations
 
@@ -100,7 +103,10 @@ class QueryService(Service):
         if self._name == "sts":  # MinIO's client for Java sends the parameters in the query
             parameters = {**x.query, **parameters}
         name = parameters.get("Action", "")
-        return operation_of(self._name, name, x.method, partial(self._call, name, parameters))
+        handler: Handler = partial(self._call, name, parameters)
+        if self._around is not None:
+            handler = partial(self._around, handler)
+        return operation_of(self._name, name, x.method, handler)
 
     def error(self, fault: Exception, x: Exchange) -> S3Error | None:
         """An IamError with its document."""

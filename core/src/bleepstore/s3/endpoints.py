@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Iterable
+from functools import partial
 from typing import NamedTuple
 
 from bleepstore.errors import S3Error
@@ -69,8 +70,19 @@ class Interceptors(list[ExchangeWrapper]):
     """In ``Services.shared``: wrappers that get each authenticated request before any record is loaded.
 
     Unlike exchange wrappers, they also get requests that are denied or name a missing object. Add them in
-    ``bleepstore_start``.
+    ``bleepstore_start``. They also get the calls of IAM and STS. They get a PostObject twice: the second time
+    with the key and the signer of its form.
     """
+
+    async def around(self, handler: Handler, x: Exchange) -> Reply:
+        """Call a handler inside the wrappers. The first is the outermost."""
+        for wrapper in reversed(self):
+            handler = partial(_call, wrapper, handler)
+        return await handler(x)
+
+
+def _call(wrapper: ExchangeWrapper, handler: Handler, x: Exchange) -> Awaitable[Reply]:
+    return wrapper(x, handler)
 
 
 class RequestWatcher(ABC):

@@ -72,9 +72,10 @@ class Pipeline:
         self._reserved = reserved or {}
         self._wrappers = wrappers
         self._run: Callable[[Exchange, Operation], Awaitable[Reply]] = self._run_operation
-        if interceptors := services.shared.get(Interceptors):
-            intercepted = wrapped(self._run_intercepted, interceptors)
-            self._run = lambda x, _: intercepted(x)
+        interceptors = services.shared.get(Interceptors)
+        self._around = interceptors.around if interceptors else None
+        if interceptors:
+            self._run = lambda x, _: interceptors.around(self._run_intercepted, x)
         self._handlers = {
             row.name: wrapped(_handler_of(row), wrappers) for row in table.rows if row.handler is not None
         }
@@ -138,7 +139,7 @@ class Pipeline:
                 # Imported here because most servers get no requests to IAM.
                 from bleepstore.iam.query_service import answer
 
-                return await answer(x, self._table.rows)
+                return await answer(x, self._table.rows, self._around)
             raise self._method_not_allowed(x, scope)
         x.operation = operation
         x.authentication = await authenticate(x)

@@ -7,6 +7,7 @@ policy in the form. A form without a signature works only if everybody may write
 
 from __future__ import annotations
 
+from functools import partial
 from urllib.parse import SplitResult, parse_qsl, quote, urlencode, urlsplit, urlunsplit
 
 from bleepstore import xml
@@ -20,6 +21,7 @@ from bleepstore.http.object_headers import SYSTEM_HEADERS
 from bleepstore.objects.name_rules import check_key
 from bleepstore.s3.authorization import authorize, authorize_again
 from bleepstore.s3.documents import XML_TYPE, in_time
+from bleepstore.s3.endpoints import Interceptors
 from bleepstore.s3.object.put import put_object
 from bleepstore.s3.tags import object_tags
 from bleepstore.shares import ACCOUNT
@@ -73,6 +75,12 @@ async def post_object(x: Exchange) -> Reply:
     x.query = {}
     limit = x.services.settings.server.limits.put_bytes
     x.body = FormFile(form, dict(x.headers), x.body, policy.length if policy else None, limit)
+    if interceptors := x.services.shared.get(Interceptors):
+        return await interceptors.around(partial(_store, fields), x)
+    return await _store(fields, x)
+
+
+async def _store(fields: dict[str, str], x: Exchange) -> Reply:
     await authorize(x)
     return _reply(x, await put_object(x, "s3:ObjectCreated:Post"), fields)
 

@@ -8,9 +8,13 @@ from random import Random
 
 from bleepstore.exchange import Exchange, Services
 from bleepstore.features.rehearsal.client_requests import user_name
-from bleepstore.features.rehearsal.faults.fault import Fault
+from bleepstore.features.rehearsal.faults.fault import WITH_PREFIX, Fault
 from bleepstore.features.rehearsal.request_log import RequestLog
+from bleepstore.http.cycle import ClientGone, RequestCycle
 from bleepstore.http.wildcards import Wildcard
+
+POLL_INTERVAL = 0.05
+"""Seconds between two checks whether the client of a waiting request has closed its connection."""
 
 
 class ActiveFault:
@@ -42,6 +46,10 @@ class ActiveFault:
         fault, operation = self.fault, x.operation.name
         if not fault.applies_to(operation) or fault.user not in (None, user_name(x.identity)):
             return False
+        if fault.operation is None and x.operation.service != "s3":
+            return False
+        if operation == "PostObject" and (x.key is None) != (fault.key is None and fault.user is None):
+            return False  # it is intercepted before and after its form is read, and must match only once
         if fault.bucket is not None and (x.bucket_name is None or not self._bucket.matches(x.bucket_name)):
             return False
         if fault.key is None or fault.fails_keys_of(operation):
@@ -63,20 +71,27 @@ class ActiveFault:
         return True
 
     async def wait_for_release(self, x: Exchange) -> None:
-        """Count as waiting until the fault is released or removed, or the server stops."""
+        """Count as waiting until the fault is released or removed, or the server stops. Raises ClientGone."""
         released = asyncio.Event()
         self._waiting.add(released)
         self._changed.set()
         try:
-            await _first(released, self.removed, x.services.stopping)
+            await self._pause(x, released)
         finally:
             self._waiting.discard(released)
 
     async def sleep(self, x: Exchange, seconds: float) -> None:
-        """Wait, but only until the fault is removed or the server stops."""
+        """Wait, but only until the fault is removed or the server stops. Raises ClientGone."""
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
-                await _first(self.removed, x.services.stopping)
+                await self._pause(x)
+
+    async def _pause(self, x: Exchange, *events: asyncio.Event) -> None:
+        events = (*events, self.removed, x.services.stopping)
+        while not any(event.is_set() for event in events):
+            await _first(*events, seconds=POLL_INTERVAL)
+            if isinstance(x.sender, RequestCycle) and (x.sender.disconnected or x.sender.half_closed):
+                raise ClientGone
 
     async def wait_for_requests(self, services: Services, count: int, seconds: float) -> None:
         """Return when ``count`` requests wait, at the latest after ``seconds``."""
@@ -125,11 +140,11 @@ class ActiveFaults(dict[str, ActiveFault]):
         return active
 
 
-async def _first(*events: asyncio.Event) -> None:
-    """Wait until one of the events is set."""
+async def _first(*events: asyncio.Event, seconds: float | None = None) -> None:
+    """Wait until one of the events is set, at most for ``seconds``."""
     tasks = [asyncio.ensure_future(event.wait()) for event in events]
     try:
-        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        await asyncio.wait(tasks, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
     finally:
         for task in tasks:
             task.cancel()
@@ -137,9 +152,6 @@ async def _first(*events: asyncio.Event) -> None:
 
 def _key(x: Exchange) -> str | None:
     """The key of the request, or the prefix of a listing."""
-    if x.key is None and x.operation.name in _WITH_PREFIX:
+    if x.key is None and x.operation.name in WITH_PREFIX:
         return x.query.get("prefix", "")
     return x.key
-
-
-_WITH_PREFIX = ("ListMultipartUploads", "ListObjectVersions", "ListObjects", "ListObjectsV2")

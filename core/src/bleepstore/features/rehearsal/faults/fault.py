@@ -8,6 +8,8 @@ LISTINGS = frozenset(
     {"ListBuckets", "ListMultipartUploads", "ListObjectVersions", "ListObjects", "ListObjectsV2", "ListParts"}
 )
 """The operations to which ``page_size`` applies."""
+WITH_PREFIX = LISTINGS - {"ListBuckets", "ListParts"}
+"""The operations whose prefix is compared with ``key``."""
 ERROR_IN_BODY = frozenset({"CompleteMultipartUpload", "CopyObject", "UploadPartCopy"})
 """The operations that can answer 200 with an error document."""
 
@@ -54,4 +56,5 @@ class Fault:
             and self.key is not None
             and self.error is not None
             and self.when == "before"
+            and not (self.delay or self.hold)
         )

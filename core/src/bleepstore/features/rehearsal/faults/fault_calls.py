@@ -8,7 +8,6 @@ from bleepstore.admin_calls import AdminError, Call, Json
 from bleepstore.errors import CODES
 from bleepstore.features.rehearsal.faults.active_faults import ActiveFault, ActiveFaults
 from bleepstore.features.rehearsal.faults.fault_members import read_fault
-from bleepstore.features.rehearsal.operation_names import s3_operations
 from bleepstore.features.rehearsal.request_log import RequestLog
 
 MAX_FAULTS = 100
@@ -23,7 +22,7 @@ class FaultError(AdminError):
 
 async def create_fault(call: Call) -> Json:
     services, faults = call.services, ActiveFaults.of(call.services)
-    fault = read_fault(call.content, s3_operations(services))
+    fault = read_fault(call.content, services)
     if len(faults) >= MAX_FAULTS:
         message = f"A server has at most {MAX_FAULTS} faults and holds: remove those that you no longer need."
         raise AdminError("InvalidArgument", message)

@@ -9,12 +9,19 @@ An error or a disconnect ends the request. The remaining faults do not count it.
 
 from __future__ import annotations
 
+import re
+from functools import partial
+
 from bleepstore.exchange import Exchange, Handler, Reply
 from bleepstore.features.rehearsal.client_requests import is_of_test
 from bleepstore.features.rehearsal.faults.active_faults import ActiveFaults, Match
 from bleepstore.features.rehearsal.faults.body_effects import with_body_effects
+from bleepstore.features.rehearsal.faults.fault import ERROR_IN_BODY
 from bleepstore.features.rehearsal.faults.fault_errors import error_of
 from bleepstore.http.cycle import ClientGone
+from bleepstore.http.request_body import RequestBody
+
+_ERROR_CODE = re.compile(rb"<Error><Code>([^<]+)")
 
 
 async def inject(x: Exchange, handler: Handler) -> Reply:
@@ -25,17 +32,36 @@ async def inject(x: Exchange, handler: Handler) -> Reply:
     for match in matches:
         if match.fault.when != "after":
             await _act(match)
+    after = [match for match in matches if match.fault.when == "after"]
+    if after and x.operation.name in ERROR_IN_BODY:
+        handler = partial(_completed, handler)
     for match in reversed(matches):
         handler = with_body_effects(match, handler)
     reply = await handler(x)
+    if not after or reply.status >= 400 or x.error:
+        return reply
+    if isinstance(x.body, RequestBody):
+        x.body.release()  # a waiting reply must not use the memory budget of other requests
     try:
-        for match in matches:
-            if match.fault.when == "after":
-                await _act(match)
+        for match in after:
+            await _act(match)
     except BaseException:
         if not isinstance(reply.body, bytes):
             await reply.body.aclose()
         raise
+    return reply
+
+
+async def _completed(handler: Handler, x: Exchange) -> Reply:
+    """The reply when the operation has ended. A slow one would begin its reply earlier (``slow_reply``)."""
+    reply = await handler(x)
+    if not isinstance(stream := reply.body, bytes):
+        try:
+            reply.body = b"".join([piece async for piece in stream])
+        finally:
+            await stream.aclose()
+        if code := _ERROR_CODE.search(reply.body):
+            x.error = code[1].decode()
     return reply
 
 
