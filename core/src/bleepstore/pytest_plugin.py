@@ -6,7 +6,8 @@ server only when a test uses a fixture.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+import sys
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -14,6 +15,7 @@ import pytest
 if TYPE_CHECKING:
     from bleepstore.testing import Server
     from bleepstore.testing.events import Events
+    from bleepstore.testing.rehearsing import Rehearsing
 
 
 _EARLIER = "s3_settings"
@@ -103,9 +105,58 @@ def _are_sections(names: Iterable[Any]) -> bool:
     return not unknown
 
 
+def _servers() -> Sequence[Rehearsing]:
+    """The running servers for tests, whichever fixture or class has started them."""
+    return tuple(getattr(sys.modules.get("bleepstore.testing.rehearsing"), "RUNNING", ()))
+
+
+def _finish_faults() -> str:
+    return "\n".join(filter(None, [server._finish_faults() for server in _servers()]))
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup() -> None:
+    """Begin the list of requests for the report of a failure."""
+    for server in _servers():
+        server._begin_test(with_fixtures=True)
+
+
+@pytest.hookimpl(wrapper=True, trylast=True)
+def pytest_runtest_call() -> Generator[None, object, object]:
+    """Begin the list of ``requests()``, and fail a test that passes although a fault matched no request."""
+    __tracebackhide__ = True
+    for server in _servers():
+        server._begin_test(with_fixtures=False)
+    result = yield
+    if complaints := _finish_faults():
+        pytest.fail(complaints, pytrace=False)
+    return result
+
+
+@pytest.hookimpl(wrapper=True, trylast=True)
+def pytest_runtest_teardown() -> Generator[None, object, object]:
+    """Remove faults and holds before the fixtures end, and again if these have added some."""
+    __tracebackhide__ = True
+    _finish_faults()
+    try:
+        return (yield)
+    finally:
+        _finish_faults()
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """Add the last requests to the report of a failure."""
+    report = yield
+    for server in _servers() if report.failed else ():
+        if text := server._report():
+            report.sections.append((f"Requests to S3 at {server.endpoint}", text))
+    return report
+
+
 @pytest.fixture(scope="session")
 def s3_server(bleepstore_settings: dict[str, Any]) -> Iterator[Server]:
-    """The S3 server for all tests of this process, with endpoint, keys, environment() and reset()."""
+    """The S3 server for all tests of this process, with endpoint, keys, fail(), requests(), age() and more."""
     from bleepstore.testing import Server
 
     with Server(bleepstore_settings) as server:

@@ -12,6 +12,8 @@ and inherits all tests:
 The kits import pytest. The server imports neither the kits nor pytest.
 """
 
+from bleepstore.testing.faults import Fault, Hold
+from bleepstore.testing.recorded_requests import Request
 from bleepstore.testing.server import Server
 
-__all__ = ["Server"]
+__all__ = ["Fault", "Hold", "Request", "Server"]

@@ -8,8 +8,6 @@ from threading import RLock
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self
 
-from bleepstore.testing.recorded_requests import last_lines
-
 if TYPE_CHECKING:
     from bleepstore.testing.rehearsing import Rehearsing
 
@@ -73,7 +71,12 @@ class Fault:
             if self._is_removed:
                 return
             self._is_removed = True
-            self._state = state = self._admin("DELETE")
+            try:
+                self._state = state = self._admin("DELETE")
+            except RuntimeError as error:
+                if str(error).startswith("NoSuchFault"):  # another client of the admin API has removed it
+                    return
+                raise
             spared_all = state.get("share") is not None and state["matched"] > (state.get("skip") or 0)
             if self._required and not (state["hits"] or spared_all):
                 result = f"matched {state['matched']} but affected no request"
@@ -107,7 +110,7 @@ class Fault:
         return self._server._rehearse(method, "rehearsal", "faults", self.id, *path, **query)
 
     def _other_requests(self) -> str:
-        lines = last_lines(self._server._requests_after(self._state["position"]))
+        lines = self._server._last_requests(self._state["position"])
         return "\n  ".join(["Requests since then:", *lines]) if lines else "No request came since then."
 
 

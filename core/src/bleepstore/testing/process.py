@@ -28,7 +28,8 @@ from bleepstore.server.http_server import run_loop, serve  # noqa: E402
 from bleepstore.server.sockets import bind  # noqa: E402
 from bleepstore.settings import AuthSettings, MetadataSettings, ServerSettings, Settings  # noqa: E402
 from bleepstore.terminal import FAILED, CommandFailed, print_error, print_result  # noqa: E402
-from bleepstore.testing.server import SETTINGS  # noqa: E402
+from bleepstore.testing import shared_counts  # noqa: E402
+from bleepstore.testing.server import COUNTS, SETTINGS  # noqa: E402
 
 
 class Known(NamedTuple):
@@ -57,6 +58,7 @@ PLUGINS = (
 OF_TESTS = (
     Known("emptying", "bleepstore.testing.emptying"),
     Known("event-recording", "bleepstore.testing.event_recording"),
+    Known("shared-counts", "bleepstore.testing.shared_counts"),
 )
 """Plugins that only the test server has."""
 
@@ -79,6 +81,7 @@ def configured(file: Path) -> tuple[Settings, Plugins]:
 def main(folder: str, access_key: str, secret_key: str) -> int:
     """Serve until standard input closes, and return the exit code."""
     use_one_heap()
+    shared_counts.plugin.file = Path(folder, COUNTS)
     sockets = bind("127.0.0.1", 0)
     # No older release will open this store, so the warning about its feature level would only be noise.
     logging.getLogger("bleepstore.sqlite").addFilter(lambda record: record.module != "feature_levels")

@@ -1,13 +1,10 @@
-"""The requests that the test server has received, and their text in reports."""
+"""The requests that the test server has received."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, fields
 from typing import Any, Self
-
-SHOWN = 20
-"""Maximum number of requests in a report."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -54,6 +51,8 @@ class Request:
         parts = (
             self.operation or self.method,
             target if target.isprintable() else repr(target),
+            self.keys and _some(self.keys),
+            self.source and f"from {self.source!r}",
             self.version and f"version {self.version}",
             self.range,
             self.user and f"by {self.user}",
@@ -64,7 +63,5 @@ class Request:
         return " ".join(filter(None, parts)) + (f": {self.reason}" if self.reason else "")
 
 
-def last_lines(requests: Sequence[Request]) -> list[str]:
-    """A line for each of the last requests, and one for the number of the others."""
-    omitted = len(requests) - SHOWN
-    return [f"... {omitted} earlier"] * (omitted > 0) + [str(request) for request in requests[-SHOWN:]]
+def _some(keys: list[str]) -> str:
+    return repr(keys[:3]) + (f" and {len(keys) - 3} more" if len(keys) > 3 else "")

@@ -3,15 +3,23 @@
 from __future__ import annotations
 
 import contextlib
+import mmap
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, Any, Literal, TypeVar
+from pathlib import Path
+from typing import Any, Literal, TypeVar
 
-if TYPE_CHECKING:  # the process of the server imports this module, and does not need these
-    from bleepstore.testing.faults import Fault, Hold
-    from bleepstore.testing.recorded_requests import Request
+from bleepstore.testing.faults import Fault, Hold
+from bleepstore.testing.recorded_requests import Request
 
-F = TypeVar("F", bound="Fault")
+SHOWN = 20
+"""Maximum number of requests in the report of a failed test."""
+POSITION, FAULTS, COUNTS_SIZE = 0, 1, 16
+"""Indexes and size of the counts that ``testing.shared_counts`` writes."""
+RUNNING: list[Rehearsing] = []
+"""The servers for tests of this process. The hooks of ``pytest_plugin`` tell them when tests begin and end."""
+
+_F = TypeVar("_F", bound=Fault)
 
 
 class Rehearsing(ABC):
@@ -20,6 +28,8 @@ class Rehearsing(ABC):
     They raise ValueError for a bad argument, and RuntimeError if the settings rule out a server for tests.
     """
 
+    endpoint: str
+
     def __init__(self, obstacle: str) -> None:
         """``obstacle``: the setting that rules out a server for tests, or ``""``."""
         self._obstacle = obstacle
@@ -27,6 +37,9 @@ class Rehearsing(ABC):
         """Faults and holds since the end of the last test, including removed ones."""
         self._start = 0
         """The position of the server's log after which :meth:`requests` begins."""
+        self._start_of_report = 0
+        """The position before the fixtures of the test."""
+        self._counts = memoryview(bytes(COUNTS_SIZE)).cast("Q")
 
     def fail(
         self,
@@ -74,8 +87,6 @@ class Rehearsing(ABC):
             page_size: the maximum number of entries in a page of a listing.
             required: whether the test fails if the fault affects no request.
         """
-        from bleepstore.testing.faults import Fault
-
         members: dict[str, Any] = {
             "bucket": bucket,
             "key": key,
@@ -105,8 +116,6 @@ class Rehearsing(ABC):
 
         ``when``: hold a request before the operation, or hold its reply after the operation took effect.
         """
-        from bleepstore.testing.faults import Hold
-
         members: dict[str, Any] = {
             "bucket": bucket,
             "key": key,
@@ -147,12 +156,12 @@ class Rehearsing(ABC):
 
     def _add(
         self,
-        kind: type[F],
+        kind: type[_F],
         method: str,
         operation: str | Iterable[str] | None,
         members: Mapping[str, Any],
         required: bool,
-    ) -> F:
+    ) -> _F:
         given = {name: value for name, value in members.items() if value is not None}
         arguments = [f"{name}={value!r}" for name, value in given.items()]
         if operation is not None:
@@ -167,8 +176,6 @@ class Rehearsing(ABC):
     def _requests_after(
         self, position: int, complete: bool = False, /, **filters: str | int | None
     ) -> list[Request]:
-        from bleepstore.testing.recorded_requests import Request
-
         requests: list[Request] = []
         while True:
             page = self._rehearse("GET", "rehearsal", "requests", after=position, **filters)
@@ -182,19 +189,62 @@ class Rehearsing(ABC):
                 return requests
             position = page["position"]
 
+    def _last_requests(self, position: int) -> list[str]:
+        """A line for each of the last requests after a position, and one for the number of the others."""
+        omitted = max(self._counts[POSITION] - position - SHOWN, 0)
+        lines = [str(request) for request in self._requests_after(position + omitted)]
+        return [f"... {omitted} earlier", *lines] if omitted else lines
+
+    def _begin_rehearsal(self, counts: Path) -> None:
+        """Call this when the server has started."""
+        self._start = self._start_of_report = 0
+        if counts.exists():
+            with counts.open("r+b") as file:
+                self._counts = memoryview(mmap.mmap(file.fileno(), COUNTS_SIZE)).cast("Q")
+            RUNNING.append(self)
+
+    def _end_rehearsal(self) -> None:
+        if self in RUNNING:
+            RUNNING.remove(self)
+        self._counts = memoryview(bytes(COUNTS_SIZE)).cast("Q")  # closes the file
+
+    def _begin_test(self, *, with_fixtures: bool) -> None:
+        """Begin a new list of requests, before the fixtures of a test and again before its function."""
+        self._start = self._counts[POSITION]
+        if with_fixtures:
+            self._start_of_report = self._start
+
+    def _report(self) -> str:
+        """The last requests of the test and its fixtures. Empty if they have sent none."""
+        if self._counts[POSITION] == self._start_of_report:
+            return ""
+        try:
+            return "\n".join(self._last_requests(self._start_of_report))
+        except Exception as error:  # noqa: BLE001 - the test may have killed the server, or replaced sockets
+            return f"The requests cannot be listed: {error}"
+
     def _reset_rehearsal(self) -> None:
         """Remove faults and holds, and begin a new list of requests. Unused faults still fail the test."""
         for fault in tuple(self._faults):
             fault.remove()
-        self._start = self._position()
+        self._remove_other_faults()
+        self._begin_test(with_fixtures=False)
 
-    def _finish_faults(self) -> list[str]:
+    def _finish_faults(self) -> str:
         """Remove and forget faults and holds. Returns the reasons for which they fail the test."""
         complaints = []
         while self._faults:
             with contextlib.suppress(RuntimeError):  # the test may have killed the server
                 complaints.append(self._faults.pop(0)._finish())
-        return [complaint for complaint in complaints if complaint]
+        with contextlib.suppress(RuntimeError):
+            self._remove_other_faults()
+        return "\n".join(filter(None, complaints))
+
+    def _remove_other_faults(self) -> None:
+        """Remove the faults that other clients of the admin API have created."""
+        if self._counts[FAULTS]:
+            for fault in self._admin("GET", "rehearsal", "faults")["faults"]:
+                self._admin("DELETE", "rehearsal", "faults", fault["id"])
 
     def _rehearse(
         self, method: str, *path: str, content: Any = None, **query: str | int | None
@@ -205,12 +255,6 @@ class Rehearsing(ABC):
                 f"fail, hold, requests and age need a server for tests: remove the setting {self._obstacle}"
             )
         return self._admin(method, *path, content=content, **query)
-
-    def _position(self) -> int:
-        """The position of the server's log of requests."""
-        with contextlib.suppress(RuntimeError):
-            return int(self._rehearse("GET", "rehearsal", "requests", limit=0)["position"])
-        return 0
 
     @abstractmethod
     def _admin(
@@ -236,9 +280,7 @@ def obstacle_in(settings: Mapping[str, Any]) -> str:
         is_set = str(value("server.for_tests")).lower() in ("true", "yes", "on", "1")
         return "" if is_set else "server.for_tests"
     needed = {"server.workers": "1", "storage.backend": "local", "metadata.engine": "sqlite"}
-    # A store in a folder of the project may be older than the server, or be used later without the mark.
-    absent = dict.fromkeys(("metadata.sqlite.path", "storage.local.root_dir"))
-    for path, wanted in (needed | absent).items():
+    for path, wanted in (needed | {"metadata.sqlite.path": None}).items():
         if value(path) is not None and str(value(path)) != wanted:
             return path
     return ""

@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 
 SETTINGS = "settings.yaml"
 """The file with the settings, in the temporary directory. Without settings it does not exist."""
+COUNTS = "counts"
+"""The file of ``testing.shared_counts``, in the temporary directory."""
 WITH_OBJECTS = "with-objects"
 """Query parameter of DeleteBucket that only the test server supports (``testing.emptying``)."""
 RECORDED_EVENTS = "recorded-events"
@@ -79,12 +81,23 @@ class Server(Rehearsing):
             self.__exit__(None, None, None)
             raise RuntimeError("the S3 server could not start: see its message on standard error")
         self.endpoint = f"http://127.0.0.1:{port}"
+        self._begin_rehearsal(Path(self._folder, COUNTS))
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """Kill the server and delete its data."""
+        """Kill the server and delete its data. Raises AssertionError for a fault that matched no request."""
+        __tracebackhide__ = True
+        try:
+            complaints = self._finish_faults() if self._faults else ""
+        finally:
+            self._stop()
+        if complaints and error is None:
+            raise AssertionError(complaints)
+
+    def _stop(self) -> None:
+        self._end_rehearsal()
         if client := vars(self).pop("_client", None):
             client.close()
         self._process.kill()
