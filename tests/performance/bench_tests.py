@@ -5,8 +5,8 @@
 
 Both run the same tests in turn. The table has the best run of each: the time of pytest from start to end, the
 time of the tests themselves, and the difference, which includes imports, the start of the server, and
-creating and deleting buckets. On a busy machine, compare the processor time of all processes instead. `make
-emulators` installs moto.
+creating and deleting buckets. On a busy machine, compare the processor time of all processes instead. The
+last line is the best start of BleepStore's server. `make emulators` installs moto.
 """
 
 from __future__ import annotations
@@ -20,8 +20,10 @@ import tempfile
 import time
 from pathlib import Path
 
+from bleepstore.testing import Server
 from peers import EMULATORS
 
+STARTS = 5
 TESTS = """
 import pytest
 
@@ -79,6 +81,14 @@ def turn(folder: Path, *options: str) -> tuple[float, float, float]:
     return whole, sum(map(float, tests)), cpu() - used
 
 
+def start() -> tuple[float, float]:
+    """Start the server and end it. Return the time until it was ready, and its processor time, in seconds."""
+    begun, used = time.perf_counter(), cpu()
+    with Server():
+        ready = time.perf_counter() - begun
+    return ready, cpu() - used
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
@@ -104,6 +114,8 @@ def main() -> None:
     for name, (_, _, times) in runs.items():
         whole, tests, used = min(times, key=lambda one: one[0] - one[1])
         print(f"| {name} | {whole:.2f} s | {tests:.2f} s | {whole - tests:.2f} s | {used:.2f} s |")
+    ready, used = min(start() for _ in range(STARTS))
+    print(f"\nThe server of BleepStore starts in {ready:.2f} s, with {used:.2f} s of processor time.")
 
 
 if __name__ == "__main__":

@@ -156,7 +156,7 @@ def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.Tes
 
 @pytest.fixture(scope="session")
 def s3_server(bleepstore_settings: dict[str, Any]) -> Iterator[Server]:
-    """The S3 server for all tests of this process, with endpoint, keys, fail(), requests(), age() and more."""
+    """The S3 server for all tests of this process, with endpoint, keys, fail(), requests() and age()."""
     from bleepstore.testing import Server
 
     with Server(bleepstore_settings) as server:

@@ -17,7 +17,7 @@ SHOWN = 20
 POSITION, FAULTS, COUNTS_SIZE = 0, 1, 16
 """Indexes and size of the counts that ``testing.shared_counts`` writes."""
 RUNNING: list[Rehearsing] = []
-"""The servers for tests of this process. The hooks of ``pytest_plugin`` tell them when tests begin and end."""
+"""The servers for tests of this process. ``pytest_plugin`` calls them before and after each test."""
 
 _F = TypeVar("_F", bound=Fault)
 
@@ -220,7 +220,7 @@ class Rehearsing(ABC):
             return ""
         try:
             return "\n".join(self._last_requests(self._start_of_report))
-        except Exception as error:  # noqa: BLE001 - the test may have killed the server, or replaced sockets
+        except Exception as error:  # the test may have killed the server, or replaced sockets
             return f"The requests cannot be listed: {error}"
 
     def _reset_rehearsal(self) -> None:
