@@ -6,13 +6,18 @@ import contextlib
 from collections.abc import Mapping
 from threading import RLock
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Self
-
-if TYPE_CHECKING:
-    from bleepstore.testing.rehearsing import Rehearsing
+from typing import Any, Protocol, Self
 
 MAX_WAIT = 5.0
 """Seconds for which the server may wait before it answers."""
+
+
+class _Server(Protocol):
+    def _rehearse(
+        self, method: str, *path: str, content: Any = None, **query: str | int | None
+    ) -> dict[str, Any]: ...
+
+    def _last_requests(self, position: int) -> list[str]: ...
 
 
 class Fault:
@@ -25,7 +30,7 @@ class Fault:
     id: str
     """The same as ``fault`` of the requests that it has affected."""
 
-    def __init__(self, server: Rehearsing, call: str, members: Mapping[str, Any], *, required: bool) -> None:
+    def __init__(self, server: _Server, call: str, members: Mapping[str, Any], *, required: bool) -> None:
         """Create the fault in the server. ``call``: the text of the call, for messages."""
         self._server, self._call, self._required = server, call, required
         self._state = server._rehearse("POST", "rehearsal", "faults", content=members)

@@ -51,7 +51,7 @@ class Request:
         parts = (
             self.operation or self.method,
             target if target.isprintable() else repr(target),
-            self.keys and _some(self.keys),
+            _some(self.keys) if self.keys else None,
             self.source and f"from {self.source!r}",
             self.version and f"version {self.version}",
             self.range,

@@ -33,7 +33,7 @@ class SharedCountsPlugin:
             self.file.write_bytes(bytes(COUNTS_SIZE))
             with self.file.open("r+b") as file:
                 counts = memoryview(mmap.mmap(file.fileno(), COUNTS_SIZE)).cast("Q")
-            services.shared[RequestWatcher] = _CountedLog(counts)  # type: ignore[type-abstract]
+            services.shared[RequestWatcher] = _CountedLog(counts)
             services.shared[ActiveFaults] = _CountedFaults(counts)
 
 
