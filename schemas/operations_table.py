@@ -38,6 +38,7 @@ def table() -> str:
     for name, rows in by_status.items():
         for row in rows:
             note = f"{name} with a plugin" if row.name in IN_PLUGINS else name
+            note += ", except with cold storage for tests" if row.name == "RestoreObject" else ""
             lines.append(f"| {' / '.join((row.name, *row.aliases))} | `{request(row)}` | {note} |")
     return "\n".join(lines) + "\n"
 

@@ -76,6 +76,7 @@ CODES: dict[str, tuple[int, str]] = {
         "The Encryption request you specified is not valid. Supported value: AES256.",
     ),
     "InvalidLocationConstraint": (400, "The specified location-constraint is not valid"),
+    "InvalidObjectState": (403, "The operation is not valid for the object's storage class"),
     "InvalidPart": (
         400,
         "One or more of the specified parts could not be found.  The part may not have been uploaded, or the "
@@ -186,6 +187,7 @@ CODES: dict[str, tuple[int, str]] = {
         "Your socket connection to the server was not read from or written to within the timeout "
         "period. Idle connections will be closed.",
     ),
+    "RestoreAlreadyInProgress": (409, "Object restore is already in progress"),
     "ServerSideEncryptionConfigurationNotFoundError": (
         404,
         "The server side encryption configuration was not found",

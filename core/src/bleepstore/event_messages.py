@@ -79,6 +79,12 @@ def record(event: Event, rule_id: str, bucket: BucketRecord, region: str, format
     if event.storage_class is not None:
         transition = {"destinationStorageClass": event.storage_class}
         fields["lifecycleEventData"] = {"transitionEventData": transition}
+    if event.restored is not None:
+        restore = {
+            "lifecycleRestorationExpiryTime": _time(event.restored.expiry),
+            "lifecycleRestoreStorageClass": event.restored.storage_class,
+        }
+        fields["glacierEventData"] = {"restoreEventData": restore}
     if event.replication is not None:
         fields["replicationEventData"] = _replication_data(event.replication)
     if format == "aws":

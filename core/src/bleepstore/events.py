@@ -21,6 +21,8 @@ CLIENT_SEPARATOR = "\n"
 """In :meth:`Origin.dump`, before access key and user agent. Older releases must not get this part."""
 CLIENT_LEVEL = 11
 """The feature level from which the nodes of a cluster know this part."""
+RESTORE_COMPLETED = "s3:ObjectRestore:Completed"
+"""The name of the event that has a :class:`RestoredCopy`. Since API 2.5."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -91,6 +93,26 @@ class ReplicationFailure:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class RestoredCopy:
+    """The temporary copy of an archived version. S3 calls it ``restoreEventData``. Since API 2.5."""
+
+    storage_class: str
+    """That of the version."""
+    expiry: int
+    """Milliseconds since 1970."""
+
+    def dump(self) -> str:
+        """The form in which the database contains it."""
+        return f"{self.storage_class} {self.expiry}"
+
+    @classmethod
+    def load(cls, text: str) -> RestoredCopy:
+        """The inverse of :meth:`dump`."""
+        storage_class, expiry = text.split(" ")
+        return cls(storage_class=storage_class, expiry=int(expiry))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Event:
     """A change of an object. The names of events are those of S3 event notifications."""
 
@@ -99,7 +121,8 @@ class Event:
     """``s3:ObjectCreated:Put``, ``:Post``, ``:Copy`` or ``:CompleteMultipartUpload``;
     ``s3:ObjectRemoved:Delete`` or ``:DeleteMarkerCreated``; the same two for ``s3:LifecycleExpiration``;
     ``s3:ObjectTagging:Put`` or ``:Delete``; ``s3:ObjectAcl:Put``; ``s3:ObjectRetention:Put``;
-    ``s3:ObjectAnnotation:Put`` or ``:Delete``; ``s3:LifecycleTransition``.
+    ``s3:ObjectAnnotation:Put`` or ``:Delete``; ``s3:LifecycleTransition``; in a store for tests
+    ``s3:ObjectRestore:Post``, ``:Completed`` or ``:Delete``.
 
     A store has events for tags, ACL, retention and transitions from its first notification configuration
     on."""
@@ -122,6 +145,8 @@ class Event:
     headers: tuple[tuple[str, str], ...] | None = None
     """Names in lower case and values of the object's stored headers, such as ``content-type`` and
     ``x-amz-meta-*``. Recorded if ``origin`` has an ``access_key``, unless the object was removed."""
+    restored: RestoredCopy | None = None
+    """For ``s3:ObjectRestore:Completed``. Since API 2.5."""
 
 
 class EventSink(ABC):

@@ -75,7 +75,9 @@ def exchange(page: Listing[ObjectEntry], query: dict[str, str]) -> SimpleNamespa
     metadata, shared = SimpleNamespace(list_objects=listed), {Registry: Registry(tuple, tuple, tuple)}
     services = SimpleNamespace(accounts=ACCOUNTS, metadata=metadata, shared=shared)
     bucket = SimpleNamespace(id=1)
-    return SimpleNamespace(query=query, bucket_name="bucket", loaded_bucket=bucket, services=services)
+    return SimpleNamespace(
+        query=query, headers={}, bucket_name="bucket", loaded_bucket=bucket, services=services
+    )
 
 
 def plainly(x: SimpleNamespace, page: Listing[ObjectEntry], *, v2: bool) -> bytes:

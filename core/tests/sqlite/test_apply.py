@@ -27,6 +27,7 @@ from bleepstore.metadata.codec import decode, encode
 from bleepstore.metadata.commands import Command
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.rename_commands import RenameObject
+from bleepstore.metadata.restore_commands import SettleRestores, StartRestore
 from bleepstore.metadata.version_ids import version_id
 from bleepstore.metadata.watch_commands import ExpireWatches, WatchBucket
 from bleepstore.metadata.write_times import RecordWriteTimes
@@ -401,6 +402,16 @@ def script_of_rehearsal() -> list[Command]:
         c.CreateBucket(**common, name="b", owner="o", region="r"),
         c.CreateBucket(id="0", at=10, name="aged", owner="o", region="r"),
         rehearsal_commands.AgeBucket(**common, bucket=2, milliseconds=1),
+        c.CommitObject(
+            **common,
+            bucket=1,
+            key="k",
+            etag="e",
+            content=c.Content(size=0),
+            properties=ObjectProperties(owner="o"),
+        ),
+        StartRestore(**common, bucket=1, key="k", seq=4, duration=1, days=1),
+        SettleRestores(id="0", at=2, bucket=1),
     ]
 
 

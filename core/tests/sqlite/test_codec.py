@@ -23,6 +23,7 @@ from bleepstore.metadata import (
     rehearsal_commands,
     rename_commands,
     replication_commands,
+    restore_commands,
     watch_commands,
     write_times,
 )
@@ -56,6 +57,7 @@ COMMANDS = [
         rehearsal_commands,
         rename_commands,
         replication_commands,
+        restore_commands,
         watch_commands,
         write_times,
     )

@@ -17,6 +17,7 @@ from bleepstore.metadata.commands import Command
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.rehearsal_commands import AgeBucket, MarkForTests
 from bleepstore.metadata.rename_commands import RenameObject
+from bleepstore.metadata.restore_commands import SettleRestores, StartRestore
 from bleepstore.metadata.version_ids import version_id
 from bleepstore.metadata.watch_commands import ExpireWatches, WatchBucket
 from bleepstore.metadata.write_times import RecordWriteTimes
@@ -126,6 +127,8 @@ def attempts(lock: Lock) -> dict[type[Command], Iterable[Command]]:
         WatchBucket: [WatchBucket(**common, bucket=1, watcher="w", until=FAR)],
         AgeBucket: [AgeBucket(**common, bucket=1, milliseconds=1)],
         MarkForTests: [MarkForTests(**common)],
+        StartRestore: [StartRestore(**common, bucket=1, key="k", seq=2, duration=1, days=1)],
+        SettleRestores: [SettleRestores(**common, bucket=1)],
         ExpireWatches: [ExpireWatches(**common)],
         r.WalkExisting: [r.WalkExisting(**common, bucket=1, target="t", keys=1)],
         r.QueueVersions: [r.QueueVersions(**common, bucket=1, target="t", versions=(("k", 2, 1),))],

@@ -1972,6 +1972,9 @@ paths:
         '416':
           $ref: '#/components/responses/Error'
           description: InvalidRange, InvalidPartNumber
+        '403':
+          $ref: '#/components/responses/Error'
+          description: InvalidObjectState
         '404':
           $ref: '#/components/responses/Error'
           description: NoSuchBucket, NoSuchKey, NoSuchVersion

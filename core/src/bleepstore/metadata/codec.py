@@ -38,6 +38,7 @@ from bleepstore.metadata import (
     rename_commands,
     replication,
     replication_commands,
+    restore_commands,
     watch_commands,
     write_times,
 )
@@ -110,6 +111,8 @@ _RECORDS: dict[str, type] = {
         replication_commands.RecordAttempt,
         replication_commands.RecordTarget,
         replication_commands.WalkExisting,
+        restore_commands.SettleRestores,
+        restore_commands.StartRestore,
         watch_commands.ExpireWatches,
         watch_commands.WatchBucket,
         write_times.RecordWriteTimes,

@@ -44,6 +44,8 @@ class Reason(enum.Enum):
     """An earlier rename had the same token and other parameters."""
     TOO_MANY_ANNOTATIONS = "TooManyAnnotations"
     """The version has the maximum number of annotations."""
+    RESTORE_RUNNING = "RestoreRunning"
+    """The restore of the archived version has not finished."""
     NOT_FOR_TESTS = "NotForTests"
     """The command needs a store that was created for tests."""
 

@@ -7,8 +7,10 @@ the other commands of this module in a store without the mark, so that nobody ca
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from collections.abc import Sequence
 
 from bleepstore.metadata.commands import Command
+from bleepstore.metadata.restore_records import Restore
 from bleepstore.values import dataclass
 
 REHEARSAL_LEVEL = 15
@@ -44,6 +46,14 @@ class AgeBucket(Command):
 
 class RehearsalReads(ABC):
     """The reads of an engine that can hold a store for tests."""
+
+    @abstractmethod
+    async def restore(self, bucket: int, key: str, seq: int | None) -> Restore | None:
+        """The restore of a version, also an expired one. Without ``seq``: of the current version."""
+
+    @abstractmethod
+    async def buckets_with_due_restores(self, now: int) -> Sequence[int]:
+        """The ids of the buckets for which SettleRestores has work."""
 
     @abstractmethod
     async def is_for_tests(self) -> bool:

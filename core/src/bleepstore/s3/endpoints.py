@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from functools import partial
 from typing import NamedTuple
 
@@ -19,6 +19,9 @@ from bleepstore.exchange import (
     Services,
 )
 from bleepstore.http.reply_writer import ReplyWriter
+from bleepstore.metadata import ObjectEntry, VersionEntry
+
+OPTIONAL_ATTRIBUTES = "x-amz-optional-object-attributes"
 
 
 class HostEndpoint(AddressResolver):
@@ -50,6 +53,13 @@ class DomainEndpoint(AddressResolver):
 
     def resolve(self, host: str, raw_path: str) -> None:
         return None
+
+
+class OptionalAttributes(NamedTuple):
+    """In ``Services.shared``: answers the header :data:`OPTIONAL_ATTRIBUTES`, which is otherwise ignored."""
+
+    elements: Callable[[Exchange, Sequence[ObjectEntry | VersionEntry]], Awaitable[list[str]]]
+    """XML text for each entry of a listing."""
 
 
 class ControlRow(NamedTuple):

@@ -156,6 +156,8 @@ def _refused(refused: Refused, x: Exchange) -> S3Error:
             return S3Error("AnnotationLimitExceeded")
         case Reason.REPLICA_EXISTS:
             return S3Error("ReplicaExists", Key=key)
+        case Reason.RESTORE_RUNNING:
+            return S3Error("RestoreAlreadyInProgress")
         case Reason.TOKEN_REUSED:
             return S3Error("IdempotencyParameterMismatch")
         case Reason.RESERVATION_LOST | Reason.NOT_FOR_TESTS:

@@ -8,7 +8,7 @@ from dataclasses import fields, replace
 from operator import attrgetter
 from typing import Any
 
-from bleepstore.events import Event, Origin, ReplicationFailure
+from bleepstore.events import RESTORE_COMPLETED, Event, Origin, ReplicationFailure, RestoredCopy
 from bleepstore.metadata import (
     Attributes,
     BucketRecord,
@@ -185,6 +185,7 @@ def intent_record(row: Sequence[Any]) -> Intent:
 def event_record(row: Sequence[Any]) -> Event:
     """A row of ``events`` or ``watched_events``."""
     seq, name, bucket, key, size, etag, at, version, origin, storage_class, failure, headers = row
+    restored = RestoredCopy.load(storage_class) if name == RESTORE_COMPLETED else None
     return Event(
         seq=seq,
         name=name,
@@ -195,7 +196,8 @@ def event_record(row: Sequence[Any]) -> Event:
         at=at,
         version=version,
         origin=None if origin is None else Origin.load(origin),
-        storage_class=storage_class,
+        storage_class=None if restored else storage_class,
+        restored=restored,
         replication=None if failure is None else ReplicationFailure.load(failure),
         headers=None if headers is None else tuple(json.loads(headers).items()),
     )

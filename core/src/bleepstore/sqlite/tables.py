@@ -27,6 +27,7 @@
     replication_*     targets of buckets, their queue and their ledger (``metadata.replication``)
     replicas          bucket_id, key, version -> seq of a version that was copied from another bucket
     write_times       bucket_id, key, seq -> when a version was written, if that is not its date
+    restores          bucket_id, key, seq -> the restore of an archived version, in a store for tests
     rename_tokens     client tokens of the latest renames, with their results
     jobs, job_tasks   batch jobs, and the objects of each with their outcomes
     notes             other facts about the store, by name (``first_account``, ``for_tests``)
@@ -39,6 +40,7 @@ UTF-8 bytes, so that SQLite sorts them as S3 does. Times are milliseconds since 
 from bleepstore.sqlite.annotation_tables import ANNOTATION_TABLES
 from bleepstore.sqlite.job_tables import JOB_TABLES
 from bleepstore.sqlite.replication_tables import REPLICATION_TABLES
+from bleepstore.sqlite.restore_table import RESTORE_TABLE
 from bleepstore.sqlite.watch_tables import WATCH_TABLES
 
 _VERSION_COLUMNS = """
@@ -182,6 +184,7 @@ _LOG_WRITERS = """CREATE TABLE IF NOT EXISTS log_writers (
 ADDITIONS = (
     f"{_NOTES}{_DELETED_BUCKETS}{_NOTIFIED_BUCKETS}{_USAGE}{_IAM}{_VERSIONS}{_LOG_WRITERS}{_OVERHEAD}{_KEYS}"
     f"{REPLICATION_TABLES}{_RENAME_TOKENS}{ANNOTATION_TABLES}{JOB_TABLES}{_WRITE_TIMES}{WATCH_TABLES}"
+    f"{RESTORE_TABLE}"
 )
 """Tables that the first databases of this schema version lack. See :data:`ADDED_COLUMNS`."""
 

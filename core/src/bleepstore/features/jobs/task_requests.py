@@ -27,6 +27,7 @@ from bleepstore.s3.lock_headers import BYPASS_HEADER, HOLDS
 from bleepstore.s3.tags import ADD_TAGS_HEADER, object_tags
 from bleepstore.xml import job_shapes, shapes
 from bleepstore.xml.elements import Element, elements
+from bleepstore.xml.restore_shapes import GlacierJobParameters, RestoreRequest
 
 TaskRequests = Callable[[JobTask], S3Request]
 _GRANTEES = {
@@ -62,9 +63,14 @@ def chosen_operation(operation: job_shapes.JobOperation | None) -> Element:
     return chosen[0]
 
 
-def task_requests(operation: job_shapes.JobOperation | None) -> TaskRequests:
-    """The function that makes the request of a task. Raises S3Error for an invalid operation."""
+def task_requests(operation: job_shapes.JobOperation | None, *, archives: bool = True) -> TaskRequests:
+    """The function that makes the request of a task. Raises S3Error for an invalid operation.
+
+    ``archives``: whether the server has RestoreObject.
+    """
     element = chosen_operation(operation)
+    if archives and element.name == "S3InitiateRestoreObject":
+        return _restore(getattr(operation, element.field))
     convert = _OPERATIONS.get(element.name)
     if convert is None:
         raise bad_request(f"This server does not support {element.name}. It has {', '.join(_OPERATIONS)}.")
@@ -142,6 +148,14 @@ def _encryption(operation: job_shapes.S3UpdateObjectEncryptionOperation) -> Task
         raise bad_request("ObjectEncryption needs SSEKMS with a KMSKeyArn.")
     key = shapes.SSEKMSEncryption(kms_key_arn=kms.kms_key_arn, bucket_key_enabled=kms.bucket_key_enabled)
     return _sub_resource("PUT", "encryption", shapes.ObjectEncryption(ssekms=key))
+
+
+def _restore(operation: job_shapes.S3InitiateRestoreObjectOperation) -> TaskRequests:
+    days, tier = operation.expiration_in_days, operation.glacier_job_tier or "STANDARD"
+    if days is None or days < 1 or tier not in ("STANDARD", "BULK"):
+        raise bad_request("ExpirationInDays must be at least 1, and GlacierJobTier STANDARD or BULK.")
+    parameters = GlacierJobParameters(tier=tier.capitalize())
+    return _sub_resource("POST", "restore", RestoreRequest(days=days, glacier_job_parameters=parameters))
 
 
 def _deletion(task: JobTask) -> S3Request:

@@ -65,7 +65,7 @@ async def _check(x: Exchange, requested: tuple[LifecycleConfiguration, bytes]) -
     check_rules(
         configuration,
         classes=storage.capabilities.layout is Layout.OPAQUE,
-        archives=settings.cold_classes == "accept",
+        archives=settings.cold_classes != "refuse",
     )
     if match := _OF_MINIO.search(text):
         name = match[1].partition(b">")[0].decode()

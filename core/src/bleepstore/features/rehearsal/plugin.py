@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from bleepstore.exchange import Services
+from bleepstore.exchange import ExchangeWrapper, Operation, Services
 from bleepstore.features import Feature, lazy
-from bleepstore.plugin import Context, ProblemCheck, hookimpl
+from bleepstore.plugin import BackgroundTask, Context, ProblemCheck, hookimpl
 from bleepstore.problems import Problem
-from bleepstore.s3.endpoints import Interceptors, RequestWatcher
+from bleepstore.s3.endpoints import Interceptors, OptionalAttributes, RequestWatcher
+from bleepstore.settings import Settings
+from bleepstore.upkeep.due_work import add_due_work
+
+_COLD = "bleepstore.features.rehearsal.cold"
 
 
 class RehearsalPlugin(Feature):
@@ -23,10 +27,35 @@ class RehearsalPlugin(Feature):
             services.shared[RequestWatcher] = RequestLog()
             inject = lazy("bleepstore.features.rehearsal.faults.injection.inject")
             services.shared.setdefault(Interceptors, Interceptors()).append(inject)
+        if _archives(services.settings):
+            statuses = lazy(f"{_COLD}.archived_reads.restore_statuses")
+            services.shared[OptionalAttributes] = OptionalAttributes(statuses)
+            add_due_work(services, "restores", lazy(f"{_COLD}.due_restores.settle_aged"))
+
+    @hookimpl
+    def bleepstore_operations(self, context: Context) -> Iterable[Operation]:  # type: ignore[override]
+        if not _archives(context.settings):
+            return ()
+        from bleepstore.features.rehearsal.cold.restore_object import ROW
+
+        return (ROW,)
+
+    @hookimpl
+    def bleepstore_exchange_wrappers(self, context: Context) -> Iterable[ExchangeWrapper]:
+        return (lazy(f"{_COLD}.archived_reads.guard_archive"),) if _archives(context.settings) else ()
+
+    @hookimpl
+    def bleepstore_background_tasks(self, context: Context) -> Iterable[BackgroundTask]:
+        task = BackgroundTask(name="restores", run=lazy(f"{_COLD}.due_restores.run"))
+        return (task,) if _archives(context.settings) else ()
 
     @hookimpl
     def bleepstore_problems(self, context: Context) -> Iterable[ProblemCheck]:
         return () if context.settings.server.for_tests else (ProblemCheck(name=self.name, run=_check_mark),)
+
+
+def _archives(settings: Settings) -> bool:
+    return settings.storage.cold_classes == "archive"
 
 
 async def _check_mark(services: Services) -> Iterable[Problem]:

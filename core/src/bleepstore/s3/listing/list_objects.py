@@ -19,6 +19,7 @@ from bleepstore.metadata import Listing, ObjectEntry, VersionEntry
 from bleepstore.metadata.columns import ObjectColumns
 from bleepstore.registry import Registry
 from bleepstore.s3.documents import document
+from bleepstore.s3.endpoints import OPTIONAL_ATTRIBUTES, OptionalAttributes
 from bleepstore.s3.listing.paging import (
     at_its_turn,
     is_unreserved,
@@ -46,7 +47,7 @@ async def list_objects(x: Exchange) -> Reply:
             **page_fields(x, page, write),
             marker=write(marker),
             next_marker=write(last_name(page)) if has_next_marker else None,
-            contents=contents(x, page, write, owners=True),
+            contents=contents(x, page, write, owners=True, details=await _optional_attributes(x, page)),
         )
     )
 
@@ -99,13 +100,22 @@ async def requested_page(
 
 async def requested_details(x: Exchange, page: Listing[ObjectEntry] | Listing[VersionEntry]) -> Iterator[str]:
     """The elements of plugins for each object of a page; ``""`` if the request asks for none."""
+    attributes = await _optional_attributes(x, page)
     specs = [spec for spec in x.services.shared[Registry].listings() if x.query.get(spec.name) == "true"]
     # Version 2 does not sign the parameter, so the holder of a presigned URL could have added it.
     if not specs or "AWSAccessKeyId" in x.query:
-        return NO_DETAILS
+        return attributes
     from bleepstore.s3.listing.object_details import detail_elements
 
-    return iter(await detail_elements(x, page, specs))
+    return map(str.__add__, await detail_elements(x, page, specs), attributes)
+
+
+async def _optional_attributes(
+    x: Exchange, page: Listing[ObjectEntry] | Listing[VersionEntry]
+) -> Iterator[str]:
+    if OPTIONAL_ATTRIBUTES not in x.headers or (source := x.services.shared.get(OptionalAttributes)) is None:
+        return NO_DETAILS
+    return iter(await source.elements(x, [entry for entry in page.entries if not isinstance(entry, str)]))
 
 
 def last_name(page: Listing[ObjectEntry] | Listing[VersionEntry]) -> str:

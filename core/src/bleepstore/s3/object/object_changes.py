@@ -56,18 +56,16 @@ async def authorize_facts(x: Exchange, facts: Mapping[str, str | None]) -> None:
     await authorize_key(x, x.loaded_object.key, x.query.get("versionId"), facts, x.loaded_object)
 
 
-async def change_object(x: Exchange, command: Callable[[ObjectRecord], Awaitable[Command]]) -> None:
-    """Apply a command to ``x.object``, and again if the object was replaced.
+async def change_object(x: Exchange, command: Callable[[ObjectRecord], Awaitable[Command]]) -> object:
+    """Apply a command to ``x.object``, and again if the object was replaced. Returns its result.
 
     ``command`` returns a command with the ``seq`` of the object. Raises as :func:`put_object_document`.
     """
     for _ in range(MAX_ATTEMPTS):
         try:
-            await x.services.metadata.apply(await command(x.loaded_object))
+            return await x.services.metadata.apply(await command(x.loaded_object))
         except Refused as refused:
             if refused.reason is not Reason.OBJECT_CHANGED:
                 raise
             await authorize_again(x)
-        else:
-            return
     raise S3Error("OperationAborted")

@@ -27,6 +27,7 @@ TIME_COLUMNS = (
     ("write_times", "at", _OF_BUCKET),
     ("locks", "until", _OF_BUCKET),
     ("annotations", "modified", _OF_BUCKET),
+    ("restores", "ready", _OF_BUCKET),
     ("uploads", "created", _OF_BUCKET),
     ("parts", "modified", f"list IN ({_LISTS})"),
 )

@@ -414,6 +414,9 @@ def drop(transaction: Transaction, write: Write, key: bytes, row: CurrentRow, se
         version_locks.check_removal(transaction, write.bucket, key, row.seq, write.at, bypass=bypass)
     if facts.annotated:
         annotation_rows.drop(transaction, (write.bucket, key, row.seq))
+    if facts.has_restores:
+        query = "DELETE FROM restores WHERE bucket_id = ? AND key = ? AND seq = ?"
+        transaction.connection.execute(query, (write.bucket, key, row.seq))
     if row.segments is not None:
         drop_list(transaction.connection, seq, row.segments)
     if row.blob is not None:

@@ -15,11 +15,13 @@ from bleepstore.metadata import job_commands, object_annotations, rename_command
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.job_records import TASK_PREFIX
 from bleepstore.metadata.rehearsal_commands import AgeBucket, MarkForTests
+from bleepstore.metadata.restore_commands import SettleRestores, StartRestore
 from bleepstore.metadata.watch_commands import ExpireWatches, WatchBucket
 from bleepstore.metadata.write_times import RecordWriteTimes
 from bleepstore.sqlite.apply import (
     adopt_object,
     annotation_commands,
+    archive_restores,
     bucket_ageing,
     bucket_commands,
     bucket_watches,
@@ -85,6 +87,8 @@ APPLY: dict[type[c.Command], Callable[[Transaction, Any], Any]] = {
     job_commands.AddJobTasks: job_progress.add_tasks,
     job_commands.RecordJobTasks: job_progress.record_tasks,
     job_commands.ForgetJobTasks: job_progress.forget_tasks,
+    StartRestore: archive_restores.start_restore,
+    SettleRestores: archive_restores.settle_restores,
     MarkForTests: rehearsal_mark.mark_for_tests,
     AgeBucket: bucket_ageing.age_bucket,
     Shrink: lambda transaction, command: shrink(transaction.connection, command),

@@ -12,6 +12,7 @@ from bleepstore.metadata import Reason, Refused
 from bleepstore.metadata.object_annotations import ANNOTATED
 from bleepstore.metadata.replication import REPLICATION, TRACKED
 from bleepstore.metadata.replication_rules import Rules, read_rules
+from bleepstore.metadata.restore_records import HAS_RESTORES
 from bleepstore.metadata.watch_commands import ALL_BUCKETS, MAX_WATCHED_EVENTS, WATCHED
 from bleepstore.sqlite.apply.event_headers import event_headers
 from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow
@@ -40,6 +41,8 @@ class Facts(NamedTuple):
     """Whether it ever had an annotation."""
     watched: bool = False
     """Whether clients listen for its events."""
+    has_restores: bool = False
+    """Whether it ever had a restore of an archived version."""
 
 
 class Write(Protocol):
@@ -147,6 +150,7 @@ class Transaction:
             followed=NOTIFICATION in documents,
             tracked=TRACKED in documents,
             watched=WATCHED in documents,
+            has_restores=HAS_RESTORES in documents,
             annotated=ANNOTATED in documents,
             rules=None if replication is None else read_rules(replication),
         )

@@ -11,6 +11,7 @@ from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.metadata.encryption import ENCRYPTION
 from bleepstore.metadata.object_annotations import ANNOTATED
 from bleepstore.metadata.replication import REPLICATION, TRACKED
+from bleepstore.metadata.restore_records import HAS_RESTORES
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.metadata.watch_commands import WATCHED
 from bleepstore.sqlite.salvaging.findings import CHANGED, DAMAGE, LOST, OLDER, Finding
@@ -21,7 +22,7 @@ from bleepstore.sqlite.salvaging.table_shapes import BUCKET_NAMES, BUCKET_OWNERS
 
 HARMLESS = (OBJECT_LOCK, ENCRYPTION, "tagging")
 """Documents whose older state gives no rights, deletes nothing and sends nothing."""
-MARKS = (TRACKED, ANNOTATED, NEEDS_OWNER, WATCHED)
+MARKS = (TRACKED, ANNOTATED, HAS_RESTORES, NEEDS_OWNER, WATCHED)
 """Empty documents."""
 NO_ACLS = f"its ACLs are turned off ({ENFORCED})"
 
@@ -169,6 +170,7 @@ def _add_implied(rows: Import, bucket: Row, missing: set[str]) -> None:
         rows.report(Finding(CHANGED, "versioning is set to Enabled", bucket["name"]))
     for document, is_used in (
         (ANNOTATED, has("annotations")),
+        (HAS_RESTORES, has("restores")),
         (TRACKED, has("replicas") or not lacks(REPLICATION)),
     ):
         if is_used:

@@ -64,6 +64,7 @@ CONTENTS = {
     "replication_queue": "entries of the replication queue",
     "replication_ledger": "records of replicated versions",
     "replicas": "the ids of replicas",
+    "restores": "restores of archived objects",
     "write_times": "the times of imports, which `undo` uses,",
 }
 """The tables whose gaps are reported. For the others, the repairs find out what is missing."""

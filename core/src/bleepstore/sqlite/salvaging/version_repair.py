@@ -18,7 +18,15 @@ OF_VERSION = f"{OF_KEY} AND seq = ?"
 VERSIONS = "(SELECT {0} FROM current UNION ALL SELECT {0} FROM history)"
 """A subquery for some columns of all versions and delete markers."""
 BLOB_USERS = ("current", "history", "segments", "annotations")
-DEPENDENT = ("locks", "annotations", "write_times", "replication_queue", "replication_ledger", "replicas")
+DEPENDENT = (
+    "locks",
+    "annotations",
+    "write_times",
+    "replication_queue",
+    "replication_ledger",
+    "replicas",
+    "restores",
+)
 """Tables whose rows belong to a version."""
 
 

@@ -109,7 +109,7 @@ async def _check(x: Exchange, request: CreateJobRequest, job_id: str) -> None:
     ):
         if text is not None and not 1 <= len(text) <= max_length:
             raise bad_request(f"{name} must have 1 to {max_length} characters.")
-    task_requests(request.operation)
+    task_requests(request.operation, archives=x.services.settings.storage.cold_classes == "archive")
     generator = request.manifest_generator.s3_job_manifest_generator if request.manifest_generator else None
     if (request.manifest is None) == (generator is None):
         raise bad_request("A job needs either a Manifest or a ManifestGenerator.")
