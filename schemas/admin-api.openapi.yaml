@@ -941,6 +941,178 @@ paths:
                 $ref: "#/components/schemas/Requests"
         default:
           $ref: "#/components/responses/Error"
+  /_bleepstore/v1/rehearsal/faults:
+    post:
+      operationId: CreateFault
+      summary: Make matching requests to a server for tests fail or wait, from now on.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/NewFault"
+      responses:
+        "200":
+          description: The fault.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Fault"
+        "501":
+          $ref: "#/components/responses/NotForTests"
+        default:
+          $ref: "#/components/responses/Error"
+    get:
+      operationId: ListFaults
+      summary: The faults and holds that are in effect.
+      responses:
+        "200":
+          description: The faults, the oldest first.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Faults"
+        "501":
+          $ref: "#/components/responses/NotForTests"
+        default:
+          $ref: "#/components/responses/Error"
+  /_bleepstore/v1/rehearsal/faults/{id}:
+    get:
+      operationId: GetFault
+      summary: A fault with its counts. The call can wait until requests are held or stalled.
+      parameters:
+        - $ref: "#/components/parameters/Fault"
+        - name: waiting
+          in: query
+          description: Wait until this many requests are held or stalled.
+          schema: {type: integer, minimum: 0, maximum: 100000, default: 1}
+        - name: wait
+          in: query
+          description: Maximum seconds to wait.
+          schema: {type: number, minimum: 0, maximum: 60, default: 0}
+      responses:
+        "200":
+          description: The fault, also if the time is over. Check its member waiting.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Fault"
+        "501":
+          $ref: "#/components/responses/NotForTests"
+        default:
+          $ref: "#/components/responses/Error"
+    delete:
+      operationId: DeleteFault
+      summary: Remove a fault, and let its waiting requests continue.
+      parameters:
+        - $ref: "#/components/parameters/Fault"
+      responses:
+        "200":
+          description: The fault with its last counts.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Fault"
+        "501":
+          $ref: "#/components/responses/NotForTests"
+        default:
+          $ref: "#/components/responses/Error"
+  /_bleepstore/v1/rehearsal/faults/{id}/release:
+    post:
+      operationId: ReleaseFault
+      summary: Let the requests continue that are held or stalled now. The fault stays in effect.
+      parameters:
+        - $ref: "#/components/parameters/Fault"
+      responses:
+        "200":
+          description: The fault.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Fault"
+        "501":
+          $ref: "#/components/responses/NotForTests"
+        default:
+          $ref: "#/components/responses/Error"
+  /_bleepstore/v1/rehearsal/reset:
+    post:
+      operationId: ResetRehearsal
+      summary: Remove all faults and holds, and empty the log of requests. Buckets do not change.
+      responses:
+        "200":
+          description: The removed faults with their last counts.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Faults"
+        "501":
+          $ref: "#/components/responses/NotForTests"
+        default:
+          $ref: "#/components/responses/Error"
+  /_bleepstore/v1/rehearsal/requests:
+    get:
+      operationId: ListRecordedRequests
+      summary: The requests to a server for tests, in order of arrival. They must match all filters.
+      parameters:
+        - name: after
+          in: query
+          description: Only requests with a higher number. Use the position of an earlier reply or of a fault.
+          schema: {type: integer, minimum: 0, default: 0}
+        - name: operation
+          in: query
+          description: The name of an operation, or several with commas.
+          schema: {type: string, examples: [PutObject]}
+        - name: bucket
+          in: query
+          description: A pattern with * and ?.
+          schema: {type: string, maxLength: 1024}
+        - name: key
+          in: query
+          description: A pattern with * and ?. It is compared with key, keys and prefix of a request.
+          schema: {type: string, maxLength: 1024}
+        - $ref: "#/components/parameters/OfUser"
+        - name: status
+          in: query
+          description: The HTTP status of the reply.
+          schema: {type: integer, minimum: 100, maximum: 599}
+        - name: limit
+          in: query
+          description: Maximum number of requests. With 0, the reply only has the present position.
+          schema: {type: integer, minimum: 0, maximum: 10000, default: 10000}
+      responses:
+        "200":
+          description: A page of requests.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RecordedRequests"
+        "501":
+          $ref: "#/components/responses/NotForTests"
+        default:
+          $ref: "#/components/responses/Error"
+  /_bleepstore/v1/buckets/{bucket}/age:
+    post:
+      operationId: AgeBucket
+      summary: Move the stored times of a bucket in a store for tests back, and run the work that became due.
+      parameters:
+        - $ref: "#/components/parameters/Bucket"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Duration"
+      responses:
+        "200":
+          description: The work is complete. If a part of it fails, the status is 409 and the bucket is aged anyway.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/AgedBucket"
+        "501":
+          $ref: "#/components/responses/NotForTests"
+        default:
+          $ref: "#/components/responses/Error"
 security:
   - administrator: []
 components:
@@ -956,6 +1128,12 @@ components:
       in: path
       required: true
       description: Access key or canonical id of the account.
+      schema: {type: string}
+    Fault:
+      name: id
+      in: path
+      required: true
+      description: Id of the fault.
       schema: {type: string}
     Upload:
       name: upload
@@ -1084,6 +1262,12 @@ components:
   responses:
     Error:
       description: The request was refused or has failed.
+      content:
+        application/json:
+          schema:
+            $ref: "#/components/schemas/Error"
+    NotForTests:
+      description: The server was not started with --for-tests.
       content:
         application/json:
           schema:
@@ -1804,6 +1988,244 @@ components:
         console:
           type: boolean
           description: Whether the console sent the request.
+    NewFault:
+      type: object
+      description: >-
+        The selection of requests and the effects on them. A member that is null counts as missing. A fault without
+        an effect has the error InternalError. specs/rehearsal.md lists the combinations that are refused.
+      additionalProperties: false
+      properties:
+        operation:
+          type: [string, array, "null"]
+          description: The name of an operation of S3, IAM or STS, or several.
+          items: {type: string}
+          minItems: 1
+          examples: [PutObject]
+        bucket:
+          type: [string, "null"]
+          description: A pattern with * and ?.
+          minLength: 1
+          maxLength: 1024
+        key:
+          type: [string, "null"]
+          description: >-
+            A pattern with * and ?. It is compared with the prefix of a listing and the destination of a copy. In
+            DeleteObjects, only the matching keys get the error.
+          minLength: 1
+          maxLength: 1024
+        user:
+          type: [string, "null"]
+          description: The name of a user or an account, as in a recorded request.
+          minLength: 1
+          maxLength: 1024
+        times:
+          type: [integer, "null"]
+          description: Maximum number of affected requests. Each retry is a request. By default there is no limit.
+          minimum: 1
+        skip:
+          type: [integer, "null"]
+          description: Number of matching requests that pass first.
+          minimum: 0
+        share:
+          type: [number, "null"]
+          description: The probability with which a matching request is affected.
+          exclusiveMinimum: 0
+          maximum: 1
+        seed:
+          type: [integer, "null"]
+          description: With the same seed, share selects the same sequence of requests.
+          minimum: 0
+        error:
+          type: [string, "null"]
+          description: An error code of the service of the operation.
+          examples: [SlowDown]
+        message:
+          type: [string, "null"]
+          description: Replaces the message of the error.
+          minLength: 1
+          maxLength: 1024
+        when:
+          description: >-
+            before (the default): the fault acts before the operation. after: after it took effect. body: the error is
+            in the body of a reply with status 200.
+          enum: [before, after, body, null]
+        disconnect:
+          description: Close the connection without a reply, before the operation or after it took effect.
+          enum: [before, after, null]
+        truncate:
+          type: [integer, "null"]
+          description: Close the connection after this many bytes of the reply's body.
+          minimum: 0
+        stall:
+          type: [integer, "null"]
+          description: Pause the reply's body after this many bytes, until the fault is released or removed.
+          minimum: 0
+        corrupt:
+          type: [integer, "null"]
+          description: Change the byte at this offset of the reply's body.
+          minimum: 0
+        delay:
+          type: [number, "null"]
+          description: Seconds for which each affected request waits.
+          exclusiveMinimum: 0
+          maximum: 3600
+        bandwidth:
+          type: [number, "null"]
+          description: Bytes per second, in both directions.
+          minimum: 1
+        page_size:
+          type: [integer, "null"]
+          description: Maximum number of entries in a page of a listing.
+          minimum: 1
+        hold:
+          type: [boolean, "null"]
+          description: Keep the request waiting until the fault is released or removed.
+    Fault:
+      type: object
+      description: The members of NewFault with their defaults, and the state of the fault.
+      required: [id, operation, bucket, key, user, times, skip, share, seed, error, message, when, disconnect, truncate, stall, corrupt, delay, bandwidth, page_size, hold, matched, hits, waiting, position]
+      additionalProperties: false
+      properties:
+        id: {type: string}
+        operation:
+          type: [array, "null"]
+          items: {type: string}
+        bucket: {type: [string, "null"]}
+        key: {type: [string, "null"]}
+        user: {type: [string, "null"]}
+        times: {type: [integer, "null"]}
+        skip: {type: integer}
+        share: {type: [number, "null"]}
+        seed: {type: integer}
+        error: {type: [string, "null"]}
+        message: {type: [string, "null"]}
+        when: {enum: [before, after, body]}
+        disconnect: {enum: [before, after, null]}
+        truncate: {type: [integer, "null"]}
+        stall: {type: [integer, "null"]}
+        corrupt: {type: [integer, "null"]}
+        delay: {type: [number, "null"]}
+        bandwidth: {type: [number, "null"]}
+        page_size: {type: [integer, "null"]}
+        hold: {type: boolean}
+        matched:
+          type: integer
+          description: Requests that the fault selected, before skip, times and share were applied.
+        hits:
+          type: integer
+          description: Requests that the fault affected.
+        waiting:
+          type: integer
+          description: Requests that are held or stalled now.
+        position:
+          type: integer
+          description: The position of the log of requests when the fault was created.
+    Faults:
+      type: object
+      required: [faults]
+      additionalProperties: false
+      properties:
+        faults:
+          type: array
+          items:
+            $ref: "#/components/schemas/Fault"
+    RecordedRequests:
+      type: object
+      required: [requests, position, truncated, dropped]
+      additionalProperties: false
+      properties:
+        requests:
+          type: array
+          items:
+            $ref: "#/components/schemas/RecordedRequest"
+        position:
+          type: integer
+          description: The value of after for the next page, or for requests that arrive later.
+        truncated:
+          type: boolean
+          description: Whether more requests match.
+        dropped:
+          type: integer
+          description: Requests after the given position that are missing because the log was full, with any filter.
+    RecordedRequest:
+      type: object
+      required: [number, time, operation, method, bucket, key, keys, prefix, source, version, range, status, error, reason, received, sent, user, fault]
+      additionalProperties: false
+      properties:
+        number:
+          type: integer
+          description: Counts the requests in order of arrival, from 1 at the start of the server.
+        time:
+          type: string
+          format: date-time
+          description: When the request arrived, with milliseconds.
+        operation:
+          type: [string, "null"]
+          description: Its name in S3, S3 Control, IAM or STS.
+        method: {type: string}
+        bucket: {type: [string, "null"]}
+        key: {type: [string, "null"]}
+        keys:
+          type: [array, "null"]
+          description: The keys of a DeleteObjects that was executed.
+          items: {type: string}
+        prefix:
+          type: [string, "null"]
+          description: The prefix of a listing.
+        source:
+          type: [string, "null"]
+          description: BUCKET/KEY of the source of a copy.
+        version:
+          type: [string, "null"]
+          description: The parameter versionId.
+        range:
+          type: [string, "null"]
+          description: The header Range or x-amz-copy-source-range.
+        status:
+          type: [integer, "null"]
+          description: It is null if there is no reply yet, or if the connection was closed without one.
+        error:
+          type: [string, "null"]
+          description: The error code of the reply.
+        reason:
+          type: [string, "null"]
+          description: Why the request was refused, or that its connection was closed.
+        received:
+          type: integer
+          description: Bytes of the request's body that the server has read.
+        sent:
+          type: integer
+          description: Bytes of the reply's body that the server has written.
+        user:
+          type: string
+          description: "The name of the user or the account. A hyphen: the request has no valid signature."
+        fault:
+          type: [string, "null"]
+          description: Id of the first fault that affected the request.
+    Duration:
+      type: object
+      description: The sum of the members. It must be at least one millisecond.
+      additionalProperties: false
+      properties:
+        days: {type: number, minimum: 0}
+        hours: {type: number, minimum: 0}
+        minutes: {type: number, minimum: 0}
+        seconds: {type: number, minimum: 0}
+    AgedBucket:
+      type: object
+      required: [bucket, milliseconds, done]
+      additionalProperties: false
+      properties:
+        bucket: {type: string}
+        milliseconds:
+          type: integer
+          description: How far the times were moved.
+        done:
+          type: object
+          description: Counts of actions by kind of work, such as lifecycle. Counts of 0 are omitted.
+          additionalProperties:
+            type: object
+            additionalProperties: {type: integer}
     Time:
       type: string
       format: date-time

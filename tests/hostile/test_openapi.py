@@ -31,8 +31,8 @@ FIXED = ("--max-examples", "1", "--seed", "20260102")
 
 
 @pytest.fixture
-def server(tmp_path: Path) -> Iterator[ServerProcess]:
-    server = WarmServer(tmp_path)
+def server(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[ServerProcess]:
+    server = WarmServer(tmp_path, settings=getattr(request, "param", {}))
     try:
         yield server.start()
         assert server.stop() == 0
@@ -77,6 +77,7 @@ def test_no_request_that_the_document_leads_to_surprises_the_server(
 
 
 @pytest.mark.timeout(int(SECONDS or 0) + 900)
+@pytest.mark.parametrize("server", [{"server": {"for_tests": True}}], ids=["all calls"], indirect=True)
 def test_admin_api_answers_as_its_document_says_and_administrators_alone(
     server: ServerProcess, tmp_path: Path
 ) -> None:

@@ -34,6 +34,7 @@ FIXED_LIMITS = {
     "keys of one DeleteObjects": "bleepstore.s3.object.delete.MAX_KEYS",
     "fields of a browser form, before the file": "bleepstore.http.forms.MAX_FIELD_BYTES",
     "seconds for which a presigned URL of Signature Version 4 is valid": "bleepstore.auth.sigv4.WEEK",
+    "requests that a server for tests remembers": "bleepstore.features.rehearsal.request_log.CAPACITY",
     "access keys of a user": "bleepstore.iam.access_keys.MAX_ADDED_KEYS",
     "the same for AWS's CreateAccessKey": "bleepstore.iam.access_keys.MAX_ACCESS_KEYS",
     "characters of a session policy, without white space": "bleepstore.iam.sts.MAX_POLICY",

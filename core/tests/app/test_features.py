@@ -77,9 +77,15 @@ def test_feature_names_the_documents_of_its_configurations(feature):
     assert feature.when_off.endswith(".") or not feature.documents
 
 
+def value_of(expression: ast.expr, path: Path) -> str:
+    """The value of a string in a module of a feature. It may contain constants of the module."""
+    module = ".".join((features.__name__, *path.relative_to(FOLDER).with_suffix("").parts))
+    return eval(ast.unparse(expression), vars(import_module(module)))
+
+
 def test_names_of_lazy_functions_exist():
     names = [
-        node.args[0].value
+        value_of(node.args[0], path)
         for path in FOLDER.glob("*/**/*.py")
         for node in ast.walk(ast.parse(path.read_text()))
         if isinstance(node, ast.Call) and getattr(node.func, "id", "") == "lazy"

@@ -4,6 +4,7 @@ import json
 import socket
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
@@ -13,7 +14,7 @@ import httpx
 import pytest
 from bleepstore.testing import Server
 from botocore.config import Config
-from botocore.exceptions import ClientError
+from botocore.exceptions import ClientError, ConnectionClosedError
 
 CONFIG = Config(signature_version="s3v4", retries={"total_max_attempts": 1})
 NUMBERS = count()
@@ -138,6 +139,44 @@ def test_download_that_client_abandons_has_reason(s3: Any, bucket: str, log: Log
     status, sent, reason = log.column("status", "sent", "reason")[-1]
     assert (status, reason) == (200, "The connection was closed before the end of the reply.")
     assert sent < 30_000_000
+
+
+def test_held_request_has_its_fault_and_no_status(server: Server, s3: Any, bucket: str, log: Log) -> None:
+    with ThreadPoolExecutor(1) as pool, server.hold("PutObject", when="after") as hold:
+        pool.submit(s3.put_object, Bucket=bucket, Key="held", Body=b"abc")
+        hold.wait()
+        assert log.column("status", "received", "reason", "fault") == [(None, 3, None, hold.id)]
+    assert log.column("status", "fault") == [(200, hold.id)]
+
+
+@pytest.mark.parametrize("disconnect", ["before", "after"])
+def test_request_with_lost_reply_is_listed(
+    server: Server, s3: Any, bucket: str, log: Log, disconnect: Any
+) -> None:
+    with server.fail("DeleteObject", user="test", disconnect=disconnect, times=1) as fault:
+        with pytest.raises(ConnectionClosedError):
+            s3.delete_object(Bucket=bucket, Key="old")
+        s3.delete_object(Bucket=bucket, Key="old")
+    assert log.column("status", "reason", "fault") == [
+        (None, "The connection was closed without a reply.", fault.id),
+        (204, None, None),
+    ]
+
+
+@pytest.mark.parametrize(("when", "status"), [("before", 503)])
+def test_injected_error_has_its_message(
+    server: Server, s3: Any, bucket: str, log: Log, when: Any, status: int
+) -> None:
+    with server.fail("CopyObject", error="SlowDown", message="Later.", when=when), pytest.raises(ClientError):
+        s3.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/old")
+    assert log.column("status", "error", "reason") == [(status, "SlowDown", "Later.")]
+
+
+def test_fault_has_position_and_reset_empties_log(server: Server, s3: Any, bucket: str, log: Log) -> None:
+    s3.head_bucket(Bucket=bucket)
+    assert server._admin("POST", "rehearsal", "faults", content={"delay": 1})["position"] == log.start + 1
+    server._admin("POST", "rehearsal", "reset")
+    assert log.page(after=0) == {"requests": [], "position": log.start + 1, "truncated": False, "dropped": 0}
 
 
 def test_refusals_have_operation_and_reason(server: Server, s3: Any, bucket: str, log: Log) -> None:
