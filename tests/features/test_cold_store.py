@@ -35,8 +35,8 @@ def test_restore_survives_restart_and_salvage_and_only_archive_refuses_reads(ser
 
     run("export", str(tmp_path / "data"), str(tmp_path / "exported"))
     assert (tmp_path / "exported" / "cold" / "k").read_bytes() == b"data"
-    run("salvage", str(tmp_path / "data"))
-    with contextlib.closing(sqlite3.connect(tmp_path / "data" / "metadata.db")) as database:
+    run("salvage", str(tmp_path / "data"), str(tmp_path / "salvaged"))
+    with contextlib.closing(sqlite3.connect(tmp_path / "salvaged" / "metadata.db")) as database:
         assert database.execute("SELECT key, days FROM restores").fetchall() == [(b"k", 1)]
 
 
