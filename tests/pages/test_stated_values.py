@@ -35,6 +35,10 @@ FIXED_LIMITS = {
     "fields of a browser form, before the file": "bleepstore.http.forms.MAX_FIELD_BYTES",
     "seconds for which a presigned URL of Signature Version 4 is valid": "bleepstore.auth.sigv4.WEEK",
     "requests that a server for tests remembers": "bleepstore.features.rehearsal.request_log.CAPACITY",
+    "faults and holds, on a server for tests": "bleepstore.features.rehearsal.faults.fault_calls.MAX_FAULTS",
+    "seconds for which a fault delays a request": (
+        "bleepstore.features.rehearsal.faults.fault_members.MAX_DELAY"
+    ),
     "access keys of a user": "bleepstore.iam.access_keys.MAX_ADDED_KEYS",
     "the same for AWS's CreateAccessKey": "bleepstore.iam.access_keys.MAX_ACCESS_KEYS",
     "characters of a session policy, without white space": "bleepstore.iam.sts.MAX_POLICY",

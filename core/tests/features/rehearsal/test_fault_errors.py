@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import io
 from collections.abc import Iterator
 from types import SimpleNamespace
@@ -9,6 +10,10 @@ from typing import Any
 
 import httpx
 import pytest
+from bleepstore.errors import S3Error
+from bleepstore.exchange import Reply
+from bleepstore.features.rehearsal.faults.injection import completed
+from bleepstore.s3 import slow_reply
 from bleepstore.testing import Server
 from botocore.exceptions import ClientError, ConnectionClosedError
 from faulty_server import bucket, client_of, keys_in, quiet_server, refusal, s3
@@ -122,6 +127,34 @@ def test_retry_after_lost_reply_finds_its_own_write(server: Server, bucket: str)
     s3 = client_of(server, attempts=2)
     with server.fail("PutObject", disconnect="after", times=1):
         assert refusal(s3.put_object, Bucket=bucket, Key="a", IfNoneMatch="*") == (412, "PreconditionFailed")
+
+
+@pytest.mark.usefixtures("pauses")
+def test_completion_is_repeated_after_a_lost_reply(server: Server, bucket: str) -> None:
+    s3 = client_of(server, attempts=2)
+    upload = {"Bucket": bucket, "Key": "a"}
+    upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
+    parts = [{"PartNumber": 1, "ETag": s3.upload_part(PartNumber=1, Body=b"data", **upload)["ETag"]}]
+    with server.fail("CompleteMultipartUpload", disconnect="after", times=1):
+        s3.complete_multipart_upload(MultipartUpload={"Parts": parts}, **upload)
+    assert s3.get_object(Bucket=bucket, Key="a")["Body"].read() == b"data"
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("code", ["", "InvalidPart"])
+async def test_slow_operation_ends_before_a_fault_after_it(monkeypatch: Any, code: str) -> None:
+    monkeypatch.setattr(slow_reply, "STATUS_TIMEOUT", 0)
+    x: Any = SimpleNamespace(error="", raw_path="/", request_id="1", host_id="2")
+
+    async def work() -> Reply:
+        await asyncio.sleep(0.01)
+        if code:
+            raise S3Error(code)
+        return Reply(body=b"<Done/>")
+
+    reply = await completed(lambda x: slow_reply.keep_alive_until(x, work()), x)
+    assert isinstance(reply.body, bytes)
+    assert (x.error, reply.body.endswith(b"<Done/>")) == (code, not code)
 
 
 def test_request_log_names_the_fault_until_reset(server: Server, s3: Any, bucket: str) -> None:

@@ -34,7 +34,7 @@ async def inject(x: Exchange, handler: Handler) -> Reply:
             await _act(match)
     after = [match for match in matches if match.fault.when == "after"]
     if after and x.operation.name in ERROR_IN_BODY:
-        handler = partial(_completed, handler)
+        handler = partial(completed, handler)
     for match in reversed(matches):
         handler = with_body_effects(match, handler)
     reply = await handler(x)
@@ -52,7 +52,7 @@ async def inject(x: Exchange, handler: Handler) -> Reply:
     return reply
 
 
-async def _completed(handler: Handler, x: Exchange) -> Reply:
+async def completed(handler: Handler, x: Exchange) -> Reply:
     """The reply when the operation has ended. A slow one would begin its reply earlier (``slow_reply``)."""
     reply = await handler(x)
     if not isinstance(stream := reply.body, bytes):
