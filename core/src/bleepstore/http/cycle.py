@@ -59,6 +59,10 @@ class ClientGone(OSError):
     """The client closed the connection before the reply was complete."""
 
 
+class ReplyCut(ClientGone):
+    """The body of a reply raises it to close the connection after the bytes written so far."""
+
+
 class ReplyBroken(Exception):
     """The reply failed after its start, and the error is logged. The connection must be aborted, so that the
     client notices that the reply is incomplete."""
@@ -198,6 +202,8 @@ class RequestCycle:
             if not self.response_complete and not self.disconnected:
                 log.error("The application returned without completing its reply.")
                 self._connection.transport.abort()
+        except ReplyCut:
+            self._connection.transport.close()
         except (ClientGone, ReplyBroken):
             self._connection.transport.abort()
         except asyncio.CancelledError:

@@ -192,7 +192,7 @@ class FormFile(VerifiedBody):
         super().__init__()
         self._form = form
         self._headers = headers
-        self._raw = raw
+        self.raw = raw
         self._min_size, self._max_size = bounds or (0, limit)
         self._max_size = min(self._max_size, limit)
         self.length = None
@@ -229,4 +229,4 @@ class FormFile(VerifiedBody):
 
     async def drain(self) -> bool:
         """Discard the rest of the form if it is small. See :meth:`RequestBody.drain`."""
-        return await self._raw.drain()
+        return await self.raw.drain()

@@ -10,9 +10,10 @@ much memory (``budget``). ``framing`` decodes aws-chunked, and ``digests`` compa
 from __future__ import annotations
 
 import asyncio
+import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, MutableMapping
 from contextlib import suppress
-from functools import partial
+from functools import partial, wraps
 from typing import Any
 
 from bleepstore.access import Authentication, ChunkSigner
@@ -151,6 +152,23 @@ class RequestBody(VerifiedBody):
         """Ignore ``x-amz-checksum-*``, which describe the object and not the body of
         CompleteMultipartUpload."""
         self._checksums = False
+
+    @property
+    def source(self) -> object:
+        """The object that receives the bytes: the ``RequestCycle``, unless another ASGI server is used."""
+        return getattr(inspect.unwrap(self._receive), "__self__", None)
+
+    def slow_down(self, pause: Callable[[int], Awaitable[None]]) -> None:
+        """Wait for ``pause`` after each read from the connection. It gets the number of bytes."""
+        receive = self._receive
+
+        @wraps(receive)
+        async def slowly() -> MutableMapping[str, Any]:
+            message = await receive()
+            await pause(len(message.get("body", b"")))
+            return message
+
+        self._receive, self.reserve = slowly, None
 
     # reading
 

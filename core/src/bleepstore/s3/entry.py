@@ -296,6 +296,6 @@ async def _send_stream(stream: BodyStream, length: int | None, writer: ReplyWrit
         sent += len(data)
         if length is not None and sent >= length:
             last = data
-        elif data:
+        else:
             await writer.piece(data)
     await writer.end(last)

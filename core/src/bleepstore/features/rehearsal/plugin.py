@@ -42,7 +42,10 @@ class RehearsalPlugin(Feature):
 
     @hookimpl
     def bleepstore_exchange_wrappers(self, context: Context) -> Iterable[ExchangeWrapper]:
-        return (lazy(f"{_COLD}.archived_reads.guard_archive"),) if _archives(context.settings) else ()
+        wrappers = [lazy(f"{_COLD}.archived_reads.guard_archive")] if _archives(context.settings) else []
+        if context.settings.server.for_tests:
+            wrappers.append(lazy("bleepstore.features.rehearsal.faults.authorized_effects.apply_effects"))
+        return wrappers
 
     @hookimpl
     def bleepstore_background_tasks(self, context: Context) -> Iterable[BackgroundTask]:

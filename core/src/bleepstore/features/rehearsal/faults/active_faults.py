@@ -9,8 +9,9 @@ from random import Random
 from bleepstore.exchange import Exchange, Services
 from bleepstore.features.rehearsal.client_requests import user_name
 from bleepstore.features.rehearsal.faults.fault import WITH_PREFIX, Fault
+from bleepstore.features.rehearsal.faults.message_bodies import has_hung_up
 from bleepstore.features.rehearsal.request_log import RequestLog
-from bleepstore.http.cycle import ClientGone, RequestCycle
+from bleepstore.http.cycle import ClientGone
 from bleepstore.http.wildcards import Wildcard
 
 POLL_INTERVAL = 0.05
@@ -90,7 +91,7 @@ class ActiveFault:
         events = (*events, self.removed, x.services.stopping)
         while not any(event.is_set() for event in events):
             await _first(*events, seconds=POLL_INTERVAL)
-            if isinstance(x.sender, RequestCycle) and (x.sender.disconnected or x.sender.half_closed):
+            if has_hung_up(x):
                 raise ClientGone
 
     async def wait_for_requests(self, services: Services, count: int, seconds: float) -> None:
@@ -115,6 +116,11 @@ class Match:
         self.fault = active.fault
         self.x = x
         self._hit: bool | None = None
+
+    @property
+    def is_hit(self) -> bool:
+        """Whether :meth:`take` has counted the request as a hit."""
+        return bool(self._hit)
 
     def take(self) -> bool:
         """Whether the fault affects the request. The first call counts it: call it just before an effect."""

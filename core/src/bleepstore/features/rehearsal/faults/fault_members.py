@@ -17,7 +17,7 @@ MAX_TEXT = 1024
 MAX_NUMBER = 2**53
 """JSON has no larger exact integers in JavaScript."""
 MAX_DELAY = 3600
-_INTEGERS = {"times": 1, "skip": 0, "seed": 0, "truncate": 0, "stall": 0, "corrupt": 0, "page_size": 1}
+_INTEGERS = {"times": 1, "skip": 0, "seed": 0, "truncate": 0, "stall": 0, "corrupt": 0, "page_size": 0}
 """The minimum of each."""
 _NUMBERS = {"share": 1, "delay": MAX_DELAY, "bandwidth": MAX_NUMBER}
 """The maximum of each. All are greater than 0."""
@@ -90,6 +90,8 @@ def _check_value(name: str, value: object) -> None:
 
 
 def _check_effects(fault: Fault) -> None:
+    if fault.page_size == 0 and (fault.operation != ("ListObjectsV2",) or fault.times is None):
+        raise _invalid("page_size=0 needs the operation ListObjectsV2, and times so that the listing ends.")
     if fault.message is not None and fault.error is None:
         raise _invalid("message needs an error.")
     if fault.seed and fault.share is None:
