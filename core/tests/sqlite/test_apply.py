@@ -415,6 +415,12 @@ def script_of_rehearsal() -> list[Command]:
     ]
 
 
+def test_restores_need_the_mark(new_database: NewDatabase) -> None:
+    replica = Replica(new_database())
+    replica.run(script_of_rehearsal()[1:])
+    assert [reason.name for reason, _ in replica.answers[-2:]] == ["NOT_FOR_TESTS"] * 2
+
+
 def script_of_job() -> list[Command]:
     common: dict[str, Any] = {"id": "0", "at": 1}
     described = {"job_id": "j", "owner": "o", "token": "t", "priority": 0, "creator": ""}

@@ -57,7 +57,7 @@ ADDED: dict[Version, dict[str, str]] = {
             access_log analytics inventory lifecycle minio_compat notifications rehearsal undo websites
         """,
         "command": "salvage server status",
-        "operation": "ListenBucketNotification ListenNotification RestoreObject",
+        "operation": "ListenBucketNotification ListenNotification",
         "configuration section": "groups policies users",
     },
 }

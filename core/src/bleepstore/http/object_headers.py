@@ -41,7 +41,7 @@ STORAGE_CLASSES = frozenset(
 """Storage classes that are stored and returned, but have no other effect."""
 ARCHIVE_CLASSES = frozenset({"GLACIER", "DEEP_ARCHIVE"})
 """Storage classes that are accepted in the same way only if ``storage.cold_classes`` is ``accept``. On AWS,
-their objects can be read only after RestoreObject."""
+and with ``archive`` in a store for tests, their objects can be read only after RestoreObject."""
 COLD_CLASSES = (
     "this server has no archive. With storage.cold_classes: accept it keeps the name of the class, and the "
     "object can be read at once"

@@ -170,7 +170,7 @@ def _add_implied(rows: Import, bucket: Row, missing: set[str]) -> None:
         rows.report(Finding(CHANGED, "versioning is set to Enabled", bucket["name"]))
     for document, is_used in (
         (ANNOTATED, has("annotations")),
-        (HAS_RESTORES, has("restores")),
+        (HAS_RESTORES, rows.exists("restores WHERE bucket_id = ?", bucket["id"])),
         (TRACKED, has("replicas") or not lacks(REPLICATION)),
     ):
         if is_used:
