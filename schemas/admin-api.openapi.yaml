@@ -2075,8 +2075,8 @@ components:
           minimum: 1
         page_size:
           type: [integer, "null"]
-          description: Maximum number of entries in a page of a listing.
-          minimum: 1
+          description: Maximum number of entries in a page of a listing. 0 needs ListObjectsV2 and times.
+          minimum: 0
         hold:
           type: [boolean, "null"]
           description: Keep the request waiting until the fault is released or removed.

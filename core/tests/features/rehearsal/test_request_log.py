@@ -163,13 +163,23 @@ def test_request_with_lost_reply_is_listed(
     ]
 
 
-@pytest.mark.parametrize(("when", "status"), [("before", 503)])
+@pytest.mark.parametrize(("when", "status"), [("before", 503), ("body", 200)])
 def test_injected_error_has_its_message(
     server: Server, s3: Any, bucket: str, log: Log, when: Any, status: int
 ) -> None:
     with server.fail("CopyObject", error="SlowDown", message="Later.", when=when), pytest.raises(ClientError):
         s3.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/old")
     assert log.column("status", "error", "reason") == [(status, "SlowDown", "Later.")]
+
+
+@pytest.mark.parametrize("length", [0, 4])
+def test_truncated_reply_has_status_and_sent_bytes(
+    server: Server, s3: Any, bucket: str, log: Log, length: int
+) -> None:
+    with server.fail("GetObject", truncate=length), pytest.raises(httpx.RemoteProtocolError):
+        httpx.get(presigned(s3, "get_object", bucket, "old"))
+    reason = "The connection was closed before the end of the reply."
+    assert log.column("status", "sent", "reason") == [(200, length, reason)]
 
 
 def test_fault_has_position_and_reset_empties_log(server: Server, s3: Any, bucket: str, log: Log) -> None:

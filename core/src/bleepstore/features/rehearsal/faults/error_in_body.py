@@ -9,6 +9,7 @@ from __future__ import annotations
 from bleepstore.exchange import Exchange, Handler, Reply
 from bleepstore.features.rehearsal.faults.active_faults import Match
 from bleepstore.features.rehearsal.faults.fault_errors import error_of
+from bleepstore.features.rehearsal.request_log import RequestLog
 from bleepstore.s3.documents import XML_TYPE
 from bleepstore.s3.error_replies import error_document
 
@@ -19,5 +20,6 @@ async def error_in_body(match: Match, x: Exchange, handler: Handler) -> Reply:
         return await handler(x)
     error = error_of(match.fault, x)
     x.error = error.code
+    RequestLog.of(x.services).refused(x, error)
     body = error_document(error, x.raw_path, x.request_id, x.host_id)
     return Reply(headers={"content-type": XML_TYPE}, body=body)
