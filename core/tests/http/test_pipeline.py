@@ -337,7 +337,7 @@ async def test_a_wrapper_that_forgets_the_reply_is_an_error_that_names_the_opera
         await run(ALLOW, wrappers=(forgetful,))
 
 
-NO_MISTAKE_OF_THE_CLIENT = (Reason.HELD, Reason.RESERVATION_LOST)
+NO_MISTAKE_OF_THE_CLIENT = (Reason.HELD, Reason.RESERVATION_LOST, Reason.NOT_FOR_TESTS)
 
 
 @pytest.mark.parametrize(
@@ -346,6 +346,7 @@ NO_MISTAKE_OF_THE_CLIENT = (Reason.HELD, Reason.RESERVATION_LOST)
         *[(Refused(reason), None, None) for reason in Reason if reason not in NO_MISTAKE_OF_THE_CLIENT],
         (Refused(Reason.HELD), "SlowDown", 503),
         (Refused(Reason.RESERVATION_LOST), "InternalError", 500),
+        (Refused(Reason.NOT_FOR_TESTS), "InternalError", 500),
         *[
             (Refused(r), "OperationAborted", 409)
             for r in (Reason.SOURCE_CHANGED, Reason.UPLOAD_CHANGED, Reason.OBJECT_CHANGED)
