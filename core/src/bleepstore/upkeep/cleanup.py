@@ -9,12 +9,13 @@ import logging
 from collections.abc import Sequence
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import Garbage, MetadataUnavailable, Reason, Refused, UploadRecord
+from bleepstore.metadata import BucketRecord, Garbage, MetadataUnavailable, Reason, Refused, UploadRecord
 from bleepstore.metadata.commands import AbortUpload, ForgetGarbage
 from bleepstore.metadata.lifecycle_rules import LIFECYCLE
 from bleepstore.metadata.object_annotations import PurgeAnnotations
 from bleepstore.metadata.watch_commands import ExpireWatches
 from bleepstore.storage import StorageFault, TokenMismatch
+from bleepstore.upkeep.due_work import exclusive
 from bleepstore.upkeep.store_listing import all_buckets
 
 BATCH = 1000
@@ -122,37 +123,51 @@ async def expire_uploads(services: Services) -> int:
 
     Also deletes the records of completed uploads. Returns how many uploads it handled.
     """
-    days = services.settings.upkeep.upload_expiry_days
-    before = services.clock() - days * DAY
-    expired = await _expired_uploads(services, before)
-    aborted = []
+    expired, aborted = await _expired_uploads(services), []
     for upload in expired:
-        command = AbortUpload(
-            **services.stamp(),
-            bucket=upload.bucket,
-            key=upload.key,
-            upload=upload.id,
-            generation=upload.generation,
-        )
-        try:
-            await services.metadata.apply(command)
-        except Refused as refused:
-            if refused.reason not in ENDED_OR_IN_USE:
-                raise
-        else:
-            if upload.completed is None:
+        async with exclusive(services, upload.bucket):
+            if await _abort(services, upload):
                 aborted.append(upload)
-    if aborted:
-        await _log_aborted(services, aborted, days)
+    await _log_aborted(services, aborted)
     return len(expired)
 
 
-async def _expired_uploads(services: Services, before: int) -> Sequence[UploadRecord]:
+async def expire_uploads_now(services: Services, bucket: BucketRecord, _milliseconds: int) -> dict[str, int]:
+    """Abort all expired uploads of a bucket that was aged."""
+    aborted: list[UploadRecord] = []
+    while True:
+        expired = await _expired_uploads(services, bucket.id)
+        aborted += [upload for upload in expired if await _abort(services, upload)]
+        if len(expired) < BATCH:
+            await _log_aborted(services, aborted)
+            return {"abort-upload": len(aborted)}
+
+
+async def _abort(services: Services, upload: UploadRecord) -> bool:
+    """Returns whether an unfinished upload was aborted."""
+    command = AbortUpload(
+        **services.stamp(),
+        bucket=upload.bucket,
+        key=upload.key,
+        upload=upload.id,
+        generation=upload.generation,
+    )
+    try:
+        await services.metadata.apply(command)
+    except Refused as refused:
+        if refused.reason not in ENDED_OR_IN_USE:
+            raise
+        return False
+    return upload.completed is None
+
+
+async def _expired_uploads(services: Services, bucket: int | None = None) -> Sequence[UploadRecord]:
     """A batch of expired uploads, without those that a lifecycle rule keeps for longer."""
-    limit = BATCH
+    before, limit = services.clock() - services.settings.upkeep.upload_expiry_days * DAY, BATCH
     while True:
         found = await services.metadata.expired_uploads(before, limit)
-        expired = [upload for upload in found if not await _is_kept_by_rule(services, upload)]
+        selected = (upload for upload in found if bucket in (None, upload.bucket))
+        expired = [upload for upload in selected if not await _is_kept_by_rule(services, upload)]
         if len(expired) >= BATCH or len(found) < limit:
             return expired[:BATCH]
         limit *= 2
@@ -169,11 +184,13 @@ async def _is_kept_by_rule(services: Services, upload: UploadRecord) -> bool:
     return due is not None and due.at > services.clock()
 
 
-async def _log_aborted(services: Services, aborted: Sequence[UploadRecord], days: int) -> None:
+async def _log_aborted(services: Services, aborted: Sequence[UploadRecord]) -> None:
     """Log each upload, or the first MAX_LOGGED and the number of the others.
 
     Uploads of deleted buckets are not logged, because their owner deleted them.
     """
+    if not aborted:
+        return
     names: dict[int, str] = {}
     try:
         names = {bucket.id: bucket.name async for bucket in all_buckets(services)}
@@ -187,7 +204,7 @@ async def _log_aborted(services: Services, aborted: Sequence[UploadRecord], days
             upload.id,
             upload.key,
             names[upload.bucket],
-            days,
+            services.settings.upkeep.upload_expiry_days,
         )
     if len(expired) > MAX_LOGGED:
         log.info("aborted %d more multipart uploads for the same reason", len(expired) - MAX_LOGGED)

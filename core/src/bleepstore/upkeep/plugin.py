@@ -18,6 +18,13 @@ class UpkeepPlugin:
     requires_api = API_VERSION
 
     @hookimpl
+    def bleepstore_start(self, services: Services) -> None:
+        from bleepstore.upkeep.cleanup import expire_uploads_now
+        from bleepstore.upkeep.due_work import add_due_work
+
+        add_due_work(services, "uploads", expire_uploads_now)
+
+    @hookimpl
     def bleepstore_background_tasks(self, context: Context) -> Iterable[BackgroundTask]:
         from bleepstore.upkeep.cleanup import (
             BATCH,

@@ -9,6 +9,7 @@ from bleepstore.exchange import Services
 from bleepstore.features import Feature, lazy
 from bleepstore.features.analytics import ANALYTICS, FAILING
 from bleepstore.plugin import BackgroundTask, CommandSpec, hookimpl
+from bleepstore.upkeep.due_work import add_due_work
 
 DAY = 86_400_000
 POLL_INTERVAL = 60.0
@@ -29,6 +30,12 @@ class AnalyticsPlugin(Feature):
             examples=("bleepstore admin analytics run photos",),
         ),
     )
+
+    @hookimpl
+    def bleepstore_start(self, services: Services) -> None:
+        add_due_work(
+            services, self.name, lazy("bleepstore.features.analytics.task.write_now"), is_report=True
+        )
 
     @hookimpl
     def bleepstore_background_tasks(self) -> Iterable[BackgroundTask]:

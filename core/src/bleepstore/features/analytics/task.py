@@ -20,7 +20,13 @@ from bleepstore.upkeep.reports.daily_schedule import DailySchedule, Failure
 
 
 async def run(services: Services) -> None:
-    await services.shared.setdefault(AnalyticsSchedule, AnalyticsSchedule(services)).run()
+    await AnalyticsSchedule.of(services).run()
+
+
+async def write_now(services: Services, bucket: BucketRecord, milliseconds: int) -> dict[str, int]:
+    if ANALYTICS not in bucket.documents:
+        return {}
+    return await AnalyticsSchedule.of(services).write_after_ageing(bucket, milliseconds)
 
 
 class AnalyticsSchedule(DailySchedule[Analysis]):
@@ -31,9 +37,24 @@ class AnalyticsSchedule(DailySchedule[Analysis]):
     retry_interval = 3600_000
     retry_text = "every hour"
 
+    def __init__(self, services: Services) -> None:
+        super().__init__(services)
+        self._aged: dict[tuple[int, str], int] = {}
+        """For buckets that were aged since an export, its time. By the ids of bucket and configuration."""
+
     async def due(self, bucket: BucketRecord) -> Sequence[Analysis]:
-        analyses = await read_analyses(self.services, bucket)
-        return [one async for one in in_turns(analyses) if not await self._is_of_today(one)]
+        analyses, today = await read_analyses(self.services, bucket), self.services.clock() // DAY
+        return [
+            one async for one in in_turns(analyses) if (await self._exported(bucket, one) or 0) // DAY < today
+        ]
+
+    async def age(self, bucket: BucketRecord, milliseconds: int) -> None:
+        """The date of a file in another bucket has not moved. A missing file counts as written now."""
+        for analysis in await read_analyses(self.services, bucket):
+            exported = await self._exported(bucket, analysis)
+            has_moved = analysis.destination == bucket.name and (bucket.id, analysis.id) not in self._aged
+            if exported is None or not has_moved:
+                self._aged[bucket.id, analysis.id] = (exported or self.services.clock()) - milliseconds
 
     async def write(
         self, bucket: BucketRecord, due: Sequence[Analysis]
@@ -49,8 +70,11 @@ class AnalyticsSchedule(DailySchedule[Analysis]):
                 yield export.id, Failure(export.problem, lacks_nodes(services))
             else:
                 services.report("analytics", f"{name}: {counted(export.objects, 'object')}")
+                self._aged.pop((bucket.id, export.id), None)
                 yield export.id, None
 
-    async def _is_of_today(self, analysis: Analysis) -> bool:
+    async def _exported(self, bucket: BucketRecord, analysis: Analysis) -> int | None:
+        if (bucket.id, analysis.id) in self._aged:
+            return self._aged[bucket.id, analysis.id]
         stored = (await self.services.metadata.object(analysis.destination, analysis.key))[1]
-        return stored is not None and stored.modified // DAY >= self.services.clock() // DAY
+        return None if stored is None else stored.modified

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from bleepstore.exchange import Services
 from bleepstore.features import Feature, lazy
 from bleepstore.features.inventory import FAILING, INVENTORY
 from bleepstore.plugin import BackgroundTask, CommandSpec, hookimpl
+from bleepstore.upkeep.due_work import add_due_work
 
 
 class InventoryPlugin(Feature):
@@ -26,6 +28,12 @@ class InventoryPlugin(Feature):
             ),
         ),
     )
+
+    @hookimpl
+    def bleepstore_start(self, services: Services) -> None:
+        add_due_work(
+            services, self.name, lazy("bleepstore.features.inventory.task.write_now"), is_report=True
+        )
 
     @hookimpl
     def bleepstore_background_tasks(self) -> Iterable[BackgroundTask]:

@@ -1,6 +1,6 @@
 """The background task for inventory reports: each day at midnight UTC, or weekly on Sundays.
 
-The bucket document :data:`REPORTED` has the time of the last scheduled report of each configuration. So a
+The bucket document INVENTORY_REPORTS has the time of the last scheduled report of each configuration. So a
 restart, or another node that takes over, repeats no report. Missed reports are written once. The first report
 of a new configuration is due at the next midnight, so that tests and Terraform can delete new buckets.
 """
@@ -18,12 +18,11 @@ from bleepstore.features.inventory.report import ReportFailed, write_report
 from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataFull, MetadataUnavailable
 from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.metadata.lifecycle_rules import DAY
+from bleepstore.metadata.rehearsal_commands import INVENTORY_REPORTS
 from bleepstore.monitoring.failing_work import is_outage
 from bleepstore.terminal import counted
 from bleepstore.upkeep.reports.daily_schedule import DailySchedule, Failure
 
-REPORTED = "inventory-reports"
-"""The name of the document: a JSON object with a time, in milliseconds since 1970, for each id."""
 SUNDAY = 3 * DAY
 """The first Sunday after the beginning of 1970."""
 
@@ -31,7 +30,13 @@ log = logging.getLogger("bleepstore.upkeep")
 
 
 async def run(services: Services) -> None:
-    await services.shared.setdefault(InventorySchedule, InventorySchedule(services)).run()
+    await InventorySchedule.of(services).run()
+
+
+async def write_now(services: Services, bucket: BucketRecord, milliseconds: int) -> dict[str, int]:
+    if INVENTORY not in bucket.documents:
+        return {}
+    return await InventorySchedule.of(services).write_after_ageing(bucket, milliseconds)
 
 
 def period_start(now: int, *, weekly: bool) -> int:
@@ -48,7 +53,7 @@ class InventorySchedule(DailySchedule[Inventory]):
     retry_text = "every 10 minutes"
 
     def trigger(self) -> object:
-        """Also any change of a bucket, because a new configuration must be in REPORTED before midnight."""
+        """Also any change of a bucket, because a new configuration must be recorded before midnight."""
         seq = self.services.metadata.iam_seq
         return object() if seq is None else (super().trigger(), seq)
 
@@ -60,6 +65,13 @@ class InventorySchedule(DailySchedule[Inventory]):
         if reported != stored:
             await self._save(bucket, reported)
         return [one for one in enabled if reported[one.id] < period_start(now, weekly=one.weekly)]
+
+    async def age(self, bucket: BucketRecord, milliseconds: int) -> None:
+        """Record the configurations that are so new that no round has seen them."""
+        stored, then = await self._reported(bucket), self.services.clock() - milliseconds
+        enabled = (one.id for one in await read_inventories(self.services, bucket) if one.enabled)
+        if (reported := dict.fromkeys(enabled, then) | stored) != stored:
+            await self._save(bucket, reported)
 
     async def write(
         self, bucket: BucketRecord, due: Sequence[Inventory]
@@ -83,10 +95,12 @@ class InventorySchedule(DailySchedule[Inventory]):
             yield inventory.id, None
 
     async def _reported(self, bucket: BucketRecord) -> dict[str, int]:
-        return dict(json.loads(await self.services.metadata.bucket_document(bucket.id, REPORTED) or b"{}"))
+        return dict(
+            json.loads(await self.services.metadata.bucket_document(bucket.id, INVENTORY_REPORTS) or b"{}")
+        )
 
     async def _save(self, bucket: BucketRecord, reported: dict[str, int]) -> None:
         services, body = self.services, json.dumps(reported, sort_keys=True).encode()
         await services.metadata.apply(
-            PutBucketDocument(**services.stamp(), bucket=bucket.id, name=REPORTED, body=body)
+            PutBucketDocument(**services.stamp(), bucket=bucket.id, name=INVENTORY_REPORTS, body=body)
         )

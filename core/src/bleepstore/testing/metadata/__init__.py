@@ -31,6 +31,7 @@ from bleepstore.testing.metadata.native_layout_tests import NativeTests
 from bleepstore.testing.metadata.object_lock_tests import LockTests
 from bleepstore.testing.metadata.object_tests import ObjectTests
 from bleepstore.testing.metadata.race_tests import RaceTests
+from bleepstore.testing.metadata.rehearsal_tests import RehearsalTests
 from bleepstore.testing.metadata.rename_tests import RenameTests
 from bleepstore.testing.metadata.replication_tests import ReplicationTests
 from bleepstore.testing.metadata.search_tests import SearchTests
@@ -63,6 +64,7 @@ class MetadataKit(
     ReplicationTests,
     JobTests,
     WatchTests,
+    RehearsalTests,
     RaceTests,
 ):
     """The tests that every metadata engine must pass. Inherit it and override ``make_engine``."""

@@ -6,7 +6,7 @@ import asyncio
 import logging
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Sequence
-from typing import Generic, NamedTuple, Protocol, TypeVar
+from typing import Generic, NamedTuple, Protocol, Self, TypeVar
 
 from bleepstore.auth.actions import POLICY
 from bleepstore.exchange import Services
@@ -16,6 +16,7 @@ from bleepstore.monitoring.failing_work import FailingWork, by_account
 from bleepstore.problems import Problem
 from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.turns import in_turns
+from bleepstore.upkeep.due_work import DueWorkFailed, exclusive
 from bleepstore.upkeep.store_listing import all_buckets
 
 POLL_INTERVAL = 60.0
@@ -74,6 +75,12 @@ class DailySchedule(ABC, Generic[C]):
         self._retries: dict[tuple[int, str], _Retry] = {}
         """By the ids of bucket and configuration."""
 
+    @classmethod
+    def of(cls, services: Services) -> Self:
+        if cls not in services.shared:
+            services.shared[cls] = cls(services)
+        return services.shared[cls]
+
     @abstractmethod
     async def due(self, bucket: BucketRecord) -> Sequence[C]:
         """The configurations whose current report is not written yet."""
@@ -81,6 +88,20 @@ class DailySchedule(ABC, Generic[C]):
     @abstractmethod
     def write(self, bucket: BucketRecord, due: Sequence[C]) -> AsyncIterator[tuple[str, Failure | None]]:
         """Write the reports, and yield the id and the result of each configuration."""
+
+    @abstractmethod
+    async def age(self, bucket: BucketRecord, milliseconds: int) -> None:
+        """Move back the times of the last reports that the command AgeBucket could not move."""
+
+    async def write_after_ageing(self, bucket: BucketRecord, milliseconds: int) -> dict[str, int]:
+        """Write the reports that became due, also those that wait for a retry. Raises DueWorkFailed."""
+        await self.age(bucket, milliseconds)
+        due = await self.due(bucket)
+        written = await self._attempt(bucket, due) if due else 0
+        retries = ((one.id, self._retries.get((bucket.id, one.id))) for one in due)
+        if written < len(due):
+            raise DueWorkFailed("; ".join(f"{id}: {retry.failure.reason}" for id, retry in retries if retry))
+        return {"write-report": written}
 
     def _problem(self, account: str, cases: str) -> Problem:
         return Problem(
@@ -136,9 +157,10 @@ class DailySchedule(ABC, Generic[C]):
         written = 0
         for bucket in buckets:
             try:
-                due = await self.due(bucket)
-                ready = [one async for one in in_turns(due) if await self._may_try(bucket.id, one.id)]
-                written += await self._attempt(bucket, ready) if ready else 0
+                async with exclusive(self.services, bucket.id):
+                    due = await self.due(bucket)
+                    ready = [one async for one in in_turns(due) if await self._may_try(bucket.id, one.id)]
+                    written += await self._attempt(bucket, ready) if ready else 0
                 all_due.update((bucket.id, one.id) for one in due)
             except Refused as refused:
                 if refused.reason is not Reason.NO_SUCH_BUCKET:  # it was deleted during the round
