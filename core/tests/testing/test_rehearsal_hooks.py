@@ -88,7 +88,7 @@ def test_many_requests(put):
 
 @pytest.fixture
 def broken(s3_server, stored, put):
-    s3_server.fail(error="AccessDenied", message="Not today")
+    s3_server.fail(error="AccessDenied")
     put("in-setup")
 
 def test_failed_setup(broken):
@@ -185,7 +185,7 @@ def test_unused_fault_fails_only_the_call(reports, name, call, instead):
     ("name", "phase", "line"),
     [
         ("failure", "call", "/missing by test -> 404 NoSuchKey: The specified key does not exist."),
-        ("failed_setup", "setup", "): Not today"),
+        ("failed_setup", "setup", "/in-setup by test -> 403 AccessDenied (fault "),
         ("2_failure", "call", "ListBuckets by test -> 403 AccessDenied (fault "),
         ("4_killed", "call", "The requests cannot be listed"),
     ],
