@@ -6,13 +6,13 @@ import re
 from pathlib import Path
 
 DOCS = Path(__file__).parents[2] / "docs"
-_BLOCK = re.compile(r"^```\w+\n# (\S+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+_BLOCK = re.compile(r"^```\w+\n(?:#|//) (\S+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 _CHANGE = re.compile(r"^```diff\n-(.*)\n\+(.*)\n```$", re.MULTILINE)
 _HEADING = re.compile(r"^## ", re.MULTILINE)
 
 
 def files(page: str, *sections: str) -> dict[str, str]:
-    """The blocks of a page below ``docs`` that begin with a comment ``# FILE``, by file.
+    """The blocks of a page below ``docs`` that begin with a comment ``# FILE`` or ``// FILE``, by file.
 
     ``sections``: headings of the second level, to which the start of the page is added; default: all.
     """
