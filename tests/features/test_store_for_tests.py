@@ -74,6 +74,7 @@ def test_mark_stays_after_a_start_without_the_option_which_reports_it(tmp_path):
         server.s3.create_bucket(Bucket="photos")
         server.s3.put_object(Bucket="photos", Key="k", Body=b"kept")
         assert problems(server, "store-for-tests") == []
+        assert not server.log_lines("feature level")
         server.restart(server={})
         assert "can end its object locks" in wait_for_problem(server, "store-for-tests")["text"]
         server.restart(server=FOR_TESTS)

@@ -6,6 +6,7 @@ server only when a test uses a fixture.
 
 from __future__ import annotations
 
+import contextlib
 import sys
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
@@ -121,12 +122,25 @@ def pytest_runtest_setup() -> None:
         server._begin_test(with_fixtures=True)
 
 
+def _refill_retry_quota(client: Any) -> None:
+    """Let a shared boto3 client repeat requests again, after earlier tests have made it give up.
+
+    botocore has no public way. If its ``retries.standard`` changes, this does nothing.
+    """
+    with contextlib.suppress(AttributeError, TypeError):
+        for handler in client.meta.events._emitter._handlers.prefix_search("after-call.s3"):
+            if getattr(handler, "__name__", "") == "release_retry_quota":
+                quota = handler.__self__._quota
+                quota.release(quota.INITIAL_CAPACITY)
+
+
 @pytest.hookimpl(wrapper=True, trylast=True)
-def pytest_runtest_call() -> Generator[None, object, object]:
+def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     """Begin the list of ``requests()``, and fail a test that passes although a fault matched no request."""
     __tracebackhide__ = True
     for server in _servers():
         server._begin_test(with_fixtures=False)
+        _refill_retry_quota(getattr(item, "funcargs", {}).get("s3_client"))
     result = yield
     if complaints := _finish_faults():
         pytest.fail(complaints, pytrace=False)

@@ -27,6 +27,7 @@ from bleepstore.metadata import (
     Refused,
 )
 from bleepstore.metadata.job_commands import AddJobTasks, CreateJob
+from bleepstore.metadata.rehearsal_commands import MarkForTests
 from bleepstore.sqlite.apply.machine import State
 from bleepstore.sqlite.command_queue import QUEUE_BYTES, CommandQueue, QueuedCommand
 from bleepstore.sqlite.disk_reserve import DiskReserve, spends
@@ -275,7 +276,8 @@ class Writer(CommandQueue):
             self._empty_log()  # so that the new pages get the rest of the disk, and not a growing log
         if self._state.level > self._level:
             self._level = self._state.level
-            log_level(self._level)
+            if not any(isinstance(job.command, MarkForTests) for job in jobs):  # that store is new
+                log_level(self._level)
 
     def _roll_back(self) -> None:
         if self._connection.in_transaction:
