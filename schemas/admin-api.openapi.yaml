@@ -2010,7 +2010,7 @@ components:
           type: [string, "null"]
           description: >-
             A pattern with * and ?. It is compared with the prefix of a listing and the destination of a copy. In
-            DeleteObjects, only the matching keys get the error.
+            DeleteObjects, only the matching keys get the error, and other effects apply to the whole request.
           minLength: 1
           maxLength: 1024
         user:

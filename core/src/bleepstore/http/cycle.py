@@ -352,6 +352,8 @@ class RequestCycle:
             self.sent += len(data)
             if self._connection.flow.write_paused:
                 await self._writable()  # otherwise the next piece would also be read and wait in memory
+            elif self._connection.transport.is_closing():
+                raise ClientGone  # the write failed, but connection_lost waits for the next turn of the loop
         elif self._head:
             self._put(b"")
 

@@ -169,7 +169,9 @@ REFUSED: list[tuple[dict[str, Any], str]] = [
     ({"operation": "AssumeRole", "bandwidth": 9}, "bandwidth does not apply to AssumeRole"),
     ({"operation": "ListBuckets", "bucket": "a"}, "bucket does not apply to ListBuckets"),
     ({"operation": "HeadBucket", "key": "a"}, "key does not apply to HeadBucket"),
-    ({"operation": "DeleteObjects", "key": "a", "delay": 1}, "For DeleteObjects, key only works"),
+    ({"operation": "PutObject", "truncate": 1}, "the reply to PutObject has none. Use disconnect"),
+    ({"hold": True, "when": "body"}, "For a hold, when must be 'before' or 'after'"),
+    ({"error": "404"}, "a code such as 'NoSuchKey', which has the status 404"),
     ({"required": True}, "CreateFault has no member 'required'"),
 ]
 

@@ -182,6 +182,14 @@ def test_truncated_reply_has_status_and_sent_bytes(
     assert log.column("status", "sent", "reason") == [(200, length, reason)]
 
 
+def test_download_that_the_client_closes_is_not_listed_as_complete(s3: Any, bucket: str, log: Log) -> None:
+    size = 30 * 1024 * 1024
+    s3.put_object(Bucket=bucket, Key="large", Body=bytes(size))
+    s3.get_object(Bucket=bucket, Key="large")["Body"].close()
+    wait_until(lambda: log.column("reason", operation="GetObject") != [None])
+    assert log.column("sent", operation="GetObject") < [size]
+
+
 def test_fault_has_position_and_reset_empties_log(server: Server, s3: Any, bucket: str, log: Log) -> None:
     s3.head_bucket(Bucket=bucket)
     assert server._admin("POST", "rehearsal", "faults", content={"delay": 1})["position"] == log.start + 1

@@ -53,7 +53,7 @@ class ActiveFault:
             return False  # it is intercepted before and after its form is read, and must match only once
         if fault.bucket is not None and (x.bucket_name is None or not self._bucket.matches(x.bucket_name)):
             return False
-        if fault.key is None or fault.fails_keys_of(operation):
+        if fault.key is None or operation == "DeleteObjects":
             return True
         key = _key(x)
         return key is not None and self.matches_key(key)

@@ -12,12 +12,11 @@ from bleepstore.features.rehearsal.faults.authorized_effects import when_authori
 _short_page = lazy(f"{__package__}.short_pages.short_page")
 _error_in_body = lazy(f"{__package__}.error_in_body.error_in_body")
 _fail_keys = lazy(f"{__package__}.failed_deletions.fail_keys")
-_damage_reply = lazy(f"{__package__}.reply_damage.damage_reply")
 _limit_bandwidth = lazy(f"{__package__}.bandwidth.limit_bandwidth")
 
 
 def with_body_effects(match: Match, handler: Handler) -> Handler:
-    """``handler`` with the effects of one fault on bodies and listings.
+    """``handler`` with the effects of one fault on bodies and listings, except those of ``reply_damage``.
 
     An effect calls ``match.take()`` when it is about to act, and does nothing if the result is false.
     """
@@ -30,6 +29,4 @@ def with_body_effects(match: Match, handler: Handler) -> Handler:
         handler = partial(when_authorized, partial(_fail_keys, match), handler)
     if fault.bandwidth is not None:
         handler = partial(_limit_bandwidth, match, handler)
-    if (fault.truncate, fault.stall, fault.corrupt) != (None, None, None):
-        handler = partial(_damage_reply, match, handler)
     return handler

@@ -40,13 +40,16 @@ class Fault:
     page_size: int | None = None
     hold: bool = False
 
+    @property
+    def damages_replies(self) -> bool:
+        return (self.truncate, self.stall, self.corrupt) != (None, None, None)
+
     def applies_to(self, operation: str) -> bool:
         """Whether the operation is selected, and the effects are possible for it."""
         return (
             (self.operation is None or operation in self.operation)
             and (self.page_size is None or operation in LISTINGS)
             and (self.when != "body" or operation in ERROR_IN_BODY)
-            and (self.key is None or operation != "DeleteObjects" or self.fails_keys_of(operation))
         )
 
     def fails_keys_of(self, operation: str) -> bool:
@@ -56,5 +59,4 @@ class Fault:
             and self.key is not None
             and self.error is not None
             and self.when == "before"
-            and not (self.delay or self.hold)
         )

@@ -22,8 +22,21 @@ _INTEGERS = {"times": 1, "skip": 0, "seed": 0, "truncate": 0, "stall": 0, "corru
 _NUMBERS = {"share": 1, "delay": MAX_DELAY, "bandwidth": MAX_NUMBER}
 """The maximum of each. All are greater than 0."""
 _CHOICES = {"when": ("before", "after", "body"), "disconnect": ("before", "after")}
-_ON_BODIES = ("truncate", "stall", "corrupt", "bandwidth", "page_size")
+_ON_REPLIES = ("truncate", "stall", "corrupt")
+_ON_BODIES = (*_ON_REPLIES, "bandwidth", "page_size")
 _EFFECTS = ("error", "disconnect", "delay", "hold", *_ON_BODIES)
+_USUAL_CODES = {
+    "400": "InvalidRequest",
+    "403": "AccessDenied",
+    "404": "NoSuchKey",
+    "409": "ConditionalRequestConflict",
+    "412": "PreconditionFailed",
+    "429": "TooManyRequests",
+    "500": "InternalError",
+    "502": "BadGateway",
+    "504": "GatewayTimeout",
+}
+"""Suggested if ``error`` is a status."""
 
 
 def read_fault(content: Json, services: Services) -> Fault:
@@ -34,6 +47,8 @@ def read_fault(content: Json, services: Services) -> Fault:
         _check_value(name, value)
     if members.get("hold") is False:
         del members["hold"]
+    if members.get("hold") and members.get("when") == "body" and "error" not in members:
+        raise _invalid("For a hold, when must be 'before' or 'after'.")
     if members.keys().isdisjoint(_EFFECTS) or members.get("when") == "body":
         members.setdefault("error", "InternalError")
     fault = Fault(operation=tuple(operation.name for operation in operations) or None, **members)
@@ -81,8 +96,10 @@ def _check_value(name: str, value: object) -> None:
     elif name == "hold":
         if not isinstance(value, bool):
             raise _invalid("hold must be true or false.")
-    elif name == "error" and not isinstance(value, str):
-        raise _invalid("error must be a code such as 'SlowDown'.")
+    elif name == "error" and (not isinstance(value, str) or value.isdigit()):
+        code = _USUAL_CODES.get(str(value), "SlowDown")
+        status = InjectedError.codes[code][0]
+        raise _invalid(f"error must be a code such as {code!r}, which has the status {status}.")
     elif not isinstance(value, str) or not 0 < len(value) <= MAX_TEXT:
         raise _invalid(f"{name} must be a string of 1 to {MAX_TEXT} characters.")
     elif name == "message" and not value.isprintable():
@@ -137,5 +154,7 @@ def _check_operation(fault: Fault, operation: Operation) -> None:
             raise _invalid(f"{effect} does not apply to {name}, only to operations of S3.")
         if getattr(fault, effect) is not None and operation.method in ("HEAD", "DELETE"):
             raise _invalid(f"{effect} does not apply to {name}, which has no body.")
-    if not fault.applies_to(name):
-        raise _invalid(f"For {name}, key only works with an error and no other effect: it fails these keys.")
+    for effect in _ON_REPLIES:
+        if getattr(fault, effect) is not None and name in ("PutObject", "UploadPart"):
+            text = f"{effect} changes the body of a reply, and the reply to {name} has none."
+            raise _invalid(f"{text} Use disconnect, or an error such as IncompleteBody or BadDigest.")

@@ -1,8 +1,9 @@
 """Applies the faults to a request.
 
 1. The faults with ``when="before"``, the oldest first: delay, hold, then error or disconnect.
-2. The operation, inside the effects on bodies and listings.
+2. The operation, inside the other effects on bodies and listings.
 3. If it has succeeded, the faults with ``when="after"``, as in step 1.
+4. The faults that damage the body of the reply, the oldest first.
 
 An error or a disconnect ends the request. The remaining faults do not count it.
 """
@@ -13,6 +14,7 @@ import re
 from functools import partial
 
 from bleepstore.exchange import Exchange, Handler, Reply
+from bleepstore.features import lazy
 from bleepstore.features.rehearsal.client_requests import is_of_test
 from bleepstore.features.rehearsal.faults.active_faults import ActiveFaults, Match
 from bleepstore.features.rehearsal.faults.body_effects import with_body_effects
@@ -22,6 +24,8 @@ from bleepstore.http.cycle import ClientGone
 from bleepstore.http.request_body import RequestBody
 
 _ERROR_CODE = re.compile(rb"<Error><Code>([^<]+)")
+_select_by_keys = lazy(f"{__package__}.keys_in_body.select_by_keys")
+_damage_reply = lazy(f"{__package__}.reply_damage.damage_reply")
 
 
 async def inject(x: Exchange, handler: Handler) -> Reply:
@@ -29,6 +33,16 @@ async def inject(x: Exchange, handler: Handler) -> Reply:
     matches = [Match(active, x) for active in ActiveFaults.of(x.services).values() if active.matches(x)]
     if not matches or not is_of_test(x):
         return await handler(x)
+    if x.operation.name == "DeleteObjects" and any(match.fault.key for match in matches):
+        matches, handler = await _select_by_keys(x, matches, handler)
+    reply = await _run(x, matches, handler)
+    if damaging := [match for match in matches if match.fault.damages_replies]:
+        reply = await _damage_reply(damaging, x, reply)
+    return reply
+
+
+async def _run(x: Exchange, matches: list[Match], handler: Handler) -> Reply:
+    """Steps 1 to 3."""
     for match in matches:
         if match.fault.when != "after":
             await _act(match)
@@ -67,9 +81,7 @@ async def completed(handler: Handler, x: Exchange) -> Reply:
 
 async def _act(match: Match) -> None:
     fault, x = match.fault, match.x
-    if fault.fails_keys_of(x.operation.name):
-        return
-    fails = fault.error is not None and fault.when != "body"
+    fails = fault.error is not None and fault.when != "body" and not fault.fails_keys_of(x.operation.name)
     if not (fails or fault.disconnect or fault.delay or fault.hold) or not match.take():
         return
     if fault.delay is not None:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from functools import partial
 
-from bleepstore.exchange import Exchange, Handler, Reply
+from bleepstore.exchange import Exchange, Reply
 from bleepstore.features.rehearsal.faults.active_faults import Match
 from bleepstore.features.rehearsal.faults.message_bodies import body_length, filtered
 from bleepstore.http.cycle import ClientGone, ReplyCut
@@ -17,11 +17,21 @@ Damage = Callable[[int], Awaitable[int]]
 log = logging.getLogger("bleepstore.rehearsal")
 
 
-async def damage_reply(match: Match, handler: Handler, x: Exchange) -> Reply:
-    """A reply that ends before all offsets of the fault is not changed and not counted."""
+async def damage_reply(matches: Iterable[Match], x: Exchange, reply: Reply) -> Reply:
+    """Only one fault truncates a reply, and only one corrupts it. The others wait for the next request."""
+    taken: dict[str, int] = {}
+    for match in matches:
+        reply = _damage(match, x, reply, taken)
+    return reply
+
+
+def _damage(match: Match, x: Exchange, reply: Reply, taken: dict[str, int]) -> Reply:
+    """A reply that ends before all offsets of the fault is not changed and not counted.
+
+    ``taken``: the offsets of the effects that the reply has already. Those of this fault are added.
+    """
     fault = match.fault
-    reply = await handler(x)
-    length = body_length(x, reply)
+    length = taken.get("truncate", body_length(x, reply))
     damages: tuple[tuple[str, int | None, Damage], ...] = (
         ("corrupt", fault.corrupt, _flip_bit),
         ("stall", fault.stall, partial(_stall, match)),
@@ -29,12 +39,14 @@ async def damage_reply(match: Match, handler: Handler, x: Exchange) -> Reply:
     )
     beyond = []
     for name, offset, damage in damages:
-        if offset is None:
+        if offset is None or (name in taken and name != "stall"):
             continue
         if length is not None and offset >= length:
             beyond.append(f"{name}={offset}")
         elif length is None or match.take():
             reply = filtered(x, reply, partial(_damaged, match, offset, damage))
+            if match.is_hit:
+                taken[name] = offset
     if beyond and match.is_hit:
         text = "fault %s: %s has no effect on the reply to request %s, which has %d bytes"
         log.warning(text, match.active.id, ", ".join(beyond), x.request_id, length)
