@@ -5,6 +5,7 @@ import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 
 import pytest
 from bleepstore import pytest_plugin
@@ -79,6 +80,21 @@ def test_bad_arguments_raise_value_error_with_the_nearest_name(s3_server):
             method("PutObjekt")
     with pytest.raises(ValueError, match="bucket"):
         s3_server.age("missing", days=1)
+
+
+@pytest.mark.parametrize("value", [timedelta(seconds=1), float("nan")])
+def test_argument_that_is_not_json_raises_value_error(s3_server, value):
+    with pytest.raises(ValueError, match="delay cannot be"):
+        s3_server.fail(delay=value)
+    with pytest.raises(ValueError, match="days cannot be"):
+        s3_server.age("reports", days=value)
+
+
+def test_unused_fault_names_its_condition_and_the_prefix_of_a_listing(s3_server, s3_client, put):
+    put("a")
+    expected = r"more than 5 entries\. Requests since then:\s+ListObjectsV2 reports prefix 'a'"
+    with pytest.raises(AssertionError, match=expected), s3_server.fail(page_size=5):
+        s3_client.list_objects_v2(Bucket="reports", Prefix="a")
 
 
 def test_age_moves_the_times_of_objects(s3_server, s3_client, put):

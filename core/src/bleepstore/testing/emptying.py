@@ -10,13 +10,15 @@ import asyncio
 from collections.abc import Iterable
 
 from bleepstore.exchange import Exchange, ExchangeWrapper, Handler, Reply, Services
-from bleepstore.metadata import AgedVersion, BucketRecord
+from bleepstore.metadata import AgedVersion, BucketRecord, Reason, Refused
 from bleepstore.metadata.commands import DeleteObject, LockVersion
 from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.plugin import API_VERSION, Context, hookimpl
 from bleepstore.testing.server import WITH_OBJECTS
 
 PAGE = 100
+ATTEMPTS = 100
+"""Writes can end while a bucket is emptied, such as those that a hold kept until the end of the test."""
 AFTER_ALL_LOCKS = 1 << 60
 """A time in milliseconds at which every retention has ended."""
 
@@ -34,9 +36,17 @@ class EmptyingPlugin:
 
 
 async def _delete(x: Exchange, handler: Handler) -> Reply:
-    if x.operation.name == "DeleteBucket" and WITH_OBJECTS in x.query:
+    if x.operation.name != "DeleteBucket" or WITH_OBJECTS not in x.query:
+        return await handler(x)
+    attempts = ATTEMPTS
+    while True:
         await empty(x.services, x.loaded_bucket)
-    return await handler(x)
+        try:
+            return await handler(x)
+        except Refused as refused:
+            attempts -= 1
+            if refused.reason is not Reason.BUCKET_NOT_EMPTY or not attempts:
+                raise
 
 
 async def empty(services: Services, bucket: BucketRecord) -> None:

@@ -87,7 +87,7 @@ class Fault:
                 result = f"matched {state['matched']} but affected no request"
                 result = result if state["matched"] else "matched no request"
                 self._complaint = f"{self._call} {result} (required=False allows that). "
-                self._complaint += self._other_requests()
+                self._complaint += _condition(state) + self._other_requests()
 
     def __enter__(self) -> Self:
         """Return the fault, which is already in effect."""
@@ -121,3 +121,12 @@ class Fault:
 
 class Hold(Fault):
     """Keeps requests waiting: :meth:`wait` until they have arrived, and then :meth:`release` them."""
+
+
+def _condition(state: Mapping[str, Any]) -> str:
+    """A sentence on why a fault may not count a request that it selects, or ``""``."""
+    if offsets := [state[name] for name in ("truncate", "stall", "corrupt") if state[name] is not None]:
+        return f"It needs a successful reply with more than {min(offsets)} bytes. "
+    if state["page_size"] is not None:
+        return f"It needs a listing with more than {state['page_size']} entries. "
+    return "It needs an operation that succeeds. " if state["when"] == "after" else ""

@@ -22,6 +22,8 @@ class Request:
     key: str | None
     keys: list[str] | None
     """The keys of DeleteObjects."""
+    prefix: str | None = None
+    """The prefix of a listing."""
     source: str | None
     """``BUCKET/KEY`` of the source of a copy."""
     version: str | None
@@ -52,6 +54,7 @@ class Request:
             self.operation or self.method,
             target if target.isprintable() else repr(target),
             _some(self.keys) if self.keys else None,
+            self.prefix and f"prefix {self.prefix!r}",
             self.source and f"from {self.source!r}",
             self.version and f"version {self.version}",
             self.range,

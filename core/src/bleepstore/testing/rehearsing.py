@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import mmap
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
@@ -152,6 +153,7 @@ class Rehearsing(ABC):
         The clock and other buckets do not change.
         """
         duration = {"days": days, "hours": hours, "minutes": minutes, "seconds": seconds}
+        _check_json(duration)
         self._rehearse("POST", "buckets", bucket, "age", content=duration)
 
     def _add(
@@ -167,6 +169,7 @@ class Rehearsing(ABC):
         if operation is not None:
             given["operation"] = operation if isinstance(operation, str) else list(operation)
             arguments.insert(0, repr(given["operation"]))
+        _check_json(given)
         if method == "hold":
             given["hold"] = True
         fault = kind(self, f"{method}({', '.join(arguments)})", given, required=required)
@@ -261,6 +264,15 @@ class Rehearsing(ABC):
         self, method: str, *path: str, content: Any = None, **query: str | int | None
     ) -> dict[str, Any]:
         """Call the admin API. Raises ValueError for bad arguments, and RuntimeError."""
+
+
+def _check_json(members: Mapping[str, Any]) -> None:
+    """Raises ValueError for an argument that cannot be sent. The server checks the others."""
+    for name, value in members.items():
+        try:
+            json.dumps(value, allow_nan=False)
+        except (TypeError, ValueError):
+            raise ValueError(f"{name} cannot be {value!r}: use a string or a number.") from None
 
 
 def obstacle_in(settings: Mapping[str, Any]) -> str:

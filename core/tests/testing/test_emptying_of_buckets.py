@@ -1,0 +1,41 @@
+"""The test server deletes a bucket although writes still end."""
+
+import asyncio
+from types import SimpleNamespace
+
+import pytest
+from bleepstore.metadata import Reason, Refused
+from bleepstore.testing import emptying
+from bleepstore.testing.server import WITH_OBJECTS
+
+
+@pytest.fixture
+def delete(monkeypatch):
+    """``delete(late)``: the steps of a deletion, if a write ends after each of the first ``late`` passes."""
+    steps = []
+
+    async def empty(services, bucket):
+        steps.append("empty")
+
+    def run(late):
+        async def handler(x):
+            if len(steps) <= late:
+                raise Refused(Reason.BUCKET_NOT_EMPTY)
+            steps.append("delete")
+
+        operation = SimpleNamespace(name="DeleteBucket")
+        x = SimpleNamespace(operation=operation, query={WITH_OBJECTS: ""}, services=None, loaded_bucket=None)
+        asyncio.run(emptying._delete(x, handler))
+        return steps
+
+    monkeypatch.setattr(emptying, "empty", empty)
+    return run
+
+
+def test_bucket_is_emptied_again_after_a_late_write(delete):
+    assert delete(2) == ["empty", "empty", "empty", "delete"]
+
+
+def test_endless_writes_are_reported(delete):
+    with pytest.raises(Refused):
+        delete(emptying.ATTEMPTS)
