@@ -5,6 +5,7 @@ import sqlite3
 
 import pytest
 from encrypting_server import EncryptingServer, refused, run, wait_for
+from status_client import call
 
 OBJECT = {"Bucket": "cold", "Key": "k"}
 RESTORE = {**OBJECT, "RestoreRequest": {"Days": 1}}
@@ -38,6 +39,40 @@ def test_restore_survives_restart_and_salvage_and_only_archive_refuses_reads(ser
     run("salvage", str(tmp_path / "data"), str(tmp_path / "salvaged"))
     with contextlib.closing(sqlite3.connect(tmp_path / "salvaged" / "metadata.db")) as database:
         assert database.execute("SELECT key, days FROM restores").fetchall() == [(b"k", 1)]
+
+
+def test_aged_store_keeps_dates_and_restores_over_rekey_and_backup(server, tmp_path):
+    def age(server, **amount):
+        return call(server, "POST", "buckets", "cold", "age", content=amount)["done"]
+
+    def state(server):
+        reply = server.s3.get_object(**OBJECT)
+        return reply["Body"].read(), reply["LastModified"], reply["Restore"]
+
+    data = bytes(200_000)
+    server.s3.put_object(**OBJECT, Body=data, StorageClass="GLACIER", ServerSideEncryption="AES256")
+    call(server, "PUT", "buckets", "cold", "quota", content={"max_bytes": len(data), "max_objects": 1})
+    age(server, days=400)
+    server.s3.restore_object(**OBJECT, RestoreRequest={"Days": 3})
+    assert age(server, hours=5) == {"restores": {"completed": 1}}
+    before = state(server)
+    server.run("key", "rotate")
+    assert "1 version rewritten" in server.run("rekey")
+    assert state(server) == before
+
+    server.run("backup", then=[tmp_path / "backup"])
+    restored = EncryptingServer(tmp_path / "restored", **server.settings)
+    restored.run("restore", then=[tmp_path / "backup"])
+    restored.run("scrub")
+    try:
+        assert state(restored.start()) == before
+        assert age(restored, days=4) == {"restores": {"expired": 1}}
+        with refused(403, "InvalidObjectState"):
+            state(restored)
+        restored.s3.delete_object(**OBJECT)
+        restored.s3.delete_bucket(Bucket="cold")
+    finally:
+        restored.kill()
 
 
 def test_replication_archives_its_copies(server):

@@ -49,6 +49,7 @@ FIXED_LIMITS = {
     "folders of a user's policies that the console lists": "bleepstore.admin.own_folder_calls.MAX_FOLDERS",
     "characters of all inline policies of a user or group": "bleepstore.iam.inline_policies.MAX_DOCUMENT",
     "batch jobs of an account that have not ended": "bleepstore.metadata.job_records.MAX_OPEN_JOBS",
+    "steps in which a server for tests ages a bucket": "bleepstore.features.rehearsal.age_call.MAX_STEPS",
     "days of a restored copy, on a server for tests": (
         "bleepstore.features.rehearsal.cold.restore_object.MAX_DAYS"
     ),

@@ -42,6 +42,8 @@ class AgeBucket(Command):
 
     bucket: int
     milliseconds: int
+    remaining: int = 0
+    """Milliseconds of the later steps of this ageing. The command is refused if they would be."""
 
 
 class RehearsalReads(ABC):

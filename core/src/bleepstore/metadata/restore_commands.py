@@ -15,6 +15,7 @@ from bleepstore.values import dataclass
 class StartRestore(Command):
     """Start a restore of the version ``seq``, or let its restored copy last ``days`` from now.
 
+    It replaces a running restore only if it has the same ``days`` and finishes earlier.
     Result: whether a restore was started. Refused: NO_SUCH_BUCKET, OBJECT_CHANGED, RESTORE_RUNNING.
     """
 

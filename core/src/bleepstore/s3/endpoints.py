@@ -62,6 +62,21 @@ class OptionalAttributes(NamedTuple):
     """XML text for each entry of a listing."""
 
 
+class ReplacedReadCheck(NamedTuple):
+    """In ``Services.shared``: gets a GET or a copy that starts again because its object was replaced.
+
+    Exchange wrappers have seen only the first object.
+    """
+
+    check: Callable[[Exchange], Awaitable[None]]
+    """Raises S3Error."""
+
+
+async def check_replaced_read(x: Exchange) -> None:
+    if shared := x.services.shared.get(ReplacedReadCheck):
+        await shared.check(x)
+
+
 class ControlRow(NamedTuple):
     """An operation of S3 Control."""
 

@@ -7,7 +7,7 @@ each bucket. Both do nothing without ``server.for_tests``.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from contextlib import AbstractAsyncContextManager, nullcontext
 from typing import TypeAlias
 from weakref import WeakValueDictionary
@@ -17,6 +17,9 @@ from bleepstore.metadata import BucketRecord
 
 Work: TypeAlias = Callable[[Services, BucketRecord, int], Awaitable[Mapping[str, int]]]
 """Gets the aged bucket, and by how many milliseconds it was aged. Returns counts of its actions, by name."""
+DueTimes: TypeAlias = Callable[[Services, BucketRecord], Awaitable[Collection[int]]]
+"""Returns the milliseconds by which a bucket must be aged for each action, or 0 for one that is due."""
+Preparation: TypeAlias = Callable[[Services, BucketRecord], Awaitable[None]]
 
 
 class DueWorkFailed(Exception):
@@ -30,6 +33,10 @@ class DueWork:
         self.changes: dict[str, Work] = {}
         self.reports: dict[str, Work] = {}
         """They run after the changes, and so describe the result."""
+        self.due_times: list[DueTimes] = []
+        """An ageing stops at each of them and runs the changes, because one action can lead to another."""
+        self.preparations: list[Preparation] = []
+        """They run before the bucket is aged."""
         self.locks = WeakValueDictionary[int, asyncio.Lock]()
         """By the id of the bucket."""
 
@@ -40,11 +47,21 @@ class DueWork:
         return services.shared[cls]
 
 
-def add_due_work(services: Services, name: str, work: Work, *, is_report: bool = False) -> None:
+def add_due_work(
+    services: Services, name: str, work: Work, *, is_report: bool = False, due_times: DueTimes | None = None
+) -> None:
     """Run ``work`` after each AgeBucket, inside :func:`exclusive`. ``name``: its member in the reply."""
     if services.settings.server.for_tests:
         due = DueWork.of(services)
         (due.reports if is_report else due.changes)[name] = work
+        if due_times is not None:
+            due.due_times.append(due_times)
+
+
+def add_preparation(services: Services, prepare: Preparation) -> None:
+    """Run ``prepare`` before a bucket is aged, for work that real time would have finished first."""
+    if services.settings.server.for_tests:
+        DueWork.of(services).preparations.append(prepare)
 
 
 def exclusive(services: Services, bucket: int) -> AbstractAsyncContextManager[None]:

@@ -194,7 +194,7 @@ def test_default_compliance_retention_ends_and_legal_hold_stays(server: Server, 
     with pytest.raises(ClientError, match="AccessDenied"):
         s3.delete_object(**retained)
     later = put()
-    age(server, locked, days=1, seconds=1)  # a default retention is rounded up to a second
+    age(server, locked, days=1)
     s3.delete_object(**retained)
     for version in (held, later):
         with pytest.raises(ClientError, match="AccessDenied"):
@@ -248,7 +248,7 @@ def test_noncurrent_days_begin_at_expiry(server: Server, s3: Any, bucket: str) -
     set_versioning(s3, bucket)
     s3.put_object(Bucket=bucket, Key="k")
     set_rule(s3, bucket, Expiration={"Days": 30}, NoncurrentVersionExpiration={"NoncurrentDays": 30})
-    assert age(server, bucket, days=100) == {"lifecycle": {"expire": 1}}
+    assert age(server, bucket, days=31) == {"lifecycle": {"expire": 1}}
     assert age(server, bucket, days=31) == {"lifecycle": {"remove-version": 1, "remove-marker": 1}}
     assert versions_of(s3, bucket) == []
 
@@ -362,15 +362,20 @@ def test_failed_report_is_an_error_and_other_work_is_done(server: Server, s3: An
 
 
 @pytest.mark.parametrize(
-    "settings", [{"lifecycle": {"paused": True}}, {"plugins": {"disabled": ["lifecycle"]}}], ids=str
+    ("settings", "done"),
+    [
+        ({"lifecycle": {"paused": True}}, {"lifecycle": {"paused": 1}}),
+        ({"plugins": {"disabled": ["lifecycle"]}}, {}),
+    ],
+    ids=["paused", "disabled"],
 )
-def test_stopped_lifecycle_removes_nothing(settings: dict[str, Any]) -> None:
+def test_stopped_lifecycle_removes_nothing(settings: dict[str, Any], done: Any) -> None:
     buckets = [{"kept": {"keep_deleted": "1d"}}]
     with Server({"server": {"for_tests": True}, "buckets": buckets, **settings}) as server:
         s3 = client_of(server)
         for _ in range(2):
             s3.put_object(Bucket="kept", Key="k")
-        assert age(server, "kept", days=5) == {}
+        assert age(server, "kept", days=5) == done
         assert len(versions_of(s3, "kept")) == 2
         s3.close()
 

@@ -129,6 +129,18 @@ def test_object_is_readable_after_the_time_of_its_tier(bucket, storage_class, ti
     assert reply["Restore"] == bucket.state() != RUNNING
 
 
+def test_faster_tier_with_the_same_days_speeds_up_a_restore(bucket):
+    bucket.put()
+    events = Events(bucket.server, bucket.name)
+    bucket.restore()
+    for slower_or_longer in ({"tier": "Bulk"}, {"tier": "Expedited", "days": 2}):
+        with refused(409, "RestoreAlreadyInProgress"):
+            bucket.restore(**slower_or_longer)
+    assert (bucket.restore(tier="Expedited"), bucket.state()) == (202, RUNNING)
+    bucket.age(minutes=5)
+    assert (bucket.read(), names(events)) == (b"data", ["Post", "Post", "Completed"])
+
+
 def test_copies_and_select_need_a_restored_source(bucket):
     bucket.put()
     source, upload = f"{bucket.name}/k", bucket.create_multipart_upload("parts")["UploadId"]
@@ -362,7 +374,9 @@ def test_batch_job_restores_objects_and_copies_only_restored_ones(bucket, server
     copy = {"S3PutObjectCopy": {"TargetResource": arn, "TargetKeyPrefix": "copies"}}
     restore = {"S3InitiateRestoreObject": {"ExpirationInDays": 1, "GlacierJobTier": "BULK"}}
     assert [run(copy), run(restore), run(restore)] == [[0, 1], [1, 0], [0, 1]]
-    bucket.age(hours=11)
+    bucket.age(hours=1)
+    assert run({"S3InitiateRestoreObject": {"ExpirationInDays": 1, "GlacierJobTier": "STANDARD"}}) == [1, 0]
+    bucket.age(hours=4)
     assert bucket.state() == RUNNING
     bucket.age(hours=1)
     assert run(copy) == [1, 0]

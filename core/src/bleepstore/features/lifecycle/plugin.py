@@ -73,8 +73,11 @@ class LifecyclePlugin(Feature):
 
     @hookimpl
     def bleepstore_start(self, services: Services) -> None:
-        if not services.settings.lifecycle.paused:
-            add_due_work(services, self.name, lazy("bleepstore.features.lifecycle.task.apply_now"))
+        times = lazy("bleepstore.features.lifecycle.due_times.times_until_due")
+        work = lazy("bleepstore.features.lifecycle.task.apply_now")
+        add_due_work(
+            services, self.name, work, due_times=None if services.settings.lifecycle.paused else times
+        )
 
     @hookimpl
     def bleepstore_background_tasks(self) -> Iterable[BackgroundTask]:

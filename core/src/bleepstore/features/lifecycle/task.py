@@ -314,6 +314,9 @@ async def apply_now(services: Services, bucket: BucketRecord, _milliseconds: int
         stored = await stored_rules(services.metadata, bucket.id)
         if stored is None:
             return done
+        if services.settings.lifecycle.paused:
+            log.warning("the rules of %s are not applied, because lifecycle.paused is set", bucket.name)
+            return {"paused": 1}
         walk = Walk(services, bucket, stored, Slots(1), paced=False)
         try:
             await walk.run()

@@ -3,37 +3,38 @@
 from __future__ import annotations
 
 import logging
+from collections import Counter, defaultdict
 
 from bleepstore.admin_calls import AdminError, Call, Json
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, Reason, Refused
 from bleepstore.metadata.rehearsal_commands import AgeBucket
-from bleepstore.upkeep.due_work import DueWork, DueWorkFailed, exclusive
+from bleepstore.upkeep.due_work import DueWork, DueWorkFailed, Work, exclusive
 
 UNITS = {"days": 86_400_000, "hours": 3_600_000, "minutes": 60_000, "seconds": 1000}
 """Milliseconds."""
+MAX_STEPS = 100
+"""Each step reads the whole bucket. The last step takes all the remaining time."""
 TOO_OLD = "The bucket cannot be aged so much: its times must stay after 1970-01-01."
 
 log = logging.getLogger("bleepstore.admin")
 
 
 async def age_bucket(call: Call) -> Json:
+    """Raises AdminError Conflict if due work fails. After a 5xx, clients would age the bucket again."""
     services = call.services
     milliseconds, bucket = _milliseconds(call.content, services.clock()), await call.bucket()
+    ageing = _Ageing(services, bucket)
     async with exclusive(services, bucket.id):
-        try:
-            command = AgeBucket(**services.stamp(), bucket=bucket.id, milliseconds=milliseconds)
-            await services.metadata.apply(command)
-        except Refused as refused:
-            if refused.reason is Reason.BUCKET_STATE:
-                raise AdminError("InvalidArgument", TOO_OLD) from None
-            raise
-        log.info("%s has aged bucket %s by %.3f s", call.caller, bucket.name, milliseconds / 1000)
-        aged = await services.metadata.bucket(bucket.name)
-        if aged is None or aged.id != bucket.id:
-            raise AdminError("NoSuchBucket")
-        done = await _run_due_work(services, aged, milliseconds)
+        await ageing.run(milliseconds)
+    log.info("%s has aged bucket %s by %.3f s", call.caller, bucket.name, milliseconds / 1000)
+    if ageing.failures:
+        failures = "; ".join(f"{name}: {reason}" for name, reason in ageing.failures.items())
+        raise AdminError(
+            "Conflict", f"Bucket {bucket.name} was aged, but work that became due failed: {failures}."
+        )
+    done = {name: dict(+counts) for name, counts in ageing.done.items() if +counts}
     return {"bucket": bucket.name, "milliseconds": milliseconds, "done": done}
 
 
@@ -52,26 +53,58 @@ def _milliseconds(content: Json, now: int) -> int:
     return round(total)
 
 
-async def _run_due_work(services: Services, bucket: BucketRecord, milliseconds: int) -> Json:
-    """If one kind of work fails, the others still run.
+class _Ageing:
+    """Ages a bucket in steps that end when an action is due, so that later actions can follow from it."""
 
-    Raises AdminError Conflict. Clients would repeat a call after a status 5xx, and age the bucket twice.
-    """
-    due = DueWork.of(services)
-    done: Json = {}
-    failures = []
-    for name, work in (*sorted(due.changes.items()), *sorted(due.reports.items())):
+    def __init__(self, services: Services, bucket: BucketRecord) -> None:
+        self._services = services
+        self._bucket = bucket
+        self._due = DueWork.of(services)
+        self.done = defaultdict[str, Counter[str]](Counter)
+        self.failures: dict[str, str] = {}
+
+    async def run(self, milliseconds: int) -> None:
+        for prepare in self._due.preparations:
+            await prepare(self._services, self._bucket)
+        # A restore gets its events before a rule removes its version.
+        changes = sorted(self._due.changes.items(), key=lambda item: (item[0] != "restores", item[0]))
+        remaining, steps = milliseconds, 0
+        while remaining:
+            steps += 1
+            step = remaining if steps == MAX_STEPS else await self._next_step(remaining, is_first=steps == 1)
+            remaining -= step
+            await self._move(step, remaining)
+            for name, work in changes:
+                await self._do(name, work, step)
+        for name, work in sorted(self._due.reports.items()):
+            await self._do(name, work, milliseconds)
+
+    async def _next_step(self, remaining: int, *, is_first: bool) -> int:
+        """After the first step, an action that is still due was skipped, and needs no step."""
+        times = [time for find in self._due.due_times for time in await find(self._services, self._bucket)]
+        return min([remaining, *(max(time, 1) for time in times if time or is_first)])
+
+    async def _move(self, step: int, remaining: int) -> None:
+        services, bucket = self._services, self._bucket
+        command = AgeBucket(**services.stamp(), bucket=bucket.id, milliseconds=step, remaining=remaining)
         try:
-            counts = await work(services, bucket, milliseconds)
+            await services.metadata.apply(command)
+        except Refused as refused:
+            if refused.reason is Reason.BUCKET_STATE:
+                raise AdminError("InvalidArgument", TOO_OLD) from None
+            raise
+        aged = await services.metadata.bucket(bucket.name)
+        if aged is None or aged.id != bucket.id:
+            raise AdminError("NoSuchBucket")
+        self._bucket = aged
+
+    async def _do(self, name: str, work: Work, milliseconds: int) -> None:
+        """If one kind of work fails, the others still run."""
+        del self.done[name]["skipped"]  # each step counts the same versions again
+        try:
+            self.done[name].update(await work(self._services, self._bucket, milliseconds))
         except Exception as error:
             is_expected = isinstance(error, DueWorkFailed | S3Error)
             reason = str(error) if is_expected else repr(error)
-            log.warning("%s of %s failed: %s", name, bucket.name, reason, exc_info=not is_expected)
-            failures.append(f"{name}: {reason.rstrip('.')}")
-        else:
-            if actions := {action: count for action, count in counts.items() if count}:
-                done[name] = actions
-    if failures:
-        text = f"Bucket {bucket.name} was aged, but work that became due failed: {'; '.join(failures)}."
-        raise AdminError("Conflict", text)
-    return done
+            log.warning("%s of %s failed: %s", name, self._bucket.name, reason, exc_info=not is_expected)
+            self.failures[name] = reason.rstrip(".")

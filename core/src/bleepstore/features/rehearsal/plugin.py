@@ -8,7 +8,7 @@ from bleepstore.exchange import ExchangeWrapper, Operation, Services
 from bleepstore.features import Feature, lazy
 from bleepstore.plugin import BackgroundTask, Context, ProblemCheck, hookimpl
 from bleepstore.problems import Problem
-from bleepstore.s3.endpoints import Interceptors, OptionalAttributes, RequestWatcher
+from bleepstore.s3.endpoints import Interceptors, OptionalAttributes, ReplacedReadCheck, RequestWatcher
 from bleepstore.settings import Settings
 from bleepstore.upkeep.due_work import add_due_work
 
@@ -30,6 +30,9 @@ class RehearsalPlugin(Feature):
         if _archives(services.settings):
             statuses = lazy(f"{_COLD}.archived_reads.restore_statuses")
             services.shared[OptionalAttributes] = OptionalAttributes(statuses)
+            services.shared[ReplacedReadCheck] = ReplacedReadCheck(
+                lazy(f"{_COLD}.archived_reads.guard_replaced")
+            )
             add_due_work(services, "restores", lazy(f"{_COLD}.due_restores.settle_aged"))
 
     @hookimpl

@@ -9,8 +9,11 @@ from bleepstore.exchange import Services
 from bleepstore.features import DisabledFeature, Feature, lazy
 from bleepstore.features.replication import TARGET_FAILING, Cleanup
 from bleepstore.features.replication.settings import SECTION, ReplicationSettings
+from bleepstore.metadata import BucketRecord
+from bleepstore.metadata.replication import REPLICATION
 from bleepstore.plugin import BackgroundTask, CommandSpec, ProblemCheck, SectionSpec, hookimpl
 from bleepstore.problems import Problem
+from bleepstore.upkeep.due_work import add_preparation
 
 IDLE_INTERVAL = 1.0
 """Seconds between two checks for the first enabled rule."""
@@ -78,6 +81,10 @@ class ReplicationPlugin(_SettingsAndCleanup, Feature):
         return DisabledReplication(self)
 
     @hookimpl
+    def bleepstore_start(self, services: Services) -> None:
+        add_preparation(services, _wait_for_copies)
+
+    @hookimpl
     def bleepstore_background_tasks(self) -> Iterable[BackgroundTask]:
         return (self.task(lazy("bleepstore.features.replication.task.run_senders")),)
 
@@ -100,6 +107,13 @@ class ReplicationPlugin(_SettingsAndCleanup, Feature):
         from bleepstore.features.replication.problems import replication_problems
 
         return await replication_problems(services, reads)
+
+
+async def _wait_for_copies(services: Services, bucket: BucketRecord) -> None:
+    if REPLICATION in bucket.documents:
+        from bleepstore.features.replication.pending_copies import wait_for_copies
+
+        await wait_for_copies(services, bucket)
 
 
 async def _has_targets(services: Services) -> bool:

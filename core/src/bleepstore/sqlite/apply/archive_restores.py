@@ -33,13 +33,14 @@ def start_restore(transaction: Transaction, command: StartRestore) -> bool:
     if found is None or found.marker:
         raise Refused(Reason.OBJECT_CHANGED)
     row = db.execute(f"SELECT ready, days, completed FROM restores WHERE {_OF_VERSION}", place).fetchone()
-    if row is not None and not row[2] and command.at < row[0]:
+    is_running = row is not None and not row[2] and command.at < row[0]
+    if is_running and (command.at + command.duration >= row[0] or command.days != row[1]):
         raise Refused(Reason.RESTORE_RUNNING)
     transaction.next()
     if not facts.has_restores:
         transaction.put_document(bucket, HAS_RESTORES, b"")
     is_new = True
-    if row is not None:
+    if row is not None and not is_running:
         write = _ServerWrite(command.id, command.at, bucket, command.key)
         is_new = _settle(transaction, write, command.seq, Restore(*row[:2]), completed=row[2])
     db.execute(

@@ -41,7 +41,7 @@ def age_bucket(transaction: Transaction, command: AgeBucket) -> None:
     transaction.facts(bucket)
 
     def earlier(time: int) -> int:
-        if not 0 < command.milliseconds < time:
+        if not 0 < command.milliseconds < time - command.remaining:
             raise Refused(Reason.BUCKET_STATE, "a time of the bucket would not be after 1970-01-01")
         return time - command.milliseconds
 
@@ -56,6 +56,10 @@ def age_bucket(transaction: Transaction, command: AgeBucket) -> None:
     _record_write_times(db, bucket)
     for table, column, rows in TIME_COLUMNS:
         db.execute(f"UPDATE {table} SET {column} = {column} - :milliseconds WHERE {rows}", values)
+    if not command.remaining:
+        # A default retention was rounded up to a second. It must end when the bucket is aged by its period.
+        ending = f"{_OF_BUCKET} AND until > max(:now, 1000) AND until <= :now + 1000"
+        db.execute(f"UPDATE locks SET until = until - 1000 WHERE {ending}", {**values, "now": command.at})
     db.executemany("UPDATE uploads SET lock = ?, completed = ? WHERE id = ?", uploads)
     for name, body in documents.items():
         transaction.put_document(bucket, name, body)

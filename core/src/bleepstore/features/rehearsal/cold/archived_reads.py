@@ -29,11 +29,21 @@ async def guard_archive(x: Exchange, handler: Handler) -> Reply:
     record = x.loaded_object
     restore = await (_restore_of(x, record) if name == "HeadObject" else _require_copy(x, record))
     reply = await handler(x)
+    if x.loaded_object is not record:
+        restore = await _restore_of(x, x.loaded_object)
     if restore is not None and x.services.clock() < restore.ready:
         reply.headers["x-amz-restore"] = 'ongoing-request="true"'
     elif restore is not None:
         reply.headers["x-amz-restore"] = f'ongoing-request="false", expiry-date="{http_date(restore.expiry)}"'
     return reply
+
+
+async def guard_replaced(x: Exchange) -> None:
+    """Raises S3Error InvalidObjectState if an archived object has replaced the one that was being read."""
+    if x.source is not None:
+        await _require_copy(x, x.source.object, _COLD_SOURCE)
+    elif x.method != "HEAD":
+        await _require_copy(x, x.loaded_object)
 
 
 async def restore_statuses(x: Exchange, entries: Sequence[ObjectEntry | VersionEntry]) -> list[str]:

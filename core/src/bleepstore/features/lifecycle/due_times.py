@@ -1,0 +1,46 @@
+"""Finds the amounts by which a bucket must be aged for its rules to act. Only servers for tests need it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from bleepstore.exchange import Services
+from bleepstore.metadata import BucketRecord
+from bleepstore.metadata.lifecycle_rules import ParsedLifecycleRule, Rules, Version
+from bleepstore.upkeep.stored_rules import aged_versions, stored_rules
+
+_NEVER = 1 << 62
+
+
+async def times_until_due(services: Services, bucket: BucketRecord) -> set[int]:
+    """Milliseconds until each action on a version, or 0 if it is due.
+
+    They are whole days. So the steps of an ageing do not depend on the time of day.
+    """
+    stored, day = await stored_rules(services.metadata, bucket.id), services.settings.lifecycle.day
+    if stored is None:
+        return set()
+    now, rules = services.clock(), await stored.read_in_turns(day)
+    rules = Rules([_without_future_dates(rule, now) for rule in rules.all], day=day)
+    return {
+        0 if at <= now else at - now // day * day
+        async for _, version in aged_versions(services.metadata, bucket, rules)
+        for at in _due_times(rules, version)
+    }
+
+
+def _without_future_dates(rule: ParsedLifecycleRule, now: int) -> ParsedLifecycleRule:
+    """Ageing does not bring a ``Date`` nearer."""
+    return rule._replace(
+        date=rule.date if (rule.date or 0) <= now else None,
+        transitions=tuple(one for one in rule.transitions if (one.date or 0) <= now),
+    )
+
+
+def _due_times(rules: Rules, version: Version) -> Iterator[int]:
+    if expiration := rules.expiration(version):
+        yield expiration.at
+    before = _NEVER
+    while transition := rules.transition(version, before - 1):
+        before = transition.at
+        yield before
