@@ -1,0 +1,29 @@
+"""The console of a server for tests is neither failed nor listed."""
+
+import asyncio
+
+from bleepstore.client import Client, HttpTransport
+from bleepstore.secret import Secret
+from server_process import FIRST
+from warm_server import WarmServer
+
+
+async def rehearse(server, method, *path, **arguments):
+    transport = HttpTransport(server.url)
+    try:
+        client = Client(transport, FIRST.access_key, Secret(FIRST.secret_key))
+        return await client.admin(method, "rehearsal", *path, **arguments)
+    finally:
+        await transport.aclose()
+
+
+def test_pages_work_while_all_requests_of_tests_fail(sign_in, tmp_path):
+    server = WarmServer(tmp_path, workers=1, settings={"server": {"for_tests": True}, "buckets": ["photos"]})
+    try:
+        fault = asyncio.run(rehearse(server.start(), "POST", "faults", content={}))
+        page = sign_in(of=server).get("/buckets/photos")
+        hits = asyncio.run(rehearse(server, "GET", "faults", fault["id"]))["hits"]
+        requests = asyncio.run(rehearse(server, "GET", "requests", after=fault["position"]))["requests"]
+    finally:
+        server.kill()
+    assert (page.status_code, hits, requests) == (200, 0, [])
