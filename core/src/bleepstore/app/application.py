@@ -34,7 +34,7 @@ from bleepstore.app.plugin_manager import Manager, Replacement
 from bleepstore.app.provisioning import check_buckets, provision, provision_unless_full, warn_of_keys
 from bleepstore.app.quota_report import report_full_quotas
 from bleepstore.app.request_handling import entry_factory, request_handling
-from bleepstore.app.store_for_tests import check_engines, mark_store
+from bleepstore.app.store_for_tests import start_for_tests
 from bleepstore.auth.account_ids import fill_account_ids
 from bleepstore.auth.accounts import ConfiguredAccounts
 from bleepstore.auth.default_keys import DefaultKeyGuard
@@ -251,23 +251,20 @@ class App:
         for wrap in reversed(self._hooks.all("storage_wrappers", callable, context=self._context())):
             storage = wrap(storage, metadata)
         self._running.push_async_callback(storage.stop)
-        limit = self._configured.storage.inline_limit
         objects = make_store(
             metadata,
             storage,
             clock,
             new_id,
-            inline_limit=limit,
+            inline_limit=self._configured.storage.inline_limit,
             keys=self._object_keys(metadata),
             encrypted_at_rest=self._configured.storage.encrypted_at_rest,
         )
         self._running.push_async_callback(objects.stop)
-        if for_tests := record and self._configured.server.for_tests:
-            check_engines(self._configured, metadata, storage)
-        if not (shared and await metadata.attach()):
+        if record and self._configured.server.for_tests:
+            await start_for_tests(self._configured, metadata, storage, {"id": new_id(), "at": clock()})
+        elif not (shared and await metadata.attach()):
             await metadata.start()
-        if for_tests:
-            await mark_store(self._configured, metadata, {"id": new_id(), "at": clock()})
         await objects.start(claim=claim)
         auth = await fill_account_ids(
             self._configured.auth, metadata, new_id=new_id, clock=clock, record=record

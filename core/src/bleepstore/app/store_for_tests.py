@@ -12,8 +12,16 @@ from bleepstore.storage import StorageBackend
 OPTION = "--for-tests (server.for_tests)"
 
 
-def check_engines(settings: Settings, metadata: MetadataEngine, storage: StorageBackend) -> None:
-    """Call this before the engines start. Raises StartFailed."""
+async def start_for_tests(
+    settings: Settings, metadata: MetadataEngine, storage: StorageBackend, stamp: Stamp
+) -> None:
+    """Start the metadata engine and mark a new store. Raises StartFailed, and leaves the store unchanged."""
+    _check_engines(settings, metadata, storage)
+    await metadata.start()
+    await _mark_store(settings, metadata, stamp)
+
+
+def _check_engines(settings: Settings, metadata: MetadataEngine, storage: StorageBackend) -> None:
     if "rehearsal" in settings.plugins.disabled:
         raise StartFailed(f"{OPTION} needs a feature that is disabled: plugins.disabled has rehearsal")
     if metadata.replicated:
@@ -24,8 +32,7 @@ def check_engines(settings: Settings, metadata: MetadataEngine, storage: Storage
         )
 
 
-async def mark_store(settings: Settings, metadata: MetadataEngine, stamp: Stamp) -> None:
-    """Mark a new store. Raises StartFailed for an existing one without the mark, which stays unchanged."""
+async def _mark_store(settings: Settings, metadata: MetadataEngine, stamp: Stamp) -> None:
     if metadata.rehearsal_reads is None:
         raise StartFailed(f"{OPTION}: the metadata engine {settings.metadata.engine} cannot mark a store")
     if not metadata.is_writer:
