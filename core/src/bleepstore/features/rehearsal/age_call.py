@@ -18,7 +18,7 @@ MAX_STEPS = 100
 """Each step reads the whole bucket. The last step takes all the remaining time."""
 TOO_OLD = "The bucket cannot be aged so much: its times must stay after 1970-01-01."
 
-log = logging.getLogger("bleepstore.admin")
+log = logging.getLogger("bleepstore.rehearsal")
 
 
 async def age_bucket(call: Call) -> Json:
