@@ -4,6 +4,7 @@ import json
 import socket
 import subprocess
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -71,9 +72,21 @@ def test_the_endpoint_is_printed_in_brackets(server: Ipv6Server) -> None:
     assert f"--endpoint-url http://[::1]:{server.port} s3 ls" in printed
 
 
+def listening_ports(pid: int, table: str) -> set[int]:
+    """The ports of a process in ``tcp`` or ``tcp6``: see proc_net(5)."""
+    files = set()
+    for descriptor in Path(f"/proc/{pid}/fd").iterdir():
+        with suppress(FileNotFoundError):
+            files.add(str(descriptor.readlink()))
+    rows = [line.split() for line in Path(f"/proc/{pid}/net/{table}").read_text().splitlines()[1:]]
+    return {int(row[1][-4:], 16) for row in rows if row[3] == "0A" and f"socket:[{row[9]}]" in files}
+
+
 def test_server_on_ipv6_does_not_listen_on_ipv4(server: Ipv6Server) -> None:
+    """The server of another test may have the same port on IPv4, so a request would show nothing."""
     assert answers(server.url)
-    assert not answers(f"http://127.0.0.1:{server.port}")
+    assert server.port in listening_ports(server.process.pid, "tcp6")
+    assert listening_ports(server.process.pid, "tcp") == set()
 
 
 def test_objects_are_put_and_read_over_ipv6(s3: Any) -> None:
