@@ -213,7 +213,8 @@ def test_damaged_files_are_named_and_no_older_version_becomes_current(volume, se
     output = run_import(server, copy, status=1)
     for key in ("versioned/null-last", "plain/parts", "plain/folder/file", "versioned/null-between"):
         (line,) = (line for line in output.splitlines() if line.startswith(f"unreadable {key}: "))
-        assert "damaged: " in line
+        # One MD5 in 64 looks like the random UUID of --no-compat, and the message then names both causes.
+        assert "damaged: " in line or "--no-compat, or it is damaged" in line
         assert "s3:// --endpoint" in line
     assert "held back versioned/null-last: older versions" in output
     expected = volume.objects | {"versioned/null-between": volume.objects["versioned/null-between"][:2]}
