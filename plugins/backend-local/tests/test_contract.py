@@ -1,14 +1,16 @@
 """The local backend keeps the contract and the manners of plugins."""
 
-from collections.abc import Collection
+from collections.abc import AsyncIterator, Collection
 from pathlib import Path
 
 import pytest
 from bleepstore.storage import Blob, Capabilities, Layout, StorageBackend
 from bleepstore.testing.plugin_hygiene import PluginHygiene
 from bleepstore.testing.scrubbed_storage import ScrubbedStorageKit
-from bleepstore.testing.storage import StorageFactory
+from bleepstore.testing.storage import STORE, StorageFactory
 from bleepstore_backend_local.backend import LocalBackend
+from bleepstore_backend_local.disks.adding import add_disk
+from bleepstore_backend_local.disks.disk_list import FIRST, ListedDisk, write_list
 
 
 class TestLocalBackend(ScrubbedStorageKit):
@@ -37,6 +39,30 @@ class TestLocalBackend(ScrubbedStorageKit):
 
 class TestRelaxedLocalBackend(TestLocalBackend):
     durable = False
+
+
+class TestSecondDisk(TestLocalBackend):
+    """All files go to a second disk, because the first one is drained."""
+
+    @pytest.fixture
+    async def storage(self, make_backend: StorageFactory, root: Path) -> AsyncIterator[StorageBackend]:
+        storage = make_backend()
+        await storage.start(STORE, fresh=True)
+        (second := root.with_name("second")).mkdir()
+        added = add_disk(root, second)
+        write_list(root, [ListedDisk(id=FIRST, state="drained"), added])
+        yield storage
+        await storage.stop()
+
+    def traces(self, storage: StorageBackend) -> Collection[str]:
+        return super().traces(self._second(storage))
+
+    def damage(self, storage: StorageBackend, blob: Blob) -> bool:
+        return super().damage(self._second(storage), blob)
+
+    def _second(self, storage: StorageBackend) -> LocalBackend:
+        assert isinstance(storage, LocalBackend)
+        return LocalBackend(Path(storage.root).with_name("second"))
 
 
 class TestPlugin(PluginHygiene):

@@ -90,8 +90,14 @@ async def test_another_store_is_named(root: Path, storage: LocalBackend):
 
 async def test_later_format_is_refused(root: Path, storage: LocalBackend):
     await storage.stop()
+    (root / "store-id").write_text(f"{STORE} 3\n")
+    assert "format 3" in await refusal(root, StoreMismatch)
+
+
+async def test_format_of_several_disks_without_their_list_is_refused(root: Path, storage: LocalBackend):
+    await storage.stop()
     (root / "store-id").write_text(f"{STORE} 2\n")
-    assert "format 2" in await refusal(root, StoreMismatch)
+    assert "no file disks.json" in await refusal(root, StoreMismatch)
 
 
 async def test_id_is_synced_before_it_has_its_name(root: Path, monkeypatch):

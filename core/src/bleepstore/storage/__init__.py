@@ -30,6 +30,7 @@ from bleepstore.storage.backend import (
     UploadConflict,
     UpstreamEncryption,
 )
+from bleepstore.storage.disks import DiskState, DiskStatus
 from bleepstore.storage.forwarding import ForwardingBackend
 from bleepstore.storage.measures import Measure, disk_measures
 
@@ -45,6 +46,8 @@ __all__ = [
     "Buffer",
     "Capabilities",
     "Damaged",
+    "DiskState",
+    "DiskStatus",
     "EncryptionRefused",
     "ForwardingBackend",
     "KeyTooLong",

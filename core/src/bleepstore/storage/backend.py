@@ -35,6 +35,7 @@ from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mappi
 from dataclasses import field
 from typing import TypeAlias
 
+from bleepstore.storage.disks import DiskStatus
 from bleepstore.storage.measures import Measure
 from bleepstore.values import dataclass
 
@@ -361,6 +362,13 @@ class StorageBackend(ABC):
 
     async def measures(self) -> Sequence[Measure]:
         """Numbers for the metrics page, such as free disk space. Raises StorageFault, OSError."""
+        return ()
+
+    async def disks(self) -> Sequence[DiskStatus]:
+        """The state of each disk, if the backend has several. A missing disk is not an error.
+
+        Raises StorageFault. Since API 2.5.
+        """
         return ()
 
     # scrub

@@ -13,6 +13,7 @@ from bleepstore.storage.backend import (
     StorageBackend,
     Target,
 )
+from bleepstore.storage.disks import DiskStatus
 from bleepstore.storage.measures import Measure
 
 
@@ -79,6 +80,10 @@ class ForwardingBackend(StorageBackend):
     async def measures(self) -> Sequence[Measure]:
         """Numbers of the backend."""
         return await self.backend.measures()
+
+    async def disks(self) -> Sequence[DiskStatus]:
+        """The disks of the backend."""
+        return await self.backend.disks()
 
     def keeps(self, name: str) -> bool:
         """Whether this node stores the blob."""

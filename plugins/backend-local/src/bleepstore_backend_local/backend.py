@@ -4,6 +4,7 @@
 
     root_dir/
       store-id          the id of the store that this root belongs to, and the format's version
+      disks.json        the list of disks, if the store has had several (see ``disks``)
       scrubbed          an empty file, whose time is the end of the last complete scrub
       backed-up         an empty file, whose time is the start of the last complete backup
       lock              locked by all processes of the server that uses the folder
@@ -22,25 +23,27 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import fcntl
-import functools
 import os
 import resource
 import secrets
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from pathlib import Path
-from typing import IO, ParamSpec
+from typing import IO, TYPE_CHECKING, TypeVar
 
 from bleepstore.storage import (
     Aside,
     BackendFailed,
     Blob,
+    BlobMissing,
     BlobReader,
     Capabilities,
+    DiskStatus,
     Layout,
     Measure,
     StagedBlob,
     StorageBackend,
+    StorageFault,
     StoreMismatch,
     Target,
     disk_measures,
@@ -49,13 +52,21 @@ from bleepstore.storage import (
 from bleepstore_backend_local import inventory
 from bleepstore_backend_local.blob_folder import BlobFolder
 from bleepstore_backend_local.faults import faults
-from bleepstore_backend_local.journal import Journal, is_name
+from bleepstore_backend_local.journal import Journal
 from bleepstore_backend_local.reading import LocalReader
-from bleepstore_backend_local.staging import LocalStaged, sync_file, sync_folder, write_all
+from bleepstore_backend_local.root_files import (
+    DISK_LIST,
+    ONE_DISK,
+    SEVERAL_DISKS,
+    STORE_ID,
+    id_line,
+    replace_file,
+)
+from bleepstore_backend_local.staging import LocalStaged, sync_folder
 
-VERSION = 1
-STORE_ID = "store-id"
-"""The file with the id of the store that the blobs belong to."""
+if TYPE_CHECKING:
+    from bleepstore_backend_local.disks.disk_set import DiskSet
+
 SCRUBBED, BACKED_UP = "scrubbed", "backed-up"
 TIMES = {
     SCRUBBED: ("scrubbed", "When the last complete scrub ended"),
@@ -74,11 +85,11 @@ threads."""
 WARY = 1.0
 """Seconds for which files are then opened in threads."""
 
-P = ParamSpec("P")
+T = TypeVar("T")
 
 
 class LocalBackend(BlobFolder, StorageBackend):
-    """Stores blobs in one folder."""
+    """Stores blobs in ``root_dir``, and on the further disks that it lists."""
 
     capabilities = Capabilities(layout=Layout.OPAQUE, inline=True, scrub=True)
 
@@ -92,6 +103,8 @@ class LocalBackend(BlobFolder, StorageBackend):
         self._lock: IO[bytes] | None = None
         self._threads_until = 0.0
         self._blocks_read = 0
+        self._store_id = ""
+        self._disk_set: DiskSet | None = None
 
     async def start(self, store_id: str, *, fresh: bool) -> None:
         """Create or open the folder, and lock it."""
@@ -130,6 +143,33 @@ class LocalBackend(BlobFolder, StorageBackend):
     def _open_journal(self, *, writable: bool = True) -> None:
         name = f"{os.getpid()}-{secrets.token_hex(4)}"
         self.journal = Journal(self._root / "journal", name, writable=writable)
+        self.disk_set()
+
+    def disk_set(self) -> DiskSet | None:
+        """The disks as they are listed now; ``None`` if there has been only one. Raises StorageFault."""
+        if self._disk_set is not None:
+            self._disk_set.refresh()
+        elif os.access(f"{self.root}/{DISK_LIST}", os.F_OK):
+            from bleepstore_backend_local.disks.disk_set import DiskSet
+
+            with faults(self.root):
+                self._disk_set = DiskSet(self, self._store_id)
+        return self._disk_set
+
+    async def visit(self, work: Callable[[BlobFolder], T]) -> tuple[list[T], list[StorageFault]]:
+        """Call ``work`` for each disk in a thread. Returns the results, and the faults of further disks.
+
+        Raises StorageFault if there is only one disk. See :meth:`DiskSet.visit`.
+        """
+        results: list[T] = []
+        if self._disk_set is None:
+            with faults(self.root):
+                results.append(await self.call(work, self))
+            if self.disk_set() is None:
+                return results, []
+        assert self._disk_set is not None
+        more, failures = await self._disk_set.visit(work)
+        return results + more, failures
 
     @contextlib.contextmanager
     def _closed_on_failure(self) -> Iterator[None]:
@@ -186,8 +226,8 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     def _identify(self, store_id: str, *, fresh: bool) -> None:
         """Compare the store id with that of the folder, or write it to a new folder. Raises StoreMismatch."""
+        self._store_id = store_id
         path = self._root / STORE_ID
-        line = f"{store_id} {VERSION}\n"
         try:
             stored = path.read_text()
         except FileNotFoundError:
@@ -198,35 +238,31 @@ class LocalBackend(BlobFolder, StorageBackend):
                 raise StoreMismatch(
                     f"{self._root}: does not hold the store {store_id} of the metadata; is its disk mounted?"
                 ) from None
-            self._write_id(path, line)
+            replace_file(path, id_line(store_id, ONE_DISK), durable=self.durable)
             return
-        if stored == line:
+        if stored == id_line(store_id, SEVERAL_DISKS) and not (self._root / DISK_LIST).exists():
+            raise StoreMismatch(
+                f"{self._root}: has format {SEVERAL_DISKS} (several disks), but no file {DISK_LIST}: "
+                "run `bleepstore disks add` for each further disk"
+            )
+        if stored in (id_line(store_id, ONE_DISK), id_line(store_id, SEVERAL_DISKS)):
             return
         name, _, version = stored.partition(" ")
         if name == store_id:
             raise StoreMismatch(
-                f"{self._root}: has format {version.strip()}, but this release needs {VERSION}"
+                f"{self._root}: has format {version.strip()}, "
+                f"but this release needs {ONE_DISK} or {SEVERAL_DISKS}"
             )
         made = "the metadata is new" if fresh else "the metadata is another store's"
         raise StoreMismatch(f"{self._root}: belongs to store {name}, not to {store_id}: {made}")
-
-    def _write_id(self, path: Path, line: str) -> None:
-        """Write the id atomically: with half an id after a power failure, the store could not be opened."""
-        temporary = self._root / f"store-id-{os.getpid()}-{secrets.token_hex(4)}"
-        file = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
-        try:
-            write_all(file, line.encode())
-            if self.durable:
-                sync_file(file)
-        finally:
-            os.close(file)
-        temporary.replace(path)
 
     async def stop(self) -> None:
         """Wait for running writes, and release the journal and the lock."""
         await asyncio.get_running_loop().run_in_executor(None, self._close)
 
     def _close(self) -> None:
+        if self._disk_set is not None:
+            self._disk_set.close()
         self._end_writes()
         self.remover.close()
         if hasattr(self, "journal"):
@@ -237,21 +273,36 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     async def stage(self, name: str, *, size: int | None = None, target: Target | None = None) -> StagedBlob:
         """Begin a write. The file is created with the first piece."""
-        return LocalStaged(self, name, target.label if target and self.keeps_labels else None)
+        label = target.label if target and self.keeps_labels else None
+        if (disks := self.disk_set()) is None:
+            return LocalStaged(self, name, label)
+        from bleepstore_backend_local.disks.choosing import stage
+
+        return await stage(disks, name, size, label)
 
     async def read_label(self, name: str) -> bytes | None:
         """The label in the extended attribute of a blob's file."""
         from bleepstore_backend_local.label_attribute import read_label
 
-        return await asyncio.to_thread(read_label, self.path(name), name)
+        labels, _ = await self.visit(lambda disk: read_label(disk.path(name), name))
+        return next(filter(None, labels), None)
 
     async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> BlobReader:
         """Open a span of a blob. Its first piece is already read and checked."""
         path = f"{self.root}/blobs/{blob.name[-2:]}/{blob.name}"
-        cached = self._open_cached(path, blob, start, length)
-        if cached is not None:
-            return cached
-        return await self._open(LocalReader.open, path, blob, start, length)
+        return self._open_cached(path, blob, start, length) or await self._open_anywhere(blob, start, length)
+
+    async def _open_anywhere(
+        self, blob: Blob, start: int, length: int | None, *, from_disk: bool = False
+    ) -> LocalReader:
+        if self._disk_set is None:
+            try:
+                return await self.open_file(blob, start, length, from_disk=from_disk)
+            except BlobMissing:
+                if self.disk_set() is None:
+                    raise
+        assert self._disk_set is not None
+        return await self._disk_set.open(blob, start, length, from_disk=from_disk)
 
     def _open_cached(self, path: str, blob: Blob, start: int, length: int | None) -> LocalReader | None:
         began = time.monotonic()
@@ -271,24 +322,20 @@ class LocalBackend(BlobFolder, StorageBackend):
         before, self._blocks_read = self._blocks_read, resource.getrusage(resource.RUSAGE_THREAD).ru_inblock
         return self._blocks_read > before
 
-    async def _open(self, work: Callable[P, LocalReader], *args: P.args, **kwargs: P.kwargs) -> LocalReader:
-        call = functools.partial(work, *args, **kwargs)
-        opening = asyncio.get_running_loop().run_in_executor(None, call)
-        try:
-            return await asyncio.shield(opening)
-        except asyncio.CancelledError:
-            opening.add_done_callback(_close_unwanted)
-            raise
-
     async def delete(self, name: str, *, token: str | None = None) -> None:
-        """Remove a blob, if it exists. The space of a large one is free a moment later."""
-        await self.remover.wait_for_backlog()
-        with faults(name):
-            await asyncio.get_running_loop().run_in_executor(None, self._delete, name)
+        """Remove a blob from all disks. The space of a large one is free a moment later.
 
-    def _delete(self, name: str) -> None:
-        self.remover.remove(self.path(name))
-        self.remover.remove(self.temporary(name))
+        If a disk is missing, the others lose the blob, and this raises Unavailable.
+        """
+        for disk in (self, *(self._disk_set.further if self._disk_set else ())):
+            await disk.remover.wait_for_backlog()
+        _, failures = await self.visit(lambda disk: disk.remove(name))
+        if failures:
+            raise failures[0]
+
+    async def disks(self) -> Sequence[DiskStatus]:
+        """The state of each disk, if the store has had several."""
+        return () if (disks := self.disk_set()) is None else await disks.statuses()
 
     async def measures(self) -> Sequence[Measure]:
         """Disk space, whether files get labels, and the times of the last scrub and backup."""
@@ -320,17 +367,11 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     async def abandoned(self) -> Iterable[str]:
         """Names in the journals of dead processes. Their unfinished files are removed."""
-        with faults(str(self._root)):
-            return await asyncio.get_running_loop().run_in_executor(None, self._abandoned)
-
-    def _abandoned(self) -> Iterable[str]:
         # In a cluster, an object may use such a blob, because other nodes have it completely. It must be
         # missing here, so that this node copies it.
-        files = (self._root / "tmp").iterdir()
-        unfinished = {path.name for path in files if is_name(path.name.encode())}
-        for name in unfinished - self.journal.living():  # a name is in the journal before its file exists
-            self.remover.remove(self.temporary(name))
-        return self.journal.dead()
+        await self.visit(BlobFolder.remove_unfinished)
+        with faults(self.root):
+            return await self.call(self.journal.dead)
 
     async def resolve(self, names: Iterable[str]) -> None:
         """Remove the journals of dead processes that contain only these names."""
@@ -341,7 +382,7 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     async def verify(self, blob: Blob) -> None:
         """Read a whole blob from the disk, not from the cache, and check it."""
-        reader = await self._open(LocalReader.open, self.path(blob.name), blob, 0, None, from_disk=True)
+        reader = await self._open_anywhere(blob, 0, None, from_disk=True)
         try:
             async for _ in reader:
                 pass
@@ -349,10 +390,11 @@ class LocalBackend(BlobFolder, StorageBackend):
             await reader.close()
 
     async def names(self, endings: range) -> Collection[str]:
-        """Names of all files in ``blobs/`` and ``tmp/``. See ``inventory.names``."""
-        with faults(str(self._root)):
-            look = functools.partial(inventory.names, self._root, endings, sparse=self.sparse)
-            return await asyncio.get_running_loop().run_in_executor(None, look)
+        """Names of all files in ``blobs/`` and ``tmp/`` of the disks that answer. See ``inventory.names``."""
+        lists, _ = await self.visit(
+            lambda disk: inventory.names(Path(disk.root), endings, sparse=disk.sparse)
+        )
+        return lists[0] if len(lists) == 1 else set[str]().union(*lists)
 
     async def in_flight(self) -> Collection[str]:
         """Names in all journals."""
@@ -360,18 +402,17 @@ class LocalBackend(BlobFolder, StorageBackend):
             return await asyncio.get_running_loop().run_in_executor(None, self.journal.all)
 
     async def set_aside(self, name: str, where: Aside) -> str | None:
-        """Move a file to ``quarantine/`` or ``trash/``."""
-        move = functools.partial(inventory.set_aside, self._root, name, where, durable=self.durable)
-        with faults(name):
-            return await asyncio.get_running_loop().run_in_executor(None, move)
+        """Move a file to ``quarantine/`` or ``trash/`` of its disk."""
+
+        def move(disk: BlobFolder) -> str | None:
+            moved = inventory.set_aside(Path(disk.root), name, where, durable=self.durable)
+            return moved if disk is self or moved is None else f"{disk.root}/{moved}"
+
+        places, _ = await self.visit(move)
+        return next(filter(None, places), None)
 
 
 def _first_process(token: str) -> str:
     """The pid in the token of a server. It identifies the server longer than the pid of a worker."""
     parts = token.split("-")
     return parts[1] if len(parts) == 3 else str(os.getpid())
-
-
-def _close_unwanted(opening: asyncio.Future[LocalReader]) -> None:
-    if not opening.cancelled() and opening.exception() is None:
-        opening.result().release()

@@ -10,15 +10,17 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import ParamSpec, TypeVar
 
 from bleepstore.shares import SharedThreads
-from bleepstore.storage import Unavailable
+from bleepstore.storage import Blob, Unavailable
 
+from bleepstore_backend_local.faults import faults
 from bleepstore_backend_local.file_removal import FileRemover
-from bleepstore_backend_local.journal import Journal
+from bleepstore_backend_local.journal import Journal, is_name
+from bleepstore_backend_local.reading import LocalReader, released_if_cancelled
 
 WRITERS = 16
 """Number of threads for writes. A file system can sync many files at once. Reads use other threads, so that
@@ -66,6 +68,36 @@ class BlobFolder:
     def temporary(self, name: str) -> Path:
         """The path of a blob that is being written."""
         return self._root / "tmp" / name
+
+    def create(self, path: str) -> int:
+        """Create a file in ``tmp/``, and return its descriptor. Raises OSError."""
+        return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
+
+    def remove(self, name: str) -> None:
+        """Remove the finished and the unfinished file of a blob, if they exist. Raises StorageFault."""
+        with faults(name):
+            self.remover.remove(self.path(name))
+            self.remover.remove(self.temporary(name))
+
+    def remove_unfinished(self) -> None:
+        """Remove the files in ``tmp/`` that no living process writes. Raises OSError."""
+        unfinished = {path.name for path in (self._root / "tmp").iterdir() if is_name(path.name.encode())}
+        for name in unfinished - self.journal.living():  # a name is in the journal before its file exists
+            self.remover.remove(self.temporary(name))
+
+    async def call(self, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run file operations other than writes in a thread."""
+        return await asyncio.get_running_loop().run_in_executor(None, partial(work, *args, **kwargs))
+
+    async def open_file(
+        self, blob: Blob, start: int, length: int | None, *, from_disk: bool = False
+    ) -> LocalReader:
+        """Open the file of a blob on this disk, in a thread. Raises StorageFault."""
+        path = f"{self.root}/blobs/{blob.name[-2:]}/{blob.name}"
+        opening = asyncio.get_running_loop().run_in_executor(
+            None, lambda: LocalReader.open(path, blob, start, length, from_disk=from_disk)
+        )
+        return await released_if_cancelled(opening)
 
     def written(self, size: int) -> None:
         """Subtract ``size`` bytes that are in a file now."""

@@ -172,6 +172,20 @@ class LocalReader(BlobReader):
         os.close(file)
 
 
+async def released_if_cancelled(opening: asyncio.Future[LocalReader]) -> LocalReader:
+    """Wait for a reader that a thread opens. If the caller is cancelled, the reader is released later."""
+    try:
+        return await asyncio.shield(opening)
+    except asyncio.CancelledError:
+        opening.add_done_callback(_release_unwanted)
+        raise
+
+
+def _release_unwanted(opening: asyncio.Future[LocalReader]) -> None:
+    if not opening.cancelled() and opening.exception() is None:
+        opening.result().release()
+
+
 def _uncache(file: int) -> None:
     if hasattr(os, "posix_fadvise"):  # missing on macOS
         with contextlib.suppress(OSError):

@@ -100,8 +100,7 @@ class LocalStaged(StagedBlob):
     def _create(self) -> None:
         self._backend.journal.enter(self.name)
         self._noted = True
-        flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC
-        self._file = os.open(self._temporary, flags, 0o600)
+        self._file = self._backend.create(self._temporary)
         self._path = self._temporary
 
     async def publish(self, *, expect: str | None = None) -> Blob:

@@ -18,8 +18,8 @@ from bleepstore.sqlite.schema import connect
 from bleepstore.storage import StorageFault
 from bleepstore.terminal import CommandFailed, counted, format_bytes
 
-from bleepstore_backend_local.backend import STORE_ID
 from bleepstore_backend_local.label_attribute import copy_label
+from bleepstore_backend_local.root_files import STORE_ID
 from bleepstore_backend_local.staging import sync_file
 
 DATABASE, OBJECTS = "metadata.db", "objects"

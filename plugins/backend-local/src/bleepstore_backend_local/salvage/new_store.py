@@ -20,8 +20,9 @@ from bleepstore.sqlite.salvaging.row_import import Import
 from bleepstore.sqlite.salvaging.user_repair import repair_users
 from bleepstore.terminal import CommandFailed
 
-from bleepstore_backend_local.backend import FOLDERS, STORE_ID, VERSION
+from bleepstore_backend_local.backend import FOLDERS
 from bleepstore_backend_local.backup.folder import DATABASE, OBJECTS
+from bleepstore_backend_local.root_files import ONE_DISK, STORE_ID, id_line
 from bleepstore_backend_local.salvage.data_checks import DataChecks
 from bleepstore_backend_local.salvage.lost_and_found import fill_lost_and_found
 from bleepstore_backend_local.salvage.old_store import OldStore
@@ -99,7 +100,7 @@ def _fill(rows: Import, old: OldStore, files: SourceFiles, configuration: Server
 def _make_objects(objects: Path, store: str) -> None:
     """The id comes first: with it, a server refuses to start until the database exists."""
     (objects / STORE_ID).touch(mode=0o600)
-    (objects / STORE_ID).write_text(f"{store} {VERSION}\n")
+    (objects / STORE_ID).write_text(id_line(store, ONE_DISK))
     _sync(objects / STORE_ID)
     for folder in (objects, objects.parent):
         sync_folder(folder)

@@ -15,9 +15,9 @@ from bleepstore.sqlite.salvaging.page_trees import PageTrees
 from bleepstore.sqlite.salvaging.readable_rows import TableRows
 from bleepstore.terminal import CommandFailed
 
-from bleepstore_backend_local.backend import STORE_ID
 from bleepstore_backend_local.backup.folder import DATABASE, OBJECTS, locked
 from bleepstore_backend_local.journal import is_name
+from bleepstore_backend_local.root_files import STORE_ID
 
 
 class OldStore(NamedTuple):

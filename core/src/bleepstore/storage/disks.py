@@ -1,0 +1,26 @@
+"""The state of the disks of a backend that has several."""
+
+from __future__ import annotations
+
+from typing import Literal, TypeAlias
+
+from bleepstore.values import dataclass
+
+DiskState: TypeAlias = Literal["active", "draining", "drained"]
+"""Only an ``active`` disk gets new files. The files of a ``draining`` disk move to the others."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DiskStatus:
+    """One disk of a server or node, as it is now. Sizes are bytes. Since API 2.5."""
+
+    path: str
+    state: DiskState = "active"
+    fault: str = ""
+    """Why the disk is missing, such as "is not mounted". Then its sizes are 0. Empty if it is present."""
+    size: int = 0
+    free: int = 0
+    file_system: int = 0
+    """Disks with the same number share their space, so sums count only one of them."""
+    progress: float | None = None
+    """The completed part of a drain, from 0 to 1, if it is known."""

@@ -1,0 +1,84 @@
+"""The file ``disks.json`` in ``root_dir``: which disks a store has, and their states.
+
+Commands and the server replace the file atomically, under a lock. Each process reads it before it chooses a
+disk, after a delete, and before it reports a file as missing. So a change needs no message to the workers.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import json
+import os
+from collections.abc import Iterator, Sequence
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import get_args
+
+from bleepstore.storage import BackendFailed, DiskState
+
+from bleepstore_backend_local.root_files import DISK_LIST, replace_file
+
+FIRST = "first"
+"""The id of ``root_dir``."""
+LOCK = "disks.lock"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ListedDisk:
+    id: str
+    """Random, and also in the mark of the disk. :data:`FIRST` for ``root_dir``."""
+    path: str = ""
+    """Absolute. Empty for ``root_dir``, which may be moved."""
+    state: DiskState = "active"
+
+
+def read_text(root: Path | str) -> bytes | None:
+    """The content of the list, or ``None`` if the store never had a second disk. Raises OSError."""
+    try:
+        with open(f"{root}/{DISK_LIST}", "rb", buffering=0) as file:  # noqa: PTH123 - for each write
+            return file.read()
+    except FileNotFoundError:
+        return None
+
+
+def parse(root: Path | str, text: bytes | None) -> list[ListedDisk]:
+    """The disks in the content of a list, ``root_dir`` first. Raises BackendFailed."""
+    if text is None:
+        return [ListedDisk(id=FIRST)]
+    try:
+        disks = [ListedDisk(**entry) for entry in json.loads(text)["disks"]]
+        if disks[0].id != FIRST or not all(map(_is_valid, disks)):
+            raise ValueError("an entry is not valid")
+    except (ValueError, TypeError, LookupError) as error:
+        raise BackendFailed(
+            f"{root}/{DISK_LIST}: is damaged ({error}): "
+            "remove it, and run `bleepstore disks add` for each further disk"
+        ) from error
+    return disks
+
+
+def _is_valid(disk: ListedDisk) -> bool:
+    has_path = disk.id == FIRST or Path(disk.path).is_absolute()
+    return isinstance(disk.id, str) and has_path and disk.state in get_args(DiskState)
+
+
+def read_list(root: Path | str) -> list[ListedDisk]:
+    """The disks of a store, ``root_dir`` first. Raises OSError, BackendFailed."""
+    return parse(root, read_text(root))
+
+
+def write_list(root: Path, disks: Sequence[ListedDisk]) -> None:
+    """Replace the list durably. Call it under :func:`locked_list`. Raises OSError."""
+    replace_file(root / DISK_LIST, json.dumps({"disks": [asdict(disk) for disk in disks]}, indent=2) + "\n")
+
+
+@contextlib.contextmanager
+def locked_list(root: Path) -> Iterator[list[ListedDisk]]:
+    """The disks. No other process changes them in the block. Raises OSError, BackendFailed."""
+    lock = os.open(root / LOCK, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield read_list(root)
+    finally:
+        os.close(lock)
