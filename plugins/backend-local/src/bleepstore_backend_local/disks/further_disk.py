@@ -45,13 +45,16 @@ class FurtherDisk(BlobFolder):
         super().__init__(Path(listed.path), durable=first.durable)
         self.id = listed.id
         self.state: DiskState = listed.state
+        self.fault = ""
+        """The last known reason why the disk is missing. Empty if it is present."""
         self.journal = first.journal
         self._mark = Mark(store=store_id, disk=listed.id, root=os.path.abspath(first.root))  # noqa: PTH100
         self._readers = SharedThreads(READERS, "bleepstore-disk", spare=1)
 
     def check_mark(self) -> None:
         """Raises DiskMissing. Call it in a thread."""
-        if reason := why_missing(self.root, self._mark):
+        self.fault = reason = why_missing(self.root, self._mark)
+        if reason:
             raise DiskMissing(self.root, reason)
 
     async def call(self, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
