@@ -22,6 +22,7 @@ WITH_SERVER = (
     *("replication add", "replication status", "replication check", "replication remove"),
     *("lifecycle", "events", "batch", "undo", "conformance", "key", "rekey"),
     *("scrub", "backup", "restore", "export", "import"),
+    "disks",
 )
 """In the order in which they run."""
 WITHOUT_SERVER = ("compact", "salvage")
@@ -93,6 +94,8 @@ def test_examples_for_a_store_work(tmp_path, programs):
             keys = {"AWS_ACCESS_KEY_ID": FIRST.access_key, "AWS_SECRET_ACCESS_KEY": FIRST.secret_key}
             variables = {"AWS_ENDPOINT_URL": server.url, **keys}
             replaced = {"http://127.0.0.1:9000": server.url, "--to 1h": "--to 1s"}  # the bucket is younger
+            replaced["/mnt/disk2"] = str(tmp_path / "disk2")
+            (tmp_path / "disk2").mkdir()
             shell = Shell(tmp_path, variables, replaced, programs)
             for command in runnable(*WITH_SERVER):
                 prepare(server, shell, command)

@@ -114,6 +114,8 @@ class CommandSpec:
     missing."""
     actions: Sequence[CommandSpec] = ()
     """Subcommands: ``bleepstore NAME ACTION``. A command that has them has no ``module``."""
+    default_action: str = ""
+    """The action that runs if the arguments name none. Since API 2.5."""
     parent: str = ""
     """Makes this an action of another command that has actions: ``bleepstore PARENT NAME``."""
     group: str = ""

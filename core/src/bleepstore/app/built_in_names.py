@@ -56,7 +56,7 @@ ADDED: dict[Version, dict[str, str]] = {
         "plugin": """
             access_log analytics inventory lifecycle minio_compat notifications rehearsal undo websites
         """,
-        "command": "salvage server status",
+        "command": "disks salvage server status",
         "operation": "ListenBucketNotification ListenNotification",
         "configuration section": "groups policies users",
     },

@@ -94,7 +94,7 @@ def _parser_and_arguments(given: list[str]) -> tuple[Parser, list[str]]:
     """``help`` and ``version`` are answered here, unless a plugin has a command with that name."""
     word, *rest = given or [""]
     if word not in ("help", "version") or word in parser_of(["--help"]).subcommands:
-        return parser_of(given), given
+        return _with_default_action(parser_of(given), given)
     if word == "help":
         return _parser_and_arguments([*rest, "--help"])
     parser = Parser(prog="bleepstore version", description="Show the version.")
@@ -102,6 +102,16 @@ def _parser_and_arguments(given: list[str]) -> tuple[Parser, list[str]]:
     parser.add_examples(["bleepstore version"])
     parser.set_defaults(run=_print_version, command_parser=parser)
     return parser, rest
+
+
+def _with_default_action(parser: Parser, given: list[str]) -> tuple[Parser, list[str]]:
+    """Insert the default action of the command, if it has one and ``given`` names none."""
+    name, action, *_ = *given, "", ""
+    default = next((spec.default_action for spec in parser.commands if spec.name == name), "")
+    if not default or action in ("-h", "--help", *parser.subcommands[name].subcommands):
+        return parser, given
+    given = [name, default, *given[1:]]
+    return parser_of(given), given
 
 
 def _print_version(options: argparse.Namespace) -> int:

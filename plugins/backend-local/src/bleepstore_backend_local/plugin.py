@@ -1,4 +1,4 @@
-"""The plugin with ``storage.backend: local`` and the commands ``backup``, ``restore`` and ``salvage``."""
+"""The plugin with ``storage.backend: local`` and the commands for disks, backups and salvage."""
 
 from __future__ import annotations
 
@@ -29,6 +29,30 @@ def build(context: Context) -> StorageBackend:
     return LocalBackend(section.root_dir, durable=durable, labels=section.labels)
 
 
+DISKS = CommandSpec(
+    name="disks",
+    help="show, add, drain or give up the disks of a store",
+    group="Server",
+    default_action="list",
+    actions=(
+        CommandSpec(
+            name="list",
+            help="show size, use and state of each disk (the default)",
+            module="bleepstore_backend_local.disk_commands.list_command",
+            store=True,
+            examples=("bleepstore disks list ./data  # the same as: bleepstore disks ./data",),
+        ),
+        CommandSpec(
+            name="add",
+            help="use a further disk for new files",
+            module="bleepstore_backend_local.disk_commands.add_command",
+            store=True,
+            examples=("bleepstore disks add ./data /mnt/disk2",),
+        ),
+    ),
+)
+
+
 class LocalPlugin:
     """Blobs on the local disk."""
 
@@ -42,6 +66,7 @@ class LocalPlugin:
     @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:
         return (
+            DISKS,
             CommandSpec(
                 name="backup",
                 help="copy a store to a folder, also while its server runs",

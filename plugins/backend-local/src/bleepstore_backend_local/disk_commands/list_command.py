@@ -1,0 +1,75 @@
+"""``bleepstore disks list``: shows the disks of a store."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from argparse import ArgumentParser, Namespace
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+from bleepstore.storage import DiskStatus
+from bleepstore.terminal import DONE, FOUND, add_json_option, format_bytes, print_json, print_result, table
+
+from bleepstore_backend_local.disk_commands.store_disks import attached, opened_root
+
+
+def configure(parser: ArgumentParser) -> None:
+    parser.description = "Show size, use and state of each disk. The exit code is 1 if a disk is missing."
+    add_json_option(parser)
+
+
+def run(options: Namespace) -> int:
+    """Raises CommandFailed."""
+    with opened_root(options) as root:
+        disks = asyncio.run(statuses(root))
+    counted = {disk.file_system: disk for disk in disks if disk.state != "drained" and not disk.fault}
+    size, free = sum(disk.size for disk in counted.values()), sum(disk.free for disk in counted.values())
+    if options.json:
+        print_json({"disks": [_as_json(disk) for disk in disks], "total": _space(size, free)}, indent=2)
+    else:
+        rows = [(disk.path, *_cells(disk.size, disk.free), _state(disk, disks)) for disk in disks]
+        heading = ("DISK", "SIZE", "USED", "FREE", "USE", "STATE")
+        print_result(*table([heading, *rows, ("total", *_cells(size, free), "")]))
+    return FOUND if any(map(is_missing, disks)) else DONE
+
+
+async def statuses(root: Path) -> Sequence[DiskStatus]:
+    """All disks, also of a store that has only one. Raises BackendFailed, StorageFault, OSError."""
+    async with attached(root) as backend:
+        if disks := await backend.disks():
+            return disks
+    space = os.statvfs(root)
+    size, free = space.f_blocks * space.f_frsize, space.f_bavail * space.f_frsize
+    return [DiskStatus(path=str(root), size=size, free=free)]
+
+
+def is_missing(disk: DiskStatus) -> bool:
+    """A drained disk has no files, so it may be absent."""
+    return bool(disk.fault) and disk.state != "drained"
+
+
+def _space(size: int, free: int) -> dict[str, int]:
+    return {"size": size, "used": size - free, "free": free}
+
+
+def _as_json(disk: DiskStatus) -> dict[str, Any]:
+    state = {"state": disk.state, "missing": is_missing(disk), "fault": disk.fault or None}
+    return {"path": disk.path, **state, **_space(disk.size, disk.free), "progress": disk.progress}
+
+
+def _cells(size: int, free: int) -> tuple[str, ...]:
+    if not size:
+        return ("-",) * 4
+    return (*map(format_bytes, (size, size - free, free)), f"{(size - free) / size:.0%}")
+
+
+def _state(disk: DiskStatus, disks: Sequence[DiskStatus]) -> str:
+    if is_missing(disk):
+        return f"missing{' while draining' if disk.state == 'draining' else ''}: {disk.fault}"
+    text: str = disk.state
+    if disk.state == "draining" and disk.progress is not None:
+        text += f", {int(disk.progress * 100)}% done"
+    first = next((one for one in disks if one.size and one.file_system == disk.file_system), disk)
+    return text if first is disk or not disk.size else f"{text} (same file system as {first.path})"

@@ -1,0 +1,31 @@
+"""File operations of commands on a folder whose disk may hang."""
+
+from __future__ import annotations
+
+import errno
+import threading
+from collections.abc import Callable
+from concurrent.futures import Future, wait
+from pathlib import Path
+from typing import TypeVar
+
+TIMEOUT = 10.0
+"""Seconds. A disk may have to spin up."""
+
+T = TypeVar("T")
+
+
+def in_time(work: Callable[[Path], T], folder: Path | str) -> T:
+    """Call ``work`` in a thread that does not delay the exit. Raises its errors, and TimeoutError."""
+    result: Future[T] = Future()
+
+    def call() -> None:
+        try:
+            result.set_result(work(Path(folder)))
+        except Exception as error:
+            result.set_exception(error)
+
+    threading.Thread(target=call, name="bleepstore-disk", daemon=True).start()
+    if not wait([result], TIMEOUT).done:
+        raise TimeoutError(errno.ETIMEDOUT, f"does not answer within {TIMEOUT:.0f} s", str(folder))
+    return result.result()
