@@ -21,6 +21,7 @@ from dataclasses import asdict, fields, replace
 from pathlib import Path
 from typing import Any, Literal, TypeAlias
 
+from bleepstore.storage.disks import DiskStatus
 from bleepstore.values import dataclass
 
 Severity: TypeAlias = Literal["warning", "critical"]
@@ -76,9 +77,19 @@ class NodeStatus:
     """If not, ``problems`` has the reason and the other values are unknown."""
     problems: Sequence[Problem] = ()
     disk_bytes: int | None = None
+    """Of the metadata's disk or of the objects' disks together, whichever has less free space."""
     disk_free_bytes: int | None = None
     last_backup: int | None = None
     last_scrub: int | None = None
+    storage_bytes: int | None = None
+    """The capacity for objects: the size of their disks together. A missing disk does not count.
+
+    ``None`` in a gateway, and on a node of an earlier release. Since API 2.5.
+    """
+    storage_free_bytes: int | None = None
+    """Since API 2.5."""
+    disks: Sequence[DiskStatus] = ()
+    """The result of ``StorageBackend.disks``: empty with one disk. Since API 2.5."""
 
     def to_json(self) -> dict[str, Any]:
         """The status as a JSON object for other processes and nodes."""
@@ -88,7 +99,8 @@ class NodeStatus:
     def from_json(cls, document: Mapping[str, Any]) -> NodeStatus:
         """The reverse of :meth:`to_json`. Members of later releases are ignored."""
         problems = [Problem(**_known(Problem, problem)) for problem in document["problems"]]
-        return cls(**{**_known(cls, document), "problems": problems})
+        disks = tuple(DiskStatus(**_known(DiskStatus, disk)) for disk in document.get("disks", ()))
+        return cls(**{**_known(cls, document), "problems": problems, "disks": disks})
 
 
 class OtherNodes(ABC):

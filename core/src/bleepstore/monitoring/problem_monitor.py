@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from time import monotonic
 
@@ -19,7 +19,7 @@ from bleepstore.monitoring.shared_status import ASKED, FAILED, SharedStatus, sho
 from bleepstore.plugin import ProblemCheck
 from bleepstore.problems import BACKED_UP, NodeStatus, Problem
 from bleepstore.shared_memory import SharedMemory
-from bleepstore.storage import StorageBackend, StorageFault
+from bleepstore.storage import DiskStatus, StorageBackend, StorageFault
 from bleepstore.turns import cancel_all, is_set_within
 
 INTERVAL = 10.0
@@ -143,11 +143,11 @@ class ProblemMonitor:
         problems = {problem.id: problem for problem in (*services.problems.recorded(), *checked)}
         if not any(problem.fails_requests for problem in problems.values()):
             problems |= {problem.id: problem for problem in await self._check_metadata()}
-        measures = [await _measures(engine) for engine in (services.metadata, services.storage)]
-        disks = [
-            (one["disk_free_bytes"], one.get("disk_bytes", 0)) for one in measures if "disk_free_bytes" in one
-        ]
-        free, size = map(int, min(disks)) if disks else (None, None)
+        metadata, storage, disks = await asyncio.gather(
+            _measures(services.metadata), _measures(services.storage), _disks(services.storage)
+        )
+        free, size = min(filter(None, map(_space, (metadata, storage))), default=(None, None))
+        storage_free, storage_size = _space(storage) or (None, None)
         self._since = {
             id: one.since or self._since.get(id) or services.clock() for id, one in problems.items()
         }
@@ -156,8 +156,11 @@ class ProblemMonitor:
             problems=shortened([replace(one, since=self._since[id]) for id, one in problems.items()]),
             disk_bytes=size,
             disk_free_bytes=free,
-            last_backup=_time(measures[1].get("backed_up_timestamp_seconds") or _gateway_backup(services)),
-            last_scrub=_time(measures[1].get("scrubbed_timestamp_seconds")),
+            last_backup=_time(storage.get("backed_up_timestamp_seconds") or _gateway_backup(services)),
+            last_scrub=_time(storage.get("scrubbed_timestamp_seconds")),
+            storage_bytes=storage_size,
+            storage_free_bytes=storage_free,
+            disks=disks,
         )
 
     async def _check(self, position: int) -> None:
@@ -247,6 +250,20 @@ async def _measures(engine: MetadataEngine | StorageBackend) -> dict[str, float]
         async with asyncio.timeout(CHECK_WAIT):
             return {measure.name: measure.value for measure in await engine.measures()}
     return {}
+
+
+async def _disks(storage: StorageBackend) -> Sequence[DiskStatus]:
+    with contextlib.suppress(Exception):  # the checks report why the storage fails
+        async with asyncio.timeout(CHECK_WAIT):
+            return tuple(await storage.disks())
+    return ()
+
+
+def _space(measures: Mapping[str, float]) -> tuple[int, int] | None:
+    """Free bytes and size."""
+    if "disk_free_bytes" not in measures:
+        return None
+    return int(measures["disk_free_bytes"]), int(measures.get("disk_bytes", 0))
 
 
 def _gateway_backup(services: Services) -> float | None:

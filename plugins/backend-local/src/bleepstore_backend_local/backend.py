@@ -340,13 +340,20 @@ class LocalBackend(BlobFolder, StorageBackend):
     async def measures(self) -> Sequence[Measure]:
         """Disk space, whether files get labels, and the times of the last scrub and backup."""
         text = "1 if new files record their bucket and key for `bleepstore salvage`, otherwise 0."
-        found = [*disk_measures(self._root), Measure(name="labels", value=self._can_label(), help=text)]
+        found = [*await self._space(), Measure(name="labels", value=self._can_label(), help=text)]
         for file, (name, text) in TIMES.items():
             with contextlib.suppress(FileNotFoundError):
                 at = (self._root / file).stat().st_mtime
                 text = f"{text}, in seconds since 1970."
                 found.append(Measure(name=f"{name}_timestamp_seconds", value=at, help=text))
         return found
+
+    async def _space(self) -> Sequence[Measure]:
+        if not (disks := await self.disks()):
+            return disk_measures(self._root)
+        from bleepstore_backend_local.disks.total_space import space_measures
+
+        return space_measures(disks)
 
     def _can_label(self) -> int:
         """Try it with the lock file: the process that answers may not have written a blob yet."""
