@@ -28,7 +28,17 @@ SOURCES = ROOT / "core" / "src"
 SNAPSHOT = ROOT / "specs" / "api-snapshot.json"
 PUBLISHED = (
     *("plugin", "hookspecs", "settings", "secret", "access", "exchange", "errors", "events", "terminal"),
-    *("notifications", "kms", "metadata.encryption", "shares", "backoff", "turns", "problems", "serving"),
+    *(
+        "notifications",
+        "kms",
+        "metadata.encryption",
+        "shares",
+        "backoff",
+        "turns",
+        "pacer",
+        "problems",
+        "serving",
+    ),
     *("storage.backend", "storage.native", "storage.threads", "storage.staging", "storage.reading"),
     *("storage.cloud_backend", "storage.piece_memory", "certificate_expiry", "admin_calls", "metrics"),
     *("backups.due_rules", "backups.found_damage", "backups.needed_files"),

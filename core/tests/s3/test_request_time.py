@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 import pytest
+from bleepstore.pacer import REQUEST_COST, Pacer
 from bleepstore.s3.entry import SCOPE_SERVICES
-from bleepstore.upkeep.pacer import REQUEST_COST, Pacer
 
 pytestmark = pytest.mark.anyio
 

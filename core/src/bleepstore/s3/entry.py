@@ -33,11 +33,11 @@ from bleepstore.http.reply_writer import AsgiWriter, Message, ReplyWriter, Send
 from bleepstore.http.request_body import Receive
 from bleepstore.http.request_head import Headers
 from bleepstore.objects.body import BodyStream
+from bleepstore.pacer import REQUEST_COST, Pacer
 from bleepstore.s3.console_redirect import redirect_to_console
 from bleepstore.s3.error_replies import ACCOUNT_ID, CONTROL_PATH, FAULTS, error_reply, note_fault
 from bleepstore.s3.reply_observers import call_observers, fast_call
 from bleepstore.storage import StorageFault
-from bleepstore.upkeep.pacer import REQUEST_COST, Pacer
 
 OWN_PATHS = b"/_bleepstore/"
 MINIO_BUCKET = "minio"

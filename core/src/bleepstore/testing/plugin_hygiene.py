@@ -36,7 +36,7 @@ PUBLISHED = {
     *("plugin", "hookspecs", "settings", "secret", "access", "exchange", "errors", "events", "terminal"),
     *("notifications", "kms", "shares", "problems", "certificate_expiry", "admin_calls", "metrics"),
     *("client", "storage", "metadata", "objects", "sqlite", "backups", "testing", "pytest_plugin"),
-    *("signed_apis", "backoff", "turns", "imports", "serving", *VERSION_1),
+    *("signed_apis", "backoff", "turns", "pacer", "imports", "serving", *VERSION_1),
 }
 """The modules of the core that plugins may import, including old names of renamed modules."""
 

@@ -12,9 +12,9 @@ import logging
 from collections.abc import Awaitable, Callable
 
 from bleepstore.exchange import Services
+from bleepstore.pacer import Pacer
 from bleepstore.storage import ENDINGS
 from bleepstore.upkeep.cleanup import DAY
-from bleepstore.upkeep.pacer import Pacer
 from bleepstore.upkeep.scrub import Finding, Scrub, Totals
 from bleepstore.upkeep.scrub_report import describe, summary
 

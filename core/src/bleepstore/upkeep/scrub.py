@@ -27,6 +27,7 @@ from operator import attrgetter
 from bleepstore.exchange import Services
 from bleepstore.metadata import Holder, Refused
 from bleepstore.metadata.commands import CountUsage
+from bleepstore.pacer import Pacer
 from bleepstore.sqlite.integrity import DAMAGED_METADATA, damaged_metadata
 from bleepstore.storage import ENDINGS, Aside, Blob, BlobMissing, Damaged, StorageFault, Unavailable
 from bleepstore.upkeep.damaged_objects import (
@@ -35,7 +36,6 @@ from bleepstore.upkeep.damaged_objects import (
     record_holders,
     resolve_scrubbed,
 )
-from bleepstore.upkeep.pacer import Pacer
 from bleepstore.upkeep.store_listing import all_buckets
 from bleepstore.values import dataclass
 

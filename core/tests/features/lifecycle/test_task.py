@@ -12,12 +12,12 @@ from bleepstore.features.lifecycle.task import Lifecycle
 from bleepstore.metadata import Attributes, ObjectProperties
 from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.metadata.lifecycle_rules import DAY, LIFECYCLE, Rules
+from bleepstore.pacer import Pacer
 from bleepstore.settings import Duration, LifecycleSettings, Settings
 from bleepstore.storage import Unavailable
 from bleepstore.storage.measures import Measure
 from bleepstore.testing.metadata.kit_store import OWNER, START
 from bleepstore.upkeep.cleanup import expire_uploads
-from bleepstore.upkeep.pacer import Pacer
 from bleepstore.xml.shapes import (
     AbortIncompleteMultipartUpload,
     LifecycleConfiguration,

@@ -27,8 +27,8 @@ from bleepstore.exchange import Services
 from bleepstore.features.analytics import ANALYTICS
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.lifecycle_rules import DAY
+from bleepstore.pacer import Pacer
 from bleepstore.turns import in_turns
-from bleepstore.upkeep.pacer import Pacer
 from bleepstore.upkeep.reports.report_writes import FAULTS, authorize_report, problem_of, put_report
 from bleepstore.values import dataclass
 from bleepstore.xml.configuration_set import configurations

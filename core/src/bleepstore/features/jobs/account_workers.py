@@ -19,10 +19,10 @@ from bleepstore.features.jobs.errors import JobWaits
 from bleepstore.features.jobs.state import POLL_INTERVAL, BatchJob, job_reads, log, phase, progress
 from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataOutage, Refused
 from bleepstore.metadata.job_records import JobReads, JobRecord
+from bleepstore.pacer import Pacer
 from bleepstore.shares import ACCOUNT
 from bleepstore.storage import Unavailable
 from bleepstore.turns import cancel_all
-from bleepstore.upkeep.pacer import Pacer
 
 TEMPORARY = (S3Error, MetadataFull, Unavailable, JobWaits)
 """The temporary errors. Other replies of S3 have become JobFailed or the failure of a task."""

@@ -22,7 +22,7 @@ from bleepstore.metadata.job_records import (
     JobRecord,
     JobTask,
 )
-from bleepstore.upkeep.pacer import Pacer
+from bleepstore.pacer import Pacer
 from bleepstore.xml.job_shapes import CreateJobRequest
 
 POLL_INTERVAL = 0.25

@@ -24,13 +24,13 @@ from bleepstore.metadata import AgedVersion, BucketRecord, MetadataFull, Refused
 from bleepstore.metadata.commands import AbortUpload, DeleteObject, PutObjectDocument
 from bleepstore.metadata.lifecycle_rules import Action, Due, Rules
 from bleepstore.metadata.replication import REPLICATION
+from bleepstore.pacer import Pacer
 from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.storage import StorageFault
 from bleepstore.terminal import counted
 from bleepstore.turns import cancel_all, next_turn
 from bleepstore.upkeep.due_work import DueWorkFailed, exclusive
 from bleepstore.upkeep.keep_deleted import KEEP_DELETED, forget_if_versioned
-from bleepstore.upkeep.pacer import Pacer
 from bleepstore.upkeep.store_listing import all_buckets
 from bleepstore.upkeep.stored_rules import DOCUMENTS, PAGE, StoredRules, aged_versions, stored_rules, uploads
 

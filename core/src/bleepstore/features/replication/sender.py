@@ -37,8 +37,8 @@ from bleepstore.metadata.replication import (
     TargetState,
 )
 from bleepstore.metadata.replication_commands import WalkExisting
+from bleepstore.pacer import Pacer
 from bleepstore.turns import is_set_within
-from bleepstore.upkeep.pacer import Pacer
 
 PAGE = 1000
 """Keys per read of the queue."""

@@ -31,7 +31,7 @@ from bleepstore.metadata import VersionEntry, replication
 from bleepstore.metadata.replication import DATA, REFUSING, UNSUPPORTED, Standing
 from bleepstore.metadata.replication_rules import Rules
 from bleepstore.metadata.version_ids import NULL_VERSION, place_id
-from bleepstore.upkeep.pacer import Pacer
+from bleepstore.pacer import Pacer
 from bleepstore.values import dataclass
 
 PARALLEL = 8

@@ -6,8 +6,8 @@ import os
 import pytest
 from bleepstore import shared_memory
 from bleepstore.exchange import SharedState
+from bleepstore.pacer import MAX_DELAY, MIN_DELAY, SHARE, Pacer
 from bleepstore.shares import ACCOUNT
-from bleepstore.upkeep.pacer import MAX_DELAY, MIN_DELAY, SHARE, Pacer
 
 pytestmark = pytest.mark.anyio
 

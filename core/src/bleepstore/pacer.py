@@ -1,4 +1,4 @@
-"""Makes background work give way to clients. See ``specs/shares.md``."""
+"""Makes background work give way to clients. See ``specs/shares.md``. Since API 2.5."""
 
 from __future__ import annotations
 
@@ -43,6 +43,7 @@ class Pacer:
 
     @classmethod
     def of(cls, services: Services) -> Pacer:
+        """The pacer of this process."""
         if cls not in services.shared:
             is_shared = server_file() is not None
             memory = SharedMemory.of(services).area("pacer").view() if is_shared else memoryview(bytearray(8))
