@@ -25,6 +25,7 @@ from bleepstore.storage import (
     BackendFailed,
     BlobMissing,
     Damaged,
+    DiskUnavailable,
     EncryptionRefused,
     KeyTooLong,
     OutOfSpace,
@@ -54,6 +55,8 @@ def s3_error(fault: Exception, x: Exchange) -> S3Error:
     if isinstance(fault, Refused):
         return _refused(fault, x)
     note_fault(fault, x)
+    if isinstance(fault, DiskUnavailable):
+        return _noted(S3Error("SlowDown"), fault)
     if isinstance(fault, MetadataBusy | Unavailable):
         if isinstance(fault, Unavailable):
             log.warning("%s failed with status 503, request %s: %s", x.operation.name, x.request_id, fault)

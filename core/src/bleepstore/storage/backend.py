@@ -109,6 +109,13 @@ class Unavailable(StorageFault):
     """The backend does not answer. The same call may succeed later."""
 
 
+class DiskUnavailable(Unavailable):
+    """One of several disks is missing, or cannot do this work. Since API 2.5.
+
+    It affects many blobs, so its text names only the disk, and callers do not log it for each blob.
+    """
+
+
 class Unsupported(StorageFault):
     """The backend cannot store this key, name or value, or cannot do this operation."""
 

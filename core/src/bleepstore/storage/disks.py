@@ -18,6 +18,8 @@ class DiskStatus:
     state: DiskState = "active"
     fault: str = ""
     """Why the disk is missing, such as "is not mounted". Then its sizes are 0. Empty if it is present."""
+    write_fault: str = ""
+    """Why a present disk can only be read, such as "is read-only". Empty if it can be written."""
     size: int = 0
     free: int = 0
     file_system: int = 0

@@ -14,9 +14,10 @@ from bleepstore.metadata.commands import AbortUpload, ForgetGarbage
 from bleepstore.metadata.lifecycle_rules import LIFECYCLE
 from bleepstore.metadata.object_annotations import PurgeAnnotations
 from bleepstore.metadata.watch_commands import ExpireWatches
-from bleepstore.storage import StorageFault, TokenMismatch
+from bleepstore.storage import DiskUnavailable, StorageFault, TokenMismatch
 from bleepstore.upkeep.due_work import exclusive
 from bleepstore.upkeep.store_listing import all_buckets
+from bleepstore.upkeep.waiting_garbage import WaitingGarbage
 
 BATCH = 1000
 DAY = 24 * 60 * 60 * 1000
@@ -42,17 +43,20 @@ async def remove_garbage(services: Services) -> int:
     shared = services.storage.capabilities.shared
     if shared and not services.metadata.runs_store_tasks:
         return 0
-    removed, after = 0, (0, "")
+    waiting = WaitingGarbage.of(services)
+    removed, after = 0, await waiting.begin_round()
     while True:
         page = await services.metadata.garbage(BATCH, after=after)
-        done = [garbage.blob for garbage in page if await _remove(services, garbage)]
+        done = [garbage.blob for garbage in page if await _remove(services, garbage, waiting)]
         if done:
             command = ForgetGarbage(**services.stamp(), blobs=tuple(done))
             await services.metadata.forget_garbage(command, everywhere=shared)
         removed += len(done)
+        if page:
+            after = page[-1].seq, page[-1].blob
         if len(page) < BATCH:
+            waiting.end_round(after)
             return removed
-        after = page[-1].seq, page[-1].blob
 
 
 async def _purge_annotations(services: Services) -> None:
@@ -72,12 +76,15 @@ async def _expire_watches(services: Services) -> None:
     await metadata.apply(ExpireWatches(**services.stamp()))
 
 
-async def _remove(services: Services, garbage: Garbage) -> bool:
+async def _remove(services: Services, garbage: Garbage, waiting: WaitingGarbage) -> bool:
     """Return whether the garbage was removed, or belongs to another program by now."""
     try:
         await services.objects.drop(garbage)
     except TokenMismatch:
         log.info("kept blob %s in the cloud, as another program replaced it", garbage.blob)
+    except DiskUnavailable as fault:
+        waiting.add(fault)
+        return False
     except StorageFault as fault:
         log.warning("cannot remove blob %s, will try again: %s", garbage.blob, fault)
         return False
@@ -107,6 +114,8 @@ class AbandonedWrites:
         for name in sorted(judged - known):
             try:
                 await services.storage.delete(name)
+            except DiskUnavailable:  # the backend has logged it
+                stuck.add(name)
             except StorageFault as fault:
                 log.warning("cannot remove blob %s of an interrupted write, will try again: %s", name, fault)
                 stuck.add(name)

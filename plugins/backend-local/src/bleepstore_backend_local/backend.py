@@ -27,7 +27,7 @@ import os
 import resource
 import secrets
 import time
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, TypeVar
 
@@ -35,7 +35,6 @@ from bleepstore.storage import (
     Aside,
     BackendFailed,
     Blob,
-    BlobMissing,
     BlobReader,
     Capabilities,
     DiskStatus,
@@ -50,7 +49,7 @@ from bleepstore.storage import (
 )
 
 from bleepstore_backend_local import inventory
-from bleepstore_backend_local.blob_folder import BlobFolder
+from bleepstore_backend_local.blob_folder import DISK_TIMEOUT, BlobFolder
 from bleepstore_backend_local.faults import faults
 from bleepstore_backend_local.journal import Journal
 from bleepstore_backend_local.reading import LocalReader
@@ -94,10 +93,16 @@ class LocalBackend(BlobFolder, StorageBackend):
     capabilities = Capabilities(layout=Layout.OPAQUE, inline=True, scrub=True)
 
     def __init__(
-        self, root: Path, *, durable: bool = True, token: str | None = None, labels: bool = True
+        self,
+        root: Path,
+        *,
+        durable: bool = True,
+        token: str | None = None,
+        labels: bool = True,
+        disk_timeout: float = DISK_TIMEOUT,
     ) -> None:
         """``durable``: sync published blobs. ``token``: processes with the same token share the folder."""
-        super().__init__(root, durable=durable)
+        super().__init__(root, durable=durable, disk_timeout=disk_timeout)
         self.keeps_labels = labels
         self._token = token or os.environ.get(TOKEN) or secrets.token_hex(16)
         self._lock: IO[bytes] | None = None
@@ -156,19 +161,24 @@ class LocalBackend(BlobFolder, StorageBackend):
                 self._disk_set = DiskSet(self, self._store_id)
         return self._disk_set
 
-    async def visit(self, work: Callable[[BlobFolder], T]) -> tuple[list[T], list[StorageFault]]:
+    async def visit(
+        self, work: Callable[[BlobFolder], T], *, changes: bool = False
+    ) -> tuple[list[T], list[StorageFault]]:
         """Call ``work`` for each disk in a thread. Returns the results, and the faults of further disks.
 
         Raises StorageFault if there is only one disk. See :meth:`DiskSet.visit`.
         """
+        return await self._each(lambda disk: (disk.change if changes else disk.call)(work, disk))
+
+    async def _each(self, step: Callable[[BlobFolder], Awaitable[T]]) -> tuple[list[T], list[StorageFault]]:
         results: list[T] = []
         if self._disk_set is None:
             with faults(self.root):
-                results.append(await self.call(work, self))
+                results.append(await step(self))
             if self.disk_set() is None:
                 return results, []
         assert self._disk_set is not None
-        more, failures = await self._disk_set.visit(work)
+        more, failures = await self._disk_set.each(step)
         return results + more, failures
 
     @contextlib.contextmanager
@@ -290,30 +300,39 @@ class LocalBackend(BlobFolder, StorageBackend):
     async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> BlobReader:
         """Open a span of a blob. Its first piece is already read and checked."""
         path = f"{self.root}/blobs/{blob.name[-2:]}/{blob.name}"
-        return self._open_cached(path, blob, start, length) or await self._open_anywhere(blob, start, length)
+        try:
+            reader = self._open_cached(path, blob, start, length)
+        except FileNotFoundError:
+            return await self._open_anywhere(blob, start, length, skip_first=True)
+        if reader is None:
+            return await self._open_anywhere(blob, start, length)
+        return reader if self._disk_set is None else self._disk_set.resuming(reader, blob, start, length)
 
     async def _open_anywhere(
-        self, blob: Blob, start: int, length: int | None, *, from_disk: bool = False
-    ) -> LocalReader:
-        if self._disk_set is None:
+        self, blob: Blob, start: int, length: int | None, *, from_disk: bool = False, skip_first: bool = False
+    ) -> BlobReader:
+        if (disks := self._disk_set) is None:
             try:
                 return await self.open_file(blob, start, length, from_disk=from_disk)
-            except BlobMissing:
-                if self.disk_set() is None:
+            except StorageFault:
+                if (disks := self.disk_set()) is None:
                     raise
-        assert self._disk_set is not None
-        return await self._disk_set.open(blob, start, length, from_disk=from_disk)
+                skip_first = False
+        reader = await disks.open(blob, start, length, from_disk=from_disk, skip_first=skip_first)
+        return disks.resuming(reader, blob, start, length, from_disk=from_disk)
 
     def _open_cached(self, path: str, blob: Blob, start: int, length: int | None) -> LocalReader | None:
+        """Raises FileNotFoundError."""
         began = time.monotonic()
         if began < self._threads_until:
             return None
-        reader = LocalReader.open_cached(path, blob, start, length)
-        now = time.monotonic()
-        if now - began > NOTICEABLE and self._has_read_disk():
-            # The directory entry was not in the cache. The next ones are probably not there either.
-            self._threads_until = now + WARY
-        return reader
+        try:
+            return LocalReader.open_cached(path, blob, start, length)
+        finally:
+            now = time.monotonic()
+            if now - began > NOTICEABLE and self._has_read_disk():
+                # The directory entry was not in the cache. The next ones are probably not there either.
+                self._threads_until = now + WARY
 
     def _has_read_disk(self) -> bool:
         """Whether this thread has read from a disk since the last call. Otherwise the processor was busy."""
@@ -325,11 +344,9 @@ class LocalBackend(BlobFolder, StorageBackend):
     async def delete(self, name: str, *, token: str | None = None) -> None:
         """Remove a blob from all disks. The space of a large one is free a moment later.
 
-        If a disk is missing, the others lose the blob, and this raises Unavailable.
+        If a disk is missing, the others lose the blob, and this raises DiskUnavailable.
         """
-        for disk in (self, *(self._disk_set.further if self._disk_set else ())):
-            await disk.remover.wait_for_backlog()
-        _, failures = await self.visit(lambda disk: disk.remove(name))
+        _, failures = await self._each(lambda disk: disk.delete_file(name))
         if failures:
             raise failures[0]
 
@@ -376,7 +393,7 @@ class LocalBackend(BlobFolder, StorageBackend):
         """Names in the journals of dead processes. Their unfinished files are removed."""
         # In a cluster, an object may use such a blob, because other nodes have it completely. It must be
         # missing here, so that this node copies it.
-        await self.visit(BlobFolder.remove_unfinished)
+        await self.visit(BlobFolder.remove_unfinished, changes=True)
         with faults(self.root):
             return await self.call(self.journal.dead)
 
@@ -415,7 +432,7 @@ class LocalBackend(BlobFolder, StorageBackend):
             moved = inventory.set_aside(Path(disk.root), name, where, durable=self.durable)
             return moved if disk is self or moved is None else f"{disk.root}/{moved}"
 
-        places, _ = await self.visit(move)
+        places, _ = await self.visit(move, changes=True)
         return next(filter(None, places), None)
 
 

@@ -27,6 +27,8 @@ WRITERS = 16
 they do not wait for syncs."""
 HASHERS = max(2, min(os.cpu_count() or 1, WRITERS))
 """Number of these threads that hash at the same time. More than processors only interrupt each other."""
+DISK_TIMEOUT = 10.0
+"""Seconds after which a further disk that does not answer counts as missing."""
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -39,9 +41,10 @@ class BlobFolder:
 
     journal: Journal
 
-    def __init__(self, root: Path, *, durable: bool) -> None:
+    def __init__(self, root: Path, *, durable: bool, disk_timeout: float = DISK_TIMEOUT) -> None:
         """``durable``: sync published blobs."""
         self.durable = durable
+        self.disk_timeout = disk_timeout
         self.sparse = False
         """Whether folders in ``blobs/`` are created only when they are needed."""
         self.unwritten = 0
@@ -88,6 +91,19 @@ class BlobFolder:
     async def call(self, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Run file operations other than writes in a thread."""
         return await asyncio.get_running_loop().run_in_executor(None, partial(work, *args, **kwargs))
+
+    async def change(self, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """As :meth:`call`, for work that changes the disk. If it hangs, a further disk still serves reads."""
+        return await self.call(work, *args, **kwargs)
+
+    async def delete_file(self, name: str) -> None:
+        """Call :meth:`remove` in a thread. Raises StorageFault."""
+        await self.remover.wait_for_backlog()
+        await self.change(self.remove, name)
+
+    async def clean_up(self, work: Callable[[], None]) -> None:
+        """Run the last operation of a failed write in a thread. Raises Unavailable."""
+        await self.in_thread(work)
 
     async def open_file(
         self, blob: Blob, start: int, length: int | None, *, from_disk: bool = False

@@ -9,8 +9,8 @@ from contextlib import contextmanager
 from bleepstore.storage import BackendFailed, OutOfSpace, StorageFault, Unavailable
 
 _FULL = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
-_BUSY = frozenset({errno.EMFILE, errno.ENFILE})
-"""Too many open files, which is temporary."""
+TOO_MANY_FILES = frozenset({errno.EMFILE, errno.ENFILE})
+"""These errors are temporary."""
 
 
 @contextmanager
@@ -25,7 +25,8 @@ def faults(blob: str, *, absent: type[StorageFault] = BackendFailed) -> Iterator
     except OSError as error:
         if error.errno == errno.ENOENT and absent is not BackendFailed:
             raise absent(blob) from error
-        kind = OutOfSpace if error.errno in _FULL else Unavailable if error.errno in _BUSY else BackendFailed
+        is_busy = error.errno in TOO_MANY_FILES
+        kind = OutOfSpace if error.errno in _FULL else Unavailable if is_busy else BackendFailed
         cause = error.strerror or str(error)
         fault = kind(f"{blob}: {cause}")
         fault.add_note(cause)

@@ -76,13 +76,16 @@ class FileRemover:
         """Wait for the steps of all files."""
         await _wait_while(lambda: self._thread is not None)
 
-    def close(self) -> None:
-        """Free the waiting files at once. Later removals have no steps. Idempotent."""
+    def close(self, patience: float | None = None) -> None:
+        """Free the waiting files at once. Later removals have no steps. Idempotent.
+
+        ``patience``: the maximum number of seconds to wait for it.
+        """
         with self._lock:
             self._closed.set()
             thread = self._thread
         if thread is not None:
-            thread.join()
+            thread.join(patience)
 
     def _has_backlog(self) -> bool:
         with self._lock:

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from bleepstore.plugin import CommandSpec, Context, StorageSpec, hookimpl
-from bleepstore.settings import setting
+from bleepstore.settings import Duration, setting
 from bleepstore.storage import StorageBackend
 
 
@@ -19,6 +19,14 @@ class LocalSettings:
     labels: bool = setting(
         True, "Record bucket and key in an extended attribute of each new file, for `bleepstore salvage`."
     )
+    disk_timeout: Duration = setting(
+        Duration(10_000), "A further disk that does not answer for this long counts as missing."
+    )
+
+    def __post_init__(self) -> None:
+        """Raises ValueError."""
+        if self.disk_timeout <= 0:
+            raise ValueError("disk_timeout: must be longer than 0s")
 
 
 def build(context: Context) -> StorageBackend:
@@ -26,7 +34,8 @@ def build(context: Context) -> StorageBackend:
 
     section: LocalSettings = context.section
     durable = context.settings.metadata.durability == "full"
-    return LocalBackend(section.root_dir, durable=durable, labels=section.labels)
+    timeout = section.disk_timeout / 1000
+    return LocalBackend(section.root_dir, durable=durable, labels=section.labels, disk_timeout=timeout)
 
 
 DISKS = CommandSpec(

@@ -13,6 +13,7 @@ import os
 from array import array
 from collections.abc import AsyncIterator
 from pathlib import Path
+from typing import Self
 
 from bleepstore.storage import Blob, BlobMissing, BlobReader, Damaged
 from bleepstore.storage.piece_memory import PieceMemory
@@ -46,7 +47,7 @@ class LocalReader(BlobReader):
     @classmethod
     def open(
         cls, path: Path | str, blob: Blob, start: int, length: int | None, *, from_disk: bool = False
-    ) -> LocalReader:
+    ) -> Self:
         """Open the file, read its trailer and the first piece. Raises StorageFault.
 
         ``from_disk``: remove the file from the page cache before and after the read. The cache does not prove
@@ -73,13 +74,16 @@ class LocalReader(BlobReader):
     def open_cached(cls, path: Path | str, blob: Blob, start: int, length: int | None) -> LocalReader | None:
         """Open a blob on the event loop, without waiting for the disk.
 
-        Returns ``None`` if a read would wait, or after any error. Call :meth:`open` then.
+        Returns ``None`` if a read would wait, or after an error. Call :meth:`open` then. Raises
+        FileNotFoundError.
         """
         end = blob.size if length is None else min(start + length, blob.size)
         if read_cached is None or end <= start:
             return None
         try:
             file = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+        except FileNotFoundError:
+            raise
         except OSError:
             return None
         reader = cls(file, blob, start, end)
@@ -117,6 +121,9 @@ class LocalReader(BlobReader):
             raise Damaged(f"blob {self._blob.name} is cut short")
         return self._checked(data, at)
 
+    def _read_in_thread(self, at: int) -> asyncio.Future[bytes]:
+        return asyncio.get_running_loop().run_in_executor(None, self._read, at)
+
     def _read_cached(self, at: int) -> bytes:
         """The piece at ``at``, or ``b""`` if it is not completely in the page cache."""
         assert read_cached is not None
@@ -128,12 +135,11 @@ class LocalReader(BlobReader):
         """Yield the pieces. If threads read them, the next one is read while the last one is sent."""
         piece, self._first = self._first, b""
         at = self._start - self._start % BLOCK
-        loop = asyncio.get_running_loop()
         while piece:
             at += CACHED_PIECE if self._is_cached else PIECE
             running = None
             if at < self._end and not self._is_cached:
-                self._running = running = loop.run_in_executor(None, self._read, at)
+                self._running = running = self._read_in_thread(at)
             yield piece
             if at >= self._end:
                 return
@@ -142,7 +148,7 @@ class LocalReader(BlobReader):
                 if piece:
                     continue
                 self._is_cached = False
-                self._running = running = loop.run_in_executor(None, self._read, at)
+                self._running = running = self._read_in_thread(at)
             # If the caller is cancelled, the read continues, and ``close`` waits for it.
             piece = await asyncio.shield(running)
 

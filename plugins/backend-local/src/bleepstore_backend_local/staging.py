@@ -175,7 +175,7 @@ class LocalStaged(StagedBlob):
             await asyncio.wait((self._running,))
             self._running.exception()
         try:
-            await self._backend.in_thread(self._remove)
+            await self._backend.clean_up(self._remove)
         except Unavailable:
             log.warning("blob %s is not removed before the next start", self.name)
 

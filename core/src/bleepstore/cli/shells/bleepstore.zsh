@@ -19,6 +19,7 @@ _shtab_bleepstore_commands() {
     config:'Check, show or create a configuration.'
     conformance:'Run the S3 conformance kit against a server and print a table of the results. Credentials and region come from the options, else from BLEEPSTORE_AUTH_* and BLEEPSTORE_SERVER_REGION, else from boto3 (AWS_*, profiles). Exit code 0: all tests passed; 1: a test failed; 2: the tests could not run. The tests create their own buckets and delete them.'
     console:'Open the console of any S3 server on this machine.'
+    disks:'Show, add, drain or give up the disks of a store.'
     events:'Show and test notification targets.'
     export:'Copy objects to a directory or another S3 server.'
     find:'Find objects by a part of their keys, or the newest or biggest ones.'
@@ -122,6 +123,14 @@ _shtab_bleepstore_config_commands() {
     show:'print the current settings, with secrets as ***'
   )
   _describe 'bleepstore config commands' _commands
+}
+
+_shtab_bleepstore_disks_commands() {
+  local _commands=(
+    add:'Use a further disk for new files.'
+    list:'Show size, use and state of each disk. The exit code is 1 if a disk is missing.'
+  )
+  _describe 'bleepstore disks commands' _commands
 }
 
 _shtab_bleepstore_events_commands() {
@@ -829,6 +838,34 @@ _shtab_bleepstore_console_options=(
 # guard to ensure default positional specs are added only once per session
 _shtab_bleepstore_console_defaults_added=0
 
+_shtab_bleepstore_disks_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_disks_defaults_added=0
+
+_shtab_bleepstore_disks_add_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  "--json[print JSON]"
+  ":data directory (default\: .\/bleepstore-data):_files -/"
+  ":an empty folder on the new disk, such as its mount point:"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_disks_add_defaults_added=0
+
+_shtab_bleepstore_disks_list_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  "--json[print JSON]"
+  ":data directory (default\: .\/bleepstore-data):_files -/"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_disks_list_defaults_added=0
+
 _shtab_bleepstore_events_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
 )
@@ -1358,6 +1395,7 @@ _shtab_bleepstore() {
         config) _shtab_bleepstore_config ;;
         conformance) _arguments -C -s $_shtab_bleepstore_conformance_options ;;
         console) _arguments -C -s $_shtab_bleepstore_console_options ;;
+        disks) _shtab_bleepstore_disks ;;
         events) _shtab_bleepstore_events ;;
         export) _arguments -C -s $_shtab_bleepstore_export_options ;;
         find) _arguments -C -s $_shtab_bleepstore_find_options ;;
@@ -1555,6 +1593,30 @@ _shtab_bleepstore_config() {
         init) _arguments -C -s $_shtab_bleepstore_config_init_options ;;
         schema) _arguments -C -s $_shtab_bleepstore_config_schema_options ;;
         show) _arguments -C -s $_shtab_bleepstore_config_show_options ;;
+      esac
+  esac
+}
+
+_shtab_bleepstore_disks() {
+  local context state line curcontext="$curcontext" one_or_more='(*)' remainder='(-)*:' default='*::: :->disks'
+
+  # Add default positional/remainder specs only if none exist, and only once per session
+  if (( ! _shtab_bleepstore_disks_defaults_added )); then
+    if (( ${_shtab_bleepstore_disks_options[(I)${(q)one_or_more}*]} +          ${_shtab_bleepstore_disks_options[(I)${(q)remainder}*]} +          ${_shtab_bleepstore_disks_options[(I)${(q)default}]} == 0 )); then
+      _shtab_bleepstore_disks_options+=(': :_shtab_bleepstore_disks_commands' '*::: :->disks')
+    fi
+    _shtab_bleepstore_disks_defaults_added=1
+  fi
+  _arguments -C -s $_shtab_bleepstore_disks_options
+
+  case $state in
+    disks)
+      words=($line[1] "${words[@]}")
+      (( CURRENT += 1 ))
+      curcontext="${curcontext%:*:*}:_shtab_bleepstore_disks-$line[1]:"
+      case $line[1] in
+        add) _arguments -C -s $_shtab_bleepstore_disks_add_options ;;
+        list) _arguments -C -s $_shtab_bleepstore_disks_list_options ;;
       esac
   esac
 }

@@ -10,17 +10,25 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import os
-from collections.abc import Callable, Sequence
-from functools import partial
-from pathlib import Path
+from collections.abc import Awaitable, Callable, Sequence
+from concurrent.futures import Future
 from typing import TypeVar
 
-from bleepstore.storage import BackendFailed, Blob, BlobMissing, DiskStatus, StorageFault
+from bleepstore.storage import (
+    BackendFailed,
+    Blob,
+    BlobMissing,
+    BlobReader,
+    DiskStatus,
+    StorageFault,
+    Unavailable,
+)
 
 from bleepstore_backend_local.blob_folder import BlobFolder
 from bleepstore_backend_local.disks.disk_list import ListedDisk, parse, read_text
-from bleepstore_backend_local.disks.further_disk import DiskMissing, FurtherDisk
+from bleepstore_backend_local.disks.disk_probe import DiskProbe, measure
+from bleepstore_backend_local.disks.disk_readers import ResumingReader
+from bleepstore_backend_local.disks.further_disk import FurtherDisk, abandon
 from bleepstore_backend_local.faults import faults
 from bleepstore_backend_local.reading import LocalReader
 
@@ -41,6 +49,7 @@ class DiskSet:
         """Increases when the list changes."""
         self._store_id = store_id
         self._known: dict[tuple[str, str], FurtherDisk] = {}
+        self._probes: dict[FurtherDisk, DiskProbe] = {}
         self._text: bytes | None = None
         self._load(read_text(first.root))
 
@@ -60,7 +69,8 @@ class DiskSet:
     def _disk(self, listed: ListedDisk) -> FurtherDisk:
         key = listed.id, listed.path
         if key not in self._known:
-            self._known[key] = FurtherDisk(listed, self.first, self._store_id)
+            self._known[key] = disk = FurtherDisk(listed, self.first, self._store_id)
+            self._probes[disk] = DiskProbe(disk)
         self._known[key].state = listed.state
         return self._known[key]
 
@@ -69,96 +79,116 @@ class DiskSet:
             disk.close()
 
     async def open(
-        self, blob: Blob, start: int, length: int | None, *, from_disk: bool = False
+        self, blob: Blob, start: int, length: int | None, *, from_disk: bool = False, skip_first: bool = False
     ) -> LocalReader:
-        """Open a blob on any disk. Raises BlobMissing only if all disks have answered that they lack it."""
+        """Open a blob on any disk. Raises BlobMissing only if all disks have answered that they lack it.
+
+        ``skip_first``: the caller has just seen that ``root_dir`` lacks it.
+        """
         searched = -1
         while True:
             version = self.version
+            fault: StorageFault = BlobMissing(blob.name)
             try:
-                return await self._search(blob, start, length, from_disk=from_disk)
-            except (BlobMissing, DiskMissing):
+                if not skip_first:
+                    return await self.first.open_file(blob, start, length, from_disk=from_disk)
+            except StorageFault as error:
+                fault = error
+            try:
+                return await self._open_further(blob, start, length, fault, from_disk=from_disk)
+            except StorageFault:
                 self.refresh()
-                may_have_moved = searched != version and any(one.state == "draining" for one in self.further)
+                may_have_moved = searched != version and any(
+                    disk.state == "draining" for disk in self.further
+                )
                 if version == self.version and not may_have_moved:
                     raise
-                searched = version
+                searched, skip_first = version, False
 
-    async def _search(self, blob: Blob, start: int, length: int | None, *, from_disk: bool) -> LocalReader:
+    async def _open_further(
+        self, blob: Blob, start: int, length: int | None, fault: StorageFault, *, from_disk: bool
+    ) -> LocalReader:
+        """The first reader that a further disk opens. Otherwise raises their worst fault, or ``fault``."""
+        openings: dict[asyncio.Future[LocalReader], Future[LocalReader]] = {}
+        for disk in self.further:
+            try:
+                opening = disk.begin_open(blob, start, length, from_disk=from_disk)
+                openings[asyncio.wrap_future(opening)] = opening
+            except Unavailable as error:
+                fault = max(fault, error, key=_importance)
         try:
-            return await self.first.open_file(blob, start, length, from_disk=from_disk)
-        except StorageFault as error:
-            fault = error
-        asked = [
-            asyncio.create_task(disk.open_file(blob, start, length, from_disk=from_disk))
-            for disk in self.further
-        ]
-        reader = None
-        try:
-            for answer in asyncio.as_completed(asked):
-                try:
-                    reader = await answer
-                    return reader
-                except StorageFault as error:
-                    fault = max(fault, error, key=_importance)
+            while openings:
+                answered, _ = await asyncio.wait(openings, return_when=asyncio.FIRST_COMPLETED)
+                for answer in answered:
+                    del openings[answer]
+                    try:
+                        return answer.result()
+                    except StorageFault as error:
+                        fault = max(fault, error, key=_importance)
         finally:
-            for task in asked:
-                task.add_done_callback(partial(_release_other, reader))
+            for answer, opening in openings.items():
+                answer.cancel()
+                abandon(opening)
         raise fault
 
-    async def visit(self, work: Callable[[BlobFolder], T]) -> tuple[list[T], list[StorageFault]]:
-        """Call ``work`` for each disk in a thread of this disk, in the direction in which files move.
+    def resuming(
+        self, reader: LocalReader, blob: Blob, start: int, length: int | None, *, from_disk: bool = False
+    ) -> BlobReader:
+        """Wrap the reader of this span, so that it continues with another copy after a fault."""
+
+        def reopen(done: int) -> Awaitable[LocalReader]:
+            return self.open(
+                blob, start + done, None if length is None else length - done, from_disk=from_disk
+            )
+
+        return ResumingReader(reader, reopen)
+
+    async def visit(
+        self, work: Callable[[BlobFolder], T], *, changes: bool = False
+    ) -> tuple[list[T], list[StorageFault]]:
+        """Call ``work`` for each disk in a thread of this disk. See :meth:`each`.
+
+        ``changes``: whether ``work`` changes the disk.
+        """
+        return await self.each(lambda disk: (disk.change if changes else disk.call)(work, disk))
+
+    async def each(self, step: Callable[[BlobFolder], Awaitable[T]]) -> tuple[list[T], list[StorageFault]]:
+        """Await ``step`` for each disk, in the direction in which files move, and otherwise concurrently.
 
         Returns the results, and the faults of the disks that have none. If the list changes in that time,
-        the disks are visited again, so ``work`` must be idempotent.
+        the disks are visited again, so ``step`` must be idempotent.
         """
         results: list[T] = []
+        failures: list[StorageFault] = []
+
+        async def attempt(disk: BlobFolder) -> None:
+            try:
+                with faults(disk.root):
+                    results.append(await step(disk))
+            except StorageFault as fault:
+                failures.append(fault)
+
         self.refresh()
         while True:
-            version, failures = self.version, list[StorageFault]()
+            version = self.version
             draining = [disk for disk in self.further if disk.state == "draining"]
-            for disk in (*draining, self.first, *(disk for disk in self.further if disk not in draining)):
-                try:
-                    with faults(disk.root):
-                        results.append(await disk.call(work, disk))
-                except StorageFault as fault:
-                    failures.append(fault)
+            others = [disk for disk in self.further if disk not in draining]
+            await asyncio.gather(*map(attempt, draining))
+            await attempt(self.first)
+            await asyncio.gather(*map(attempt, others))
             self.refresh()
             if version == self.version:
                 return results, failures
+            failures.clear()
 
     async def statuses(self) -> list[DiskStatus]:
-        """The state of all listed disks, ``root_dir`` first."""
+        """The state of all listed disks, ``root_dir`` first. It does not wait long for a further disk."""
         self.refresh()
-        return await asyncio.gather(*map(self._status, self.listed))
-
-    async def _status(self, listed: ListedDisk) -> DiskStatus:
-        disk = self._disk(listed) if listed.path else self.first
-        try:
-            return await disk.call(_measure, disk.root, listed)
-        except DiskMissing as missing:
-            return DiskStatus(path=disk.root, state=listed.state, fault=missing.reason)
-        except OSError as error:
-            return DiskStatus(path=disk.root, state=listed.state, fault=f"cannot be read ({error.strerror})")
-
-
-def _measure(folder: str, listed: ListedDisk) -> DiskStatus:
-    disk = os.statvfs(folder)
-    return DiskStatus(
-        path=folder,
-        state=listed.state,
-        size=disk.f_blocks * disk.f_frsize,
-        free=disk.f_bavail * disk.f_frsize,
-        file_system=Path(folder).stat().st_dev,
-    )
+        first = self.first.call(measure, self.first.root, self.listed[0].state)
+        further = (self._probes[self._disk(listed)].status() for listed in self.listed[1:])
+        return list(await asyncio.gather(first, *further))
 
 
 def _importance(fault: StorageFault) -> int:
-    """An error of the file comes first, then a missing disk that may have the file."""
-    return 0 if isinstance(fault, BlobMissing) else 1 if isinstance(fault, DiskMissing) else 2
-
-
-def _release_other(used: LocalReader | None, opening: asyncio.Future[LocalReader]) -> None:
-    """A file is on two disks for a moment while it moves."""
-    if not opening.cancelled() and opening.exception() is None and opening.result() is not used:
-        opening.result().release()
+    """An error of the file comes first, then a disk that may have the file."""
+    return 0 if isinstance(fault, BlobMissing) else 1 if isinstance(fault, Unavailable) else 2
