@@ -50,6 +50,7 @@ from bleepstore_metadata_raft.node_identity import (
     identity_path,
     removal_path,
 )
+from bleepstore_metadata_raft.node_site import Site
 from bleepstore_metadata_raft.replica import CLUSTER, DIVERGED, NODE, Replica
 from bleepstore_metadata_raft.roster import Roster
 from bleepstore_metadata_raft.settings import ClusterSettings
@@ -86,7 +87,7 @@ class RaftEngine(SqliteEngine):
         self.inline_limit = cluster.inline_limit
         self.inline = cluster.inline_limit > 0
         self.strong = self._always_strong = cluster.consistency == "strong"
-        self._cluster = cluster
+        self._cluster, self._site = cluster, Site.from_settings(cluster)
         self._discovery = Discovery(cluster)
         self.membership = Membership.from_peers(cluster.bind_addr, cluster.peers)
         """The configured nodes, until the log says who has joined."""
@@ -225,9 +226,8 @@ class RaftEngine(SqliteEngine):
             self._next_sync = 0.0
         self._last_membership = news
         members = [Member(name, member.address) for name, member in roster.members.items()]
-        self.membership.update(
-            members, roster.number, roster.members.keys() - roster.serving, roster.draining
-        )
+        out = roster.members.keys() - roster.serving
+        self.membership.update(members, roster.number, out, roster.draining, roster.sites)
 
     async def check(self) -> None:
         """Raises MetadataUnavailable if clients should use another node."""
@@ -345,6 +345,7 @@ class RaftEngine(SqliteEngine):
             replica,
             address=self.membership.me.address,
             disk=self._identity.disk,
+            site=self._site,
             report=self._report,
             fetch=self._fetch,
             changed=changed,

@@ -6,6 +6,8 @@ import asyncio
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
+from bleepstore_metadata_raft.node_site import Sites
+
 
 @dataclass(frozen=True, slots=True, order=True)
 class Member:
@@ -28,7 +30,9 @@ class Membership:
         self.members: tuple[Member, ...] = tuple(sorted({me, *others}))
         """All members by id, including those that are out of service."""
         self.number = 0
-        """Index of the log entry that last changed :attr:`members`. 0: they come from the configuration."""
+        """Index of the log entry that last changed :attr:`members` or :attr:`sites`. 0: there was none."""
+        self.sites: Sites = {}
+        """The weights and zones."""
         self.draining: frozenset[str] = frozenset()
         """The members that move their files to the others."""
         self._out: frozenset[str] = frozenset()
@@ -62,12 +66,18 @@ class Membership:
         self.me = me
 
     def update(
-        self, members: Iterable[Member], number: int, out: Collection[str], draining: Collection[str] = ()
+        self,
+        members: Iterable[Member],
+        number: int,
+        out: Collection[str],
+        draining: Collection[str] = (),
+        sites: Sites | None = None,
     ) -> None:
         """Apply the state of the log. ``out``: ids of the members that are out of service."""
         after = tuple(sorted(members)), number, frozenset(out), frozenset(draining)
         if after != (self.members, self.number, self._out, self.draining):
             self.members, self.number, self._out, self.draining = after
+            self.sites = sites or {}
             self._news.set()
             self._news = asyncio.Event()
 

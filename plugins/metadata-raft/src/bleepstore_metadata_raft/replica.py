@@ -21,6 +21,7 @@ from bleepstore.sqlite.schema import FEATURE_LEVEL, connect, open_writer
 
 from bleepstore_metadata_raft.log import Generation
 from bleepstore_metadata_raft.log_entry import Entry, StoreTaskCommand
+from bleepstore_metadata_raft.node_site import SITE_LEVEL
 from bleepstore_metadata_raft.roster import Roster
 
 log = logging.getLogger("bleepstore.cluster")
@@ -253,7 +254,7 @@ class Replica:
 
     def _apply_note(self, index: int, note: Any) -> bool:
         if note["kind"] != "store":
-            valid = self.roster.apply(index, note)
+            valid = self.roster.apply(index, note, has_sites=self.level >= SITE_LEVEL)
             if note["kind"] == "beat" and valid:
                 self._delete_garbage_records()
                 if self.roster.level > self.level:

@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from typing import Any
 
+from bleepstore_metadata_raft.node_site import DEFAULT_SITE, Site, Sites, dump_sites, load_sites
+
 WITNESS_BEATS = 3
 """To take another node out of service, a node needs this many heartbeats since the last one of that node."""
 
@@ -36,7 +38,9 @@ class Roster:
     def __init__(self) -> None:
         self.members: dict[str, MemberState] = {}
         self.number = 0
-        """Index of the last entry that added or removed a member."""
+        """Index of the last entry that added or removed a member, or changed its weight or zone."""
+        self.sites: Sites = {}
+        """Weights and zones. The mapping is replaced and never changed."""
         self.serving: frozenset[str] = frozenset()
         """The nodes in service."""
         self.draining: frozenset[str] = frozenset()
@@ -51,6 +55,7 @@ class Roster:
         self.members = {name: MemberState(**member) for name, member in dumped["members"].items()}
         self.number = dumped["number"]
         self.draining = frozenset(dumped.get("draining", ()))
+        self.sites = load_sites(dumped.get("sites", {}))
         self.chosen, self.choice = dumped.get("choice", ("", 0))
         self._count()
 
@@ -64,11 +69,17 @@ class Roster:
             "number": self.number,
             "choice": (self.chosen, self.choice),
             "draining": sorted(self.draining),
+            "sites": dump_sites(self.sites),
         }
 
-    def apply(self, index: int, note: Mapping[str, Any]) -> bool:
-        """Apply the note of an entry. Returns whether the note was valid."""
+    def apply(self, index: int, note: Mapping[str, Any], *, has_sites: bool = False) -> bool:
+        """Apply the note of an entry. Returns whether the note was valid.
+
+        ``has_sites``: the feature level says that all nodes use weights and zones.
+        """
         done = self._apply(index, note)
+        if done and has_sites and note["kind"] in ("in", "beat"):
+            self._set_site(index, note["node"], Site.from_note(note))
         if (first := min(self.serving, default="")) != self.chosen:
             self.chosen, self.choice = first, index
         return done
@@ -90,6 +101,11 @@ class Roster:
         member.durable, member.level = note.get("durable", 0), note.get("level", 1)
         self.draining = self.draining | {node} if note.get("draining") else self.draining - {node}
         return True
+
+    def _set_site(self, index: int, node: str, site: Site) -> None:
+        if site != self.sites.get(node, DEFAULT_SITE):
+            self.sites = {id: one for id, one in {**self.sites, node: site}.items() if one != DEFAULT_SITE}
+            self.number = index
 
     def take_all_out(self) -> None:
         """Take all nodes out of service, because a new log begins."""
@@ -145,6 +161,7 @@ class Roster:
             return False
         self.number = index
         self.draining -= {node}
+        self._set_site(index, node, DEFAULT_SITE)
         self._count()
         return True
 

@@ -32,7 +32,7 @@ class TlsSettings:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterSettings:
-    """Section ``cluster``. It is equal on all nodes, except for their own addresses and names."""
+    """Section ``cluster``. It is equal on all nodes, except for address, name, weight and zone."""
 
     bind_addr: str = setting(
         "",
@@ -48,6 +48,16 @@ class ClusterSettings:
     )
     node_id: str = setting(
         "", "Name of this node for operators. Default: the host name and six digits, chosen once."
+    )
+    weight: int = setting(
+        1,
+        "Share of the files that this node holds, relative to the weights of the other nodes, such as the "
+        "size of its disks in TB. A whole number from 1 to 1000000.",
+    )
+    zone: str = setting(
+        "",
+        "Name for the nodes that can fail together with this one, such as a rack. The copies of a file go to "
+        "different zones. Default: the node is a zone of its own.",
     )
     secret: Secret = setting(
         lambda: Secret(""), "Shared secret of all nodes, with which they authenticate to each other."

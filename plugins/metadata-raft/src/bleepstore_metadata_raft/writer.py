@@ -44,7 +44,9 @@ from bleepstore_metadata_raft.log_check import LogCheck
 from bleepstore_metadata_raft.log_entry import Entry, StoreTaskCommand
 from bleepstore_metadata_raft.node_identity import ID_TAKEN, IdTaken
 from bleepstore_metadata_raft.node_messages import NO_QUORUM, NodeMessages
+from bleepstore_metadata_raft.node_site import Site
 from bleepstore_metadata_raft.replica import Applied, Replica
+from bleepstore_metadata_raft.site_announcement import SiteAnnouncement
 
 MAX_ENTRIES = 4
 """Maximum number of entries that are proposed at the same time."""
@@ -96,6 +98,7 @@ class LogWriter(CommandQueue):
         *,
         address: str,
         disk: str,
+        site: Site,
         report: Callable[[], Mapping[str, int]],
         fetch: FetchCopy,
         changed: Callable[[], None],
@@ -116,6 +119,7 @@ class LogWriter(CommandQueue):
         self._reserve = reserve
         self._levels = LevelAgreement(replica)
         self._event_clients = EventClients(self._levels)
+        self.announcement = SiteAnnouncement(site, replica, self._levels)
         self._log = replicated
         self._report = report
         self._changed = changed
@@ -364,6 +368,7 @@ class LogWriter(CommandQueue):
         mine = entry.writer == self._name
         if entry.note and entry.note["kind"] != "store":
             self._levels.process_note(entry.note)
+            self.announcement.process_note(entry.note)
             service.process_note(applied.index, entry.note, clock(), mine=mine, valid=applied.valid)
             if applied.valid and self._entered_service.is_set():  # other nodes have logged earlier changes
                 log_change(entry.note)
@@ -411,6 +416,8 @@ class LogWriter(CommandQueue):
         service.must_stay_out = bool(self.clocks.fault or self.halt)
         self._answer_applied(now)
         if self.replica.joined and (note := service.next_note(now)) is not None:
+            if note["kind"] in ("beat", "in"):
+                note |= self.announcement.heartbeat_values()
             if note["kind"] == "beat":
                 applied = self.replica.hash(note["applied"])
                 note |= {"hash": applied, **self._levels.heartbeat_values(), **self._report()}

@@ -19,6 +19,7 @@ from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.internal_http.server import InternalServer
 from bleepstore_metadata_raft.internal_http.tls import client_context, server_context
 from bleepstore_metadata_raft.membership import Member, Membership
+from bleepstore_metadata_raft.node_site import Site
 from bleepstore_metadata_raft.settings import TlsSettings
 from certificates import Authority
 
@@ -78,6 +79,7 @@ class Cluster:
         self._folder = folder
         self.nodes: dict[str, Node] = {}
         self._number = 0
+        self.sites: dict[str, Site] = {}
 
     def __getitem__(self, id: str) -> Node:
         return self.nodes[id]
@@ -95,7 +97,7 @@ class Cluster:
         self._number += 1
         members = [node.membership.me for node in self.nodes.values()]
         for node in self.nodes.values():
-            node.membership.update(members, self._number, out, draining)
+            node.membership.update(members, self._number, out, draining, dict(self.sites))
 
     def remove(self, id: str) -> Node:
         """Remove a member. Its disk is unchanged."""

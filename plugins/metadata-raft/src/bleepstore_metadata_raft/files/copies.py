@@ -5,13 +5,14 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import Coroutine, Iterable, Iterator
+from collections.abc import Collection, Coroutine, Iterable, Iterator
 from typing import Any, TypeVar
 
 from bleepstore.storage import Blob, Buffer, StorageBackend, StorageFault
 
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
 from bleepstore_metadata_raft.files.placement import Placement
+from bleepstore_metadata_raft.files.surplus_copies import SurplusCopies
 from bleepstore_metadata_raft.internal_http.client import Call, Client
 from bleepstore_metadata_raft.membership import Member
 
@@ -78,17 +79,20 @@ class Copies:
         self.notes = notes
         self.replicas = replicas
         self._sync = sync
-        self._placed: tuple[tuple[Member, ...], Placement] | None = None
+        self.surplus = SurplusCopies(client)
+        self._placed: tuple[tuple[Member, ...], object, Placement] | None = None
         self._background: set[asyncio.Task[Any]] = set()
 
     @property
     def placement(self) -> Placement:
         """The holders of all blobs, for the present members."""
-        members = self.membership.members
-        if self._placed is None or self._placed[0] is not members:
-            ids = [member.id for member in members]
-            self._placed = members, Placement(ids, self.replicas, self.membership.draining)
-        return self._placed[1]
+        membership, placed = self.membership, self._placed
+        if placed is None or placed[0] is not membership.members:
+            basis = [member.id for member in membership.members], membership.draining, membership.sites
+            is_same = placed is not None and placed[1] == basis  # a node has only left or entered service
+            placement = placed[2] if placed and is_same else Placement(basis[0], self.replicas, *basis[1:])
+            placed = self._placed = membership.members, basis, placement
+        return placed[2]
 
     @property
     def needed(self) -> int:
@@ -101,6 +105,10 @@ class Copies:
         me = self.membership.me.id
         return me in self.membership.draining and not self.placement.slices(me)
 
+    def passes_on(self, name: str) -> bool:
+        """Whether this node writes a blob for other holders. Its own copy then does not count."""
+        return self.is_leaving or not (self.placement.is_even or self.keeps(name))
+
     def others(self, name: str) -> list[Member]:
         """The other members in order of preference for a blob: holders first, those out of service last."""
         members = {member.id: member for member in self.membership.members}
@@ -108,8 +116,19 @@ class Copies:
         return sorted(by_preference, key=lambda member: not self.membership.in_service(member.id))
 
     def in_service(self, name: str) -> Iterator[Member]:
-        """The other members in service, the holders of a blob first."""
-        return (member for member in self.others(name) if self.membership.in_service(member.id))
+        """The other members in service: the holders of a blob, then those in zones without a holder."""
+        members = [member for member in self.others(name) if self.membership.in_service(member.id)]
+        if self.membership.sites:
+            holders = [member for member in members if member.id in self.placement.holders(name)]
+            taken = [member.id for member in holders] + [self.membership.me.id] * self.keeps(name)
+            members = holders + self.across_zones(members[len(holders) :], taken)
+        return iter(members)
+
+    def across_zones(self, members: Iterable[Member], taken: Collection[str]) -> list[Member]:
+        """Sort members: first those whose zones have the fewest of ``taken``, drained ones last."""
+        by_id = {member.id: member for member in members}
+        ids = self.placement.across_zones(by_id, taken)
+        return [by_id[id] for id in sorted(ids, key=lambda id: id in self.membership.draining)]
 
     def keeps(self, name: str) -> bool:
         """Whether this node is a holder of a blob."""
@@ -117,7 +136,7 @@ class Copies:
 
     def begin(self, name: str, others: list[Member], label: bytes | None = None) -> list[Copy]:
         """Start copies for a write to the first ones of ``others``."""
-        members = others[: max(self.replicas, self.needed) - (0 if self.is_leaving else 1)]
+        members = others[: max(self.replicas, self.needed) - (0 if self.passes_on(name) else 1)]
         return [Copy(self._client, member, name, label) for member in members]
 
     async def label_elsewhere(self, name: str) -> bytes | None:

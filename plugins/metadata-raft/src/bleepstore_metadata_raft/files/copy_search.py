@@ -30,6 +30,8 @@ class CopySearch:
     def __init__(self, backend: SpreadBackend) -> None:
         self._backend = backend
         self._number = backend.membership.number
+        self.layout = backend.membership.layout
+        """The layout at the beginning of the search."""
         self.silent: set[str] = set()
         """The members that have failed."""
 

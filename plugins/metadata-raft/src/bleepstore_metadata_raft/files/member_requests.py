@@ -3,6 +3,7 @@
 | request | effect |
 |---|---|
 | `POST /recount?later=` | start a round of repair. Without `later`, a file may have too few copies |
+| `POST /surplus` | delete this node's copies of these new blobs, if their holders confirm theirs |
 | `GET /last-copies?member=` | count the files of which only this member may have a copy |
 | `PUT /drain`, `DELETE /drain` | begin or end to move all files away from this node |
 | `GET /drain` | return the progress of that |
@@ -16,8 +17,9 @@ from pathlib import Path
 from time import monotonic
 
 from bleepstore.metadata import MetadataBusy, MetadataEngine, MetadataUnavailable
-from bleepstore.storage import BackendFailed, Unavailable
+from bleepstore.storage import BackendFailed, Blob, Unavailable
 
+from bleepstore_metadata_raft.files.blob_requests import NAME
 from bleepstore_metadata_raft.files.copy_problems import ROUND_WAIT
 from bleepstore_metadata_raft.files.copy_search import CopySearch
 from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
@@ -36,6 +38,7 @@ class MemberRequests:
         self._drain_path = drain_path
         self.routes: Routes = {
             ("POST", "/recount"): self._recount,
+            ("POST", "/surplus"): self._surplus,
             ("GET", "/last-copies"): self._last_copies,
             ("PUT", "/drain"): self._begin_drain,
             ("DELETE", "/drain"): self._end_drain,
@@ -47,6 +50,14 @@ class MemberRequests:
             self._schedule.repeat()
         else:
             self._schedule.recount()
+        return b""
+
+    async def _surplus(self, incoming: Incoming) -> Answer:
+        schedule, sizes = self._schedule, await incoming.question()
+        reported = [Blob(name=name, size=int(size)) for name, size in sizes if NAME.fullmatch(name)]
+        blobs = [blob for blob in reported if await schedule.backend.has(blob)]
+        if await schedule.repair.delete_surplus(blobs, CopySearch(schedule.backend)) < len(blobs):
+            schedule.repeat()
         return b""
 
     async def _last_copies(self, incoming: Incoming) -> Answer:

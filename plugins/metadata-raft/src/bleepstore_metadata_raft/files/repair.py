@@ -52,6 +52,7 @@ class Repair:
         self._search = CopySearch(backend)
         self._layout = backend.membership.layout
         self._logs_faults = True
+        self._deleting = asyncio.Lock()
         self._rest = CopyCount()
         """The blobs that this round could not mend."""
         self.count = CopyCount()
@@ -212,27 +213,36 @@ class Repair:
         """Delete the copies of blobs that all holders have. Ask the holders to fetch the others."""
         if self._is_outdated:
             return
-        backend, names = self._backend, {blob.name for blob in blobs}
-        placement, deleted = backend.copies.placement, 0
-        backend.being_deleted |= names
-        try:
-            for member in backend.membership.others:
-                its = [blob for blob in blobs if member.id in placement.holders(blob.name)]
-                lacking = {blob.name for blob in its} - await self._search.held(member, its, is_promise=True)
-                if lacking:
-                    names -= lacking
-                    if member.id not in self._search.silent:
-                        with contextlib.suppress(StorageFault):
-                            await backend.client.ask(member, "POST", "/recount?later=1")
-            for name in names:
-                if not self._is_outdated and not backend.copies.keeps(name):
-                    await backend.delete_copy(name)
-                    deleted += 1
-        finally:
-            backend.being_deleted -= {blob.name for blob in blobs}
+        deleted = await self.delete_surplus(blobs, self._search)
         self.let_go += deleted
         self._rest.surplus += len(blobs) - deleted
         self.count.surplus = max(self.count.surplus - deleted, self._rest.surplus)
+
+    async def delete_surplus(self, blobs: Sequence[Blob], search: CopySearch) -> int:
+        """The same, also outside of a round. Returns the number of deleted copies."""
+        backend, names, deleted = self._backend, {blob.name for blob in blobs}, 0
+        async with self._deleting:
+            backend.being_deleted |= names
+            try:
+                for name in names - await self._unconfirmed(blobs, search):
+                    if search.layout == backend.membership.layout and not backend.copies.keeps(name):
+                        await backend.delete_copy(name)
+                        deleted += 1
+            finally:
+                backend.being_deleted -= names
+        return deleted
+
+    async def _unconfirmed(self, blobs: Sequence[Blob], search: CopySearch) -> set[str]:
+        """The blobs that a holder lacks. It is asked to fetch them."""
+        backend, placement, names = self._backend, self._backend.copies.placement, set[str]()
+        for member in backend.membership.others:
+            its = [blob for blob in blobs if member.id in placement.holders(blob.name)]
+            lacking = {blob.name for blob in its} - await search.held(member, its, is_promise=True)
+            names |= lacking
+            if lacking and member.id not in search.silent:
+                with contextlib.suppress(StorageFault):
+                    await backend.client.ask(member, "POST", "/recount?later=1")
+        return names
 
     async def _remove_strangers(self, endings: range, names: Collection[str]) -> None:
         """Move files to ``trash/`` that no object will ever use."""

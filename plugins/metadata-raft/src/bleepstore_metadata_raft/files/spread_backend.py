@@ -61,8 +61,12 @@ class SpreadBackend(ForwardingBackend):
     # --- blobs ------------------------------------------------------------------------------------------
 
     def new_name(self, proposed: str) -> str:
-        """A name in a slice that this node holds, so that one copy is written without the network."""
-        own = self.copies.placement.slices(self.membership.me.id)
+        """A name in a slice that this node holds, so that one copy is written without the network.
+
+        If the shares of the nodes differ, any slice is taken: the clients would otherwise decide the shares.
+        """
+        placement = self.copies.placement
+        own = placement.slices(self.membership.me.id) if placement.is_even else ()
         return f"{proposed[:-2]}{own[int(proposed[-6:], 16) % len(own)]:02x}" if own else proposed
 
     async def stage(self, name: str, *, size: int | None = None, target: Target | None = None) -> StagedBlob:

@@ -1,0 +1,59 @@
+"""The settings ``cluster.weight`` and ``cluster.zone``, and their way through the roster."""
+
+import json
+
+import pytest
+from bleepstore.settings import ConfigError
+from bleepstore_metadata_raft.node_site import Site
+from bleepstore_metadata_raft.roster import Roster
+from bleepstore_metadata_raft.settings import ClusterSettings
+
+SITE = Site(3, "rack-1")
+
+
+def note(kind, site=SITE, disk="disk"):
+    return {"kind": kind, "node": "a", "disk": disk, "address": "a:1", **site.to_note()}
+
+
+@pytest.mark.parametrize("weight", [0, -1, 1_000_001, 10**30])
+def test_weight_out_of_range_is_refused(weight):
+    with pytest.raises(ConfigError, match=r"cluster\.weight: is .* from 1 to 1000000"):
+        Site.from_settings(ClusterSettings(weight=weight))
+
+
+@pytest.mark.parametrize("zone", ["rack 1", "-a", "a\n", "zöne", "a" * 64, "${ZONE}"])
+def test_zone_with_other_characters_is_refused(zone):
+    with pytest.raises(ConfigError, match=r"cluster\.zone: is .* letters, digits"):
+        Site.from_settings(ClusterSettings(zone=zone))
+
+
+def test_settings_give_the_site_and_default_is_not_announced():
+    assert Site.from_settings(ClusterSettings(weight=3, zone="rack-1")) == SITE
+    assert Site.from_settings(ClusterSettings()).to_note() == {}
+
+
+def test_roster_ignores_sites_below_their_level():
+    roster = Roster()
+    roster.apply(1, note("in"))
+    roster.apply(2, note("beat"))
+    assert (roster.sites, roster.number) == ({}, 1)
+
+
+def test_only_a_changed_site_changes_the_number_and_a_dump_keeps_it():
+    roster, loaded = Roster(), Roster()
+    roster.apply(1, note("in"), has_sites=True)
+    roster.apply(2, note("beat"), has_sites=True)
+    roster.apply(3, note("beat", Site(), disk="another"), has_sites=True)
+    loaded.load(json.loads(json.dumps(roster.dump())))
+    assert (loaded.sites, loaded.number) == ({"a": SITE}, 1)
+    loaded.apply(4, note("beat", Site()), has_sites=True)
+    assert (loaded.sites, loaded.number) == ({}, 4)
+
+
+def test_site_survives_a_new_log_and_is_removed_with_its_member():
+    roster = Roster()
+    roster.apply(1, note("in"), has_sites=True)
+    roster.take_all_out()
+    assert roster.sites == {"a": SITE}
+    roster.apply(2, {"kind": "remove", "node": "b", "of": "a"}, has_sites=True)
+    assert roster.sites == {}
