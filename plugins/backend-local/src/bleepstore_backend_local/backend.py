@@ -286,7 +286,7 @@ class LocalBackend(BlobFolder, StorageBackend):
         label = target.label if target and self.keeps_labels else None
         if (disks := self.disk_set()) is None:
             return LocalStaged(self, name, label)
-        from bleepstore_backend_local.disks.choosing import stage
+        from bleepstore_backend_local.disks.writing import stage
 
         return await stage(disks, name, size, label)
 

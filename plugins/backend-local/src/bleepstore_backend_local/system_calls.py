@@ -1,21 +1,25 @@
-"""Two system calls of Linux that Python lacks, or lacks in some builds.
+"""Three system calls of Linux that Python lacks, or lacks in some builds.
 
 Without the first, files are read in threads. Without the second, the disk starts to write when a body is
-complete.
+complete. Without the third, a file gets its space while it is written.
 """
 
 from __future__ import annotations
 
 import ctypes
+import errno
 import os
 import sys
 from collections.abc import Callable
+from functools import cache
 from typing import Any
 
 _NOWAIT = 8
 """RWF_NOWAIT of linux/fs.h."""
 _WRITE = 2
 """SYNC_FILE_RANGE_WRITE of linux/fs.h."""
+_KEEP_SIZE = 1
+"""FALLOC_FL_KEEP_SIZE of linux/falloc.h."""
 
 
 class _Span(ctypes.Structure):
@@ -71,3 +75,25 @@ def begin_writing(file: int, start: int, length: int) -> None:
     """
     if _sync_file_range is not None:
         _sync_file_range(file, start, length, _WRITE)
+
+
+@cache
+def _fallocate() -> Any:
+    if _sync_file_range is None:
+        return None
+    integer, offset = ctypes.c_int, ctypes.c_int64
+    signature = ctypes.CFUNCTYPE(integer, integer, integer, offset, offset, use_errno=True)
+    return signature(("fallocate", ctypes.CDLL(None)))
+
+
+def allocate(file: int, length: int) -> bool:
+    """Take the space for a file, and keep its size. Returns whether the file system can do that.
+
+    Raises OSError if the disk is full. ``os.posix_fallocate`` would write to each block if it cannot.
+    """
+    if (fallocate := _fallocate()) is None:
+        return False
+    failed = fallocate(file, _KEEP_SIZE, 0, length) != 0
+    if failed and (number := ctypes.get_errno()) in (errno.ENOSPC, errno.EDQUOT):
+        raise OSError(number, os.strerror(number))
+    return not failed

@@ -28,6 +28,7 @@ from bleepstore_backend_local.blob_folder import BlobFolder
 from bleepstore_backend_local.disks.disk_list import ListedDisk, parse, read_text
 from bleepstore_backend_local.disks.disk_probe import DiskProbe, measure
 from bleepstore_backend_local.disks.disk_readers import ResumingReader
+from bleepstore_backend_local.disks.free_space import DiskSpaces
 from bleepstore_backend_local.disks.further_disk import FurtherDisk, abandon
 from bleepstore_backend_local.faults import faults
 from bleepstore_backend_local.reading import LocalReader
@@ -47,6 +48,7 @@ class DiskSet:
         """The disks that may have files, except ``root_dir``."""
         self.version = 0
         """Increases when the list changes."""
+        self.spaces = DiskSpaces()
         self._store_id = store_id
         self._known: dict[tuple[str, str], FurtherDisk] = {}
         self._probes: dict[FurtherDisk, DiskProbe] = {}
@@ -186,7 +188,7 @@ class DiskSet:
         self.refresh()
         first = self.first.call(measure, self.first.root, self.listed[0].state)
         further = (self._probes[self._disk(listed)].status() for listed in self.listed[1:])
-        return list(await asyncio.gather(first, *further))
+        return list(map(self.spaces.with_write_fault, await asyncio.gather(first, *further)))
 
 
 def _importance(fault: StorageFault) -> int:

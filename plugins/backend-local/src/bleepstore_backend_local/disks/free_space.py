@@ -1,0 +1,162 @@
+"""What a process knows about the free space of each disk, so that it can choose one without asking them."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import math
+import os
+from dataclasses import dataclass, replace
+from time import monotonic
+
+from bleepstore.storage import DiskStatus, StorageFault
+
+from bleepstore_backend_local.blob_folder import BlobFolder
+from bleepstore_backend_local.disks.further_disk import FurtherDisk
+from bleepstore_backend_local.format import trailer_size
+
+MAX_AGE = 1.0
+"""Seconds after which a disk is measured again. Other workers and other programs use it too."""
+AVOIDED_WHEN_FULL, AVOIDED_WHEN_FAILING = 2.0, 30.0
+"""Seconds for which a disk is used only if no other has room. Its free space does not show a quota."""
+BLOCK = 4096
+SPARE_INODES = 16
+"""A disk with fewer is full. The database, the journals and the list of disks need some."""
+
+log = logging.getLogger("bleepstore.local")
+
+
+def space_for(size: int) -> int:
+    """The bytes that the file of a blob takes, with its trailer, in whole blocks."""
+    return -(-(size + trailer_size(size)) // BLOCK) * BLOCK
+
+
+@dataclass(frozen=True, slots=True)
+class Usage:
+    """One measurement of a file system. Sizes are bytes."""
+
+    file_system: int
+    size: int
+    used: int
+    free: int
+    has_inodes: bool
+    is_read_only: bool
+    time: float
+
+
+def usage_of(file: int | str) -> Usage:
+    """Measure the file system of a descriptor or path. Raises OSError."""
+    began, disk = monotonic(), os.statvfs(file)
+    return Usage(
+        file_system=os.stat(file).st_dev,  # noqa: PTH116 - also a descriptor
+        size=disk.f_blocks * disk.f_frsize,
+        used=(disk.f_blocks - disk.f_bfree) * disk.f_frsize,
+        free=disk.f_bavail * disk.f_frsize,
+        has_inodes=not disk.f_files or disk.f_favail >= SPARE_INODES,  # btrfs reports no inodes
+        is_read_only=bool(disk.f_flag & os.ST_RDONLY),
+        time=began,
+    )
+
+
+def _write_unnamed_file(folder: str) -> None:
+    import tempfile  # only after a failure
+
+    with tempfile.TemporaryFile(dir=f"{folder}/tmp", buffering=0) as file:
+        file.write(bytes(BLOCK))
+        os.fsync(file.fileno())
+
+
+class DiskSpace:
+    """One disk. Use it on the event loop; only ``usage`` is also set by the threads that write."""
+
+    def __init__(self, disk: BlobFolder) -> None:
+        self.disk = disk
+        self.usage: Usage | None = None
+        """The last measurement. ``None`` before the first one, and if it failed."""
+        self.promised = 0
+        """Bytes that the running writes of this process will still add."""
+        self.chosen = 0
+        """Increases with each choice of a disk, so the smallest number has waited longest."""
+        self.write_fault = ""
+        """Why the last write failed, such as "cannot be written (...)". Not set for a full disk."""
+        self.was_short = False
+        """Whether the database lacked space here, so that files were moved off."""
+        self.avoided_until = self._asked = -math.inf
+        self._measuring: set[asyncio.Task[None]] = set()
+
+    @property
+    def is_missing(self) -> bool:
+        return isinstance(self.disk, FurtherDisk) and bool(self.disk.fault)
+
+    @property
+    def obstacle(self) -> str:
+        """Why no write must be tried now, such as "is read-only". Empty if one may succeed."""
+        if isinstance(disk := self.disk, FurtherDisk) and (reason := disk.fault or disk.write_fault):
+            return reason
+        return "is read-only" if self.usage and self.usage.is_read_only else ""
+
+    def measure(self) -> asyncio.Task[None]:
+        """Begin a measurement in a thread of the disk. The task raises no error."""
+        self._asked = monotonic()
+        task = asyncio.create_task(self._measure(), name=f"measure {self.disk.root}")
+        self._measuring.add(task)
+        task.add_done_callback(self._measuring.discard)
+        return task
+
+    def measure_if_old(self) -> asyncio.Task[None] | None:
+        """The same, unless a measurement is recent or running."""
+        usage = None if self.is_missing else self.usage
+        last = max(self._asked, usage.time) if usage else self._asked
+        return self.measure() if not self._measuring and monotonic() - last >= MAX_AGE else None
+
+    async def _measure(self) -> None:
+        usage = None
+        with contextlib.suppress(OSError, StorageFault, RuntimeError):  # the last: the server is stopping
+            usage = await self.disk.call(usage_of, self.disk.root)
+        self.usage = usage
+        if usage and self.write_fault and monotonic() >= self.avoided_until:
+            await self._try_writing()
+
+    async def _try_writing(self) -> None:
+        """So a disk that works again leaves the list of problems, even if no write chooses it."""
+        self.avoided_until = monotonic() + AVOIDED_WHEN_FAILING
+        with contextlib.suppress(OSError, StorageFault):
+            await self.disk.in_thread(_write_unnamed_file, self.disk.root)
+            self.note_success()
+
+    async def wait_for_first_usage(self, seconds: float) -> None:
+        """Wait until the running measurement of a disk without any is this old."""
+        if self.usage is None and self._measuring and not self.is_missing:
+            await asyncio.wait(self._measuring, timeout=max(0, self._asked + seconds - monotonic()))
+
+    def note_full(self) -> None:
+        self.avoided_until = max(self.avoided_until, monotonic() + AVOIDED_WHEN_FULL)
+
+    def note_failure(self, cause: str) -> None:
+        fault = f"cannot be written ({cause})"
+        if not self.write_fault:
+            log.warning("the disk %s %s: new files go to the other disks", self.disk.root, fault)
+        self.write_fault, self.avoided_until = fault, monotonic() + AVOIDED_WHEN_FAILING
+
+    def note_success(self) -> None:
+        if self.write_fault:
+            log.warning("the disk %s can be written again", self.disk.root)
+            self.write_fault, self.avoided_until = "", -math.inf
+
+
+class DiskSpaces(dict[BlobFolder, DiskSpace]):
+    """The space of each disk that was asked for."""
+
+    def __missing__(self, disk: BlobFolder) -> DiskSpace:
+        self[disk] = DiskSpace(disk)
+        return self[disk]
+
+    def with_write_fault(self, status: DiskStatus) -> DiskStatus:
+        """Add the error of the last write, which a measurement cannot show."""
+        for space in self.values():
+            if space.write_fault and space.disk.root == status.path and status.state == "active":
+                space.measure_if_old()
+                if not (status.fault or status.write_fault):
+                    return replace(status, write_fault=space.write_fault)
+        return status
