@@ -125,6 +125,15 @@ class Journal:
             os.close(file)
 
 
+def living_processes(folder: Path) -> int:
+    """Number of processes that have a journal in ``folder``. Raises OSError."""
+    count = 0
+    for path in folder.iterdir():
+        with contextlib.suppress(FileNotFoundError), path.open("rb") as file:
+            count += _is_locked(file)
+    return count
+
+
 def _make(path: Path) -> int:
     """Create a locked file. If another process removed it before it was locked, create it again."""
     while True:

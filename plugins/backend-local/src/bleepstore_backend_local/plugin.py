@@ -5,10 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TYPE_CHECKING
 
-from bleepstore.plugin import CommandSpec, Context, StorageSpec, hookimpl
+from bleepstore.plugin import BackgroundTask, CommandSpec, Context, ProblemCheck, StorageSpec, hookimpl
 from bleepstore.settings import Duration, setting
 from bleepstore.storage import StorageBackend
+
+if TYPE_CHECKING:
+    from bleepstore.exchange import Services
+    from bleepstore.problems import Problem
+
+    from bleepstore_backend_local.disks.disk_set import DiskSet
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -35,7 +42,34 @@ def build(context: Context) -> StorageBackend:
     section: LocalSettings = context.section
     durable = context.settings.metadata.durability == "full"
     timeout = section.disk_timeout / 1000
-    return LocalBackend(section.root_dir, durable=durable, labels=section.labels, disk_timeout=timeout)
+    backend = LocalBackend(section.root_dir, durable=durable, labels=section.labels, disk_timeout=timeout)
+    context.shared[LocalBackend] = backend  # ``Services.storage`` may be a wrapper
+    return backend
+
+
+def _disk_set(services: Services) -> DiskSet | None:
+    from bleepstore_backend_local.backend import LocalBackend
+
+    backend = services.shared.get(LocalBackend)
+    return None if backend is None or services.metadata.read_only else backend.disk_set()
+
+
+async def _move_files(services: Services) -> None:
+    import asyncio
+
+    while (disks := _disk_set(services)) is None:  # noqa: ASYNC110 - another process adds the disk
+        await asyncio.sleep(1)
+    from bleepstore_backend_local.moving.server_task import move_files
+
+    await move_files(services, disks)
+
+
+async def _waiting_drains(services: Services) -> Iterable[Problem]:
+    if (disks := _disk_set(services)) is None:
+        return ()
+    from bleepstore_backend_local.moving.server_task import waiting_drains
+
+    return list(waiting_drains(disks))
 
 
 DISKS = CommandSpec(
@@ -58,6 +92,13 @@ DISKS = CommandSpec(
             store=True,
             examples=("bleepstore disks add ./data /mnt/disk2",),
         ),
+        CommandSpec(
+            name="drain",
+            help="move the files of a disk to the other disks",
+            module="bleepstore_backend_local.disk_commands.drain_command",
+            store=True,
+            examples=("bleepstore disks drain ./data /mnt/disk2",),
+        ),
     ),
 )
 
@@ -71,6 +112,16 @@ class LocalPlugin:
     @hookimpl
     def bleepstore_storage_backends(self) -> Iterable[StorageSpec]:
         return (StorageSpec(name="local", build=build, section=LocalSettings),)
+
+    @hookimpl
+    def bleepstore_background_tasks(self, context: Context) -> Iterable[BackgroundTask]:
+        is_used = context.settings.storage.backend == "local"
+        return (BackgroundTask(name="disks", run=_move_files, per="node"),) if is_used else ()
+
+    @hookimpl
+    def bleepstore_problems(self, context: Context) -> Iterable[ProblemCheck]:
+        is_used = context.settings.storage.backend == "local"
+        return (ProblemCheck(name="drains", run=_waiting_drains),) if is_used else ()
 
     @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:

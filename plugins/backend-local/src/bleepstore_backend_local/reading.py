@@ -58,7 +58,7 @@ class LocalReader(BlobReader):
             file = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
         reader = cls(file, blob, start, end, from_disk=from_disk)
         if from_disk:
-            _uncache(file)
+            uncache(file)
         try:
             with faults(blob.name):
                 trailer = os.pread(file, trailer_size(blob.size) + 1, blob.size)
@@ -174,7 +174,7 @@ class LocalReader(BlobReader):
 
     def _close(self, file: int) -> None:
         if self._from_disk:
-            _uncache(file)
+            uncache(file)
         os.close(file)
 
 
@@ -192,10 +192,11 @@ def _release_unwanted(opening: asyncio.Future[LocalReader]) -> None:
         opening.result().release()
 
 
-def _uncache(file: int) -> None:
+def uncache(file: int, start: int = 0, length: int = 0) -> None:
+    """Remove a span, or the whole file, from the page cache."""
     if hasattr(os, "posix_fadvise"):  # missing on macOS
         with contextlib.suppress(OSError):
-            os.posix_fadvise(file, 0, 0, os.POSIX_FADV_DONTNEED)
+            os.posix_fadvise(file, start, length, os.POSIX_FADV_DONTNEED)
 
 
 def _look(running: asyncio.Future[bytes] | None) -> None:

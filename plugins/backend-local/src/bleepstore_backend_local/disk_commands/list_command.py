@@ -13,6 +13,8 @@ from bleepstore.storage import DiskStatus
 from bleepstore.terminal import DONE, FOUND, add_json_option, format_bytes, print_json, print_result, table
 
 from bleepstore_backend_local.disk_commands.store_disks import attached, opened_root
+from bleepstore_backend_local.disks.disk_list import read_list
+from bleepstore_backend_local.disks.drain_progress import read_progress
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -26,12 +28,15 @@ def run(options: Namespace) -> int:
         disks = asyncio.run(statuses(root))
     counted = {disk.file_system: disk for disk in disks if disk.state != "drained" and not disk.fault}
     size, free = sum(disk.size for disk in counted.values()), sum(disk.free for disk in counted.values())
+    waiting = _waiting_drains(root)
     if options.json:
-        print_json({"disks": [_as_json(disk) for disk in disks], "total": _space(size, free)}, indent=2)
+        listed = [{**_as_json(disk), "waiting": waiting.get(disk.path)} for disk in disks]
+        print_json({"disks": listed, "total": _space(size, free)}, indent=2)
     else:
         rows = [(disk.path, *_cells(disk.size, disk.free), _state(disk, disks)) for disk in disks]
         heading = ("DISK", "SIZE", "USED", "FREE", "USE", "STATE")
         print_result(*table([heading, *rows, ("total", *_cells(size, free), "")]))
+        print_result(*(f"The drain of {path} waits: {reason}." for path, reason in waiting.items()))
     return FOUND if any(map(is_missing, disks)) else DONE
 
 
@@ -43,6 +48,13 @@ async def statuses(root: Path) -> Sequence[DiskStatus]:
     space = os.statvfs(root)
     size, free = space.f_blocks * space.f_frsize, space.f_bavail * space.f_frsize
     return [DiskStatus(path=str(root), size=size, free=free)]
+
+
+def _waiting_drains(root: Path) -> dict[str, str]:
+    """The reasons, by path."""
+    draining = (disk for disk in read_list(root) if disk.state == "draining")
+    reasons = {disk.path or str(root): read_progress(root, disk.id).waiting for disk in draining}
+    return {path: reason for path, reason in reasons.items() if reason}
 
 
 def is_missing(disk: DiskStatus) -> bool:

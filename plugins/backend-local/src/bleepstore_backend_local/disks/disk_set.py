@@ -12,6 +12,7 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import Future
+from dataclasses import replace
 from typing import TypeVar
 
 from bleepstore.storage import (
@@ -28,6 +29,7 @@ from bleepstore_backend_local.blob_folder import BlobFolder
 from bleepstore_backend_local.disks.disk_list import ListedDisk, parse, read_text
 from bleepstore_backend_local.disks.disk_probe import DiskProbe, measure
 from bleepstore_backend_local.disks.disk_readers import ResumingReader
+from bleepstore_backend_local.disks.drain_progress import read_progress
 from bleepstore_backend_local.disks.free_space import DiskSpaces
 from bleepstore_backend_local.disks.further_disk import FurtherDisk, abandon
 from bleepstore_backend_local.faults import faults
@@ -188,7 +190,14 @@ class DiskSet:
         self.refresh()
         first = self.first.call(measure, self.first.root, self.listed[0].state)
         further = (self._probes[self._disk(listed)].status() for listed in self.listed[1:])
-        return list(map(self.spaces.with_write_fault, await asyncio.gather(first, *further)))
+        listed = self.listed
+        statuses = map(self.spaces.with_write_fault, await asyncio.gather(first, *further))
+        return list(map(self._with_progress, listed, statuses))
+
+    def _with_progress(self, listed: ListedDisk, status: DiskStatus) -> DiskStatus:
+        if listed.state != "draining":
+            return status
+        return replace(status, progress=read_progress(self.first.root, listed.id).share)
 
 
 def _importance(fault: StorageFault) -> int:

@@ -1,0 +1,53 @@
+"""Moves a few files off a full ``root_dir``, so that the database on its file system can grow."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import os
+import sys
+
+from bleepstore.pacer import Pacer
+from bleepstore.storage import StorageFault
+from bleepstore.terminal import counted
+
+from bleepstore_backend_local.disks.database_room import kept_for_database, needed_by_database
+from bleepstore_backend_local.moving.disk_content import stored_files
+from bleepstore_backend_local.moving.file_move import FileInUse, FileMove
+from bleepstore_backend_local.moving.open_files import FileChanged
+from bleepstore_backend_local.moving.route import NoRoom, Route
+
+SMALL = 64 * 1024 * 1024
+"""Files up to this size move first. All writes are refused while a large one is copied."""
+
+log = logging.getLogger("bleepstore.local")
+
+
+def needs_relief(root: str, database: int | None) -> bool:
+    """``database``: the file system of ``metadata.db``. Raises OSError."""
+    size, free = _space(root)
+    return free < needed_by_database(size) and os.stat(root).st_dev == database  # noqa: PTH116
+
+
+async def relieve(route: Route, pacer: Pacer) -> bool:
+    """Move files until the database has enough room. Returns whether it has."""
+    root, moved = route.source.root, 0
+    with contextlib.suppress(NoRoom, OSError, StorageFault):
+        for largest in (SMALL, sys.maxsize):
+            async for files in stored_files(route.source):
+                await route.choose(1)  # ends the search if all disks are full
+                for name in (file.name for file in files if file.size <= largest):
+                    with contextlib.suppress(FileInUse, FileChanged, NoRoom, OSError, StorageFault):
+                        moved += bool(await FileMove(route, name, pacer, lambda _: None).run())
+                    size, free = _space(root)
+                    if free >= kept_for_database(size):
+                        log.info(
+                            "moved %s off %s to make room for the database", counted(moved, "file"), root
+                        )
+                        return True
+    return False
+
+
+def _space(root: str) -> tuple[int, int]:
+    disk = os.statvfs(root)
+    return disk.f_blocks * disk.f_frsize, disk.f_bavail * disk.f_frsize
