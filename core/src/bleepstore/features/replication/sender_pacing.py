@@ -17,6 +17,7 @@ from time import monotonic
 from bleepstore.backoff import Backoff
 from bleepstore.features.replication import failures
 from bleepstore.metadata.replication import DATA, DOWN, PENDING, REFUSING, QueuedVersion
+from bleepstore.storage import DiskUnavailable
 
 MIN_DELAY, MAX_DELAY = 0.1, 15.0
 """Seconds after a temporary error."""
@@ -63,6 +64,9 @@ class Pacing:
 
     def failed(self, queued: QueuedVersion, error: Exception, state: str) -> None:
         """``state``: the state of the target."""
+        if isinstance(error, DiskUnavailable):  # the target works, and so do the keys on other disks
+            self.delay_key(queued.key)
+            return
         if failures.is_temporary(error):
             self.delay_key(queued.key)
             self._failures += 1
