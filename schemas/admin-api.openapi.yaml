@@ -1360,6 +1360,8 @@ components:
           $ref: "#/components/schemas/Engine"
         storage:
           $ref: "#/components/schemas/Engine"
+        disks:
+          $ref: "#/components/schemas/Disks"
         encryption:
           type: [object, "null"]
           description: The state of the keys. null in a gateway.
@@ -1385,6 +1387,25 @@ components:
           description: The built-in features that plugins.disabled turns off.
           items:
             type: string
+    Disks:
+      type: array
+      description: Only if the server or node has several disks. The first is root_dir.
+      items:
+        type: object
+        required: [path, state, missing, fault, write_fault, size, used, free, progress]
+        additionalProperties: false
+        properties:
+          path: {type: string}
+          state:
+            enum: [active, draining, drained]
+            description: Only an active disk gets new files.
+          missing: {type: boolean, description: It may have files and cannot be read.}
+          fault: {type: [string, "null"], description: Why it cannot be read.}
+          write_fault: {type: [string, "null"], description: Why it can only be read.}
+          size: {type: integer, description: Bytes of its file system. 0 if they are unknown.}
+          used: {type: integer}
+          free: {type: integer}
+          progress: {type: [number, "null"], description: "The completed part of a drain, from 0 to 1."}
     RequestHistory:
       type: object
       required: [node, since, step_seconds, steps]
@@ -1870,8 +1891,16 @@ components:
             properties:
               name: {type: [string, "null"], description: null without a cluster.}
               answers: {type: boolean}
-              disk_bytes: {type: [integer, "null"], description: Of the disk with the least free space.}
+              disk_bytes:
+                type: [integer, "null"]
+                description: Of the metadata's disk or of the objects' disks together, whichever has less free space.
               disk_free_bytes: {type: [integer, "null"]}
+              storage_bytes:
+                type: [integer, "null"]
+                description: Of the objects' disks together. Only if the node has several disks.
+              storage_free_bytes: {type: [integer, "null"]}
+              disks:
+                $ref: "#/components/schemas/Disks"
               last_backup: {type: [string, "null"]}
               last_scrub: {type: [string, "null"]}
         problems:

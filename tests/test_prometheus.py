@@ -15,6 +15,8 @@ import boto3
 import httpx
 import pytest
 from bleepstore.problems import Problem, Problems
+from bleepstore_backend_local.disks.adding import add_disk
+from disk_server import root_of
 from server_process import FIRST, PATIENCE, free_port
 from warm_server import WarmServer
 
@@ -87,7 +89,10 @@ def break_replication(server: WarmServer) -> None:
 def test_prometheus_reads_the_page_the_alerts_and_what_the_dashboard_shows(tmp_path: Path) -> None:
     buckets = [{"images": {"public": "read"}}]
     server = WarmServer(tmp_path / "server", settings={"buckets": buckets}).start()
+    disk = tmp_path / "disk"
     try:
+        disk.mkdir()
+        add_disk(root_of(server), disk)
         with prometheus(tmp_path / "prometheus", server.port) as ask:
             dashboard = json.loads((EXAMPLES / "grafana-dashboard.json").read_text())
             variables = {"$__rate_interval": "1m", "$instance": ".*"}  # Grafana puts them in
@@ -106,7 +111,7 @@ def test_prometheus_reads_the_page_the_alerts_and_what_the_dashboard_shows(tmp_p
 
             until(lambda: not silent(), "a value of everything that the dashboard shows")
             (group,) = ask("rules")["groups"]
-            assert [(rule["health"], rule["state"]) for rule in group["rules"]] == [("ok", "inactive")] * 8
+            assert [(rule["health"], rule["state"]) for rule in group["rules"]] == [("ok", "inactive")] * 9
 
             def alerts() -> list[str]:
                 return [alert["labels"]["alertname"] for alert in ask("alerts")["alerts"]]
@@ -115,8 +120,9 @@ def test_prometheus_reads_the_page_the_alerts_and_what_the_dashboard_shows(tmp_p
             Problems(server.directory / "data").record(
                 Problem(kind="broken-shelf", severity="critical", text="It is broken.", remedy="Mend it.")
             )
-            expected = {"BleepStoreProblem", "BleepStoreReplicationBehind"}
-            until(lambda: set(alerts()) == expected, "the alerts of a problem and of replication")
+            disk.rename(tmp_path / "away")
+            expected = {"BleepStoreProblem", "BleepStoreReplicationBehind", "BleepStoreDiskMissing"}
+            until(lambda: set(alerts()) == expected, "the alerts of problems, disks and replication")
             server.kill()
             until(lambda: alerts() == ["BleepStoreDown"], "the alert of a stopped server")
     finally:

@@ -28,6 +28,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of a disk free. When the disk is full, writes fail with 507."
+      - alert: BleepStoreDiskMissing
+        expr: bleepstore_disk_present == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk {{ $labels.path }} of {{ $labels.instance }} is missing. Run `bleepstore status`."
       - alert: BleepStoreWritesWait
         expr: min_over_time(bleepstore_metadata_queued_commands[5m]) > 500
         labels: {severity: warning}

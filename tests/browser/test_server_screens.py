@@ -14,6 +14,7 @@ pytestmark = pytest.mark.system
 SCREENS = {
     "overview": Screen("/overview", ".chart rect.server_errors"),
     "overview of a day": Screen("/overview?span=day", ".numbers[open]", "unfold()"),
+    "server": Screen("/server", ".disks progress"),
     "background tasks": Screen("/server/tasks", ".tasks td"),
     "notification targets": Screen("/notifications", "main [role=alert]", "$('[value=archive]').click()"),
     "encryption keys": Screen("/encryption", ".badge.warning"),
@@ -34,6 +35,22 @@ async def handler(call, real=history_calls.get_request_history):
 object.__setattr__(history_calls.CALLS[0], "handler", handler)
 """
 """A server that has just started has a single bar."""
+SEVERAL_DISKS = """
+from bleepstore.admin import server_calls
+from bleepstore.admin.disk_documents import disk_document
+from bleepstore.storage import DiskStatus
+
+async def disks(services):
+    return [
+        disk_document(DiskStatus(path="/srv/objects", size=2**39, free=2**37)),
+        disk_document(DiskStatus(path="/long" * 15, state="draining", size=2**42, free=2**41, progress=0.4)),
+        disk_document(DiskStatus(path="/mnt/third", fault="is not mounted")),
+        disk_document(DiskStatus(path="/mnt/old", state="drained")),
+    ]
+
+server_calls._disks = disks
+"""
+"""Disks in all states. A real drain would end before the picture."""
 
 
 @pytest.fixture(scope="module")
@@ -54,7 +71,7 @@ def store(tmp_path_factory, app):
             "targets": {name: {"type": "webhook", "url": app.origin} for name in ("archive", "jobs")}
         },
     )
-    server.prelude = EARLIER_REQUESTS
+    server.prelude = EARLIER_REQUESTS + SEVERAL_DISKS
     try:
         s3 = server.start().s3
         s3.put_object(Bucket="photos", Key="cat.jpg", Body=os.urandom(900_000))

@@ -16,6 +16,7 @@ import yaml
 from bleepstore.app import create_app
 from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.monitoring import counters
+from bleepstore.monitoring.disk_metrics import disk_families
 from bleepstore.secret import Secret
 from bleepstore.settings import BucketSettings, MetadataSettings, MetricsSettings, Settings
 from bleepstore.shared_memory import VARIABLE, SharedMemory, create_file
@@ -169,11 +170,11 @@ async def test_dashboard_and_alerts_use_only_existing_metrics(tmp_path: Path) ->
     async with serving(tmp_path) as client:
         await client.get("/images/a")
         page = (await client.get("/_bleepstore/metrics")).text
-    known = set(NAME.findall(page)) | OF_A_CLUSTER
+    known = set(NAME.findall(page)) | OF_A_CLUSTER | {family.name for family in disk_families(())}
     dashboard = json.loads((EXAMPLES / "grafana-dashboard.json").read_text())
     queries = [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
     (group,) = yaml.safe_load((EXAMPLES / "alerts.yaml").read_text())["groups"]
-    assert len({rule["alert"] for rule in group["rules"]}) == 8
+    assert len({rule["alert"] for rule in group["rules"]}) == 9
     rules = [rule["expr"] for rule in group["rules"]]
     for query in (*queries, *rules):
         assert set(NAME.findall(query)) <= known, query

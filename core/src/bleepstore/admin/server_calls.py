@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from collections.abc import Iterable
 from typing import Any
 
 from bleepstore import __version__
+from bleepstore.admin.disk_documents import disk_document
 from bleepstore.admin.processes import Processes
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
 from bleepstore.exchange import Services
@@ -21,6 +23,7 @@ log = logging.getLogger("bleepstore.admin")
 async def get_server(call: Call) -> Json:
     """GetServer: in a cluster, the node that gets the request."""
     settings, started = call.services.settings, call.services.shared[Processes].started
+    storage, disks = await asyncio.gather(_measures(call.services.storage), _disks(call.services))
     return {
         "version": __version__,
         "started": iso(started),
@@ -39,7 +42,8 @@ async def get_server(call: Call) -> Json:
             "store": call.services.metadata.store_id,
             **await _measures(call.services.metadata),
         },
-        "storage": {"backend": settings.storage.backend, **await _measures(call.services.storage)},
+        "storage": {"backend": settings.storage.backend, **storage},
+        **({"disks": disks} if disks else {}),
         "encryption": await _encryption(call.services),
         "disabled_features": sorted(call.services.disabled_features),
     }
@@ -68,6 +72,13 @@ async def _measures(engine: Any) -> Json:
     except (MetadataBusy, MetadataUnavailable, StorageFault, OSError) as fault:
         return {"measures": {}, "fault": str(fault) or type(fault).__name__}
     return {"measures": {measure.name: measure.value for measure in measures}}
+
+
+async def _disks(services: Services) -> list[Json]:
+    try:
+        return [disk_document(disk) for disk in await services.storage.disks()]
+    except (StorageFault, OSError):  # the measures have the reason
+        return []
 
 
 async def list_tasks(call: Call) -> Json:

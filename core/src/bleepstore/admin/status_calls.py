@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Sequence
 
+from bleepstore.admin.disk_documents import disk_document
 from bleepstore.admin.usage_calls import configured_accounts
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
 from bleepstore.metadata import MetadataBusy, MetadataUnavailable
@@ -77,6 +78,15 @@ def _node(node: NodeStatus) -> Json:
         "disk_free_bytes": node.disk_free_bytes,
         "last_backup": _time(node.last_backup),
         "last_scrub": _time(node.last_scrub),
+        **(_disks(node) if node.disks else {}),
+    }
+
+
+def _disks(node: NodeStatus) -> Json:
+    return {
+        "storage_bytes": node.storage_bytes,
+        "storage_free_bytes": node.storage_free_bytes,
+        "disks": [disk_document(disk) for disk in node.disks],
     }
 
 

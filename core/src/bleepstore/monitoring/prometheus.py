@@ -35,6 +35,7 @@ from bleepstore.monitoring.counters import (
     RequestCounters,
     Totals,
 )
+from bleepstore.monitoring.disk_metrics import disk_families
 from bleepstore.monitoring.filter_counts import FilterCounts
 from bleepstore.monitoring.plugin_metrics import plugin_families, sample_names
 from bleepstore.monitoring.problem_monitor import ProblemMonitor
@@ -71,6 +72,9 @@ def routes(services: Services, counters: RequestCounters, batches: ReplyBatches)
         if not _may_read(request, token):
             return PlainTextResponse(REFUSAL, status_code=403)
         buckets = await _buckets(services)
+        storage, disks = await asyncio.gather(
+            _measures("storage", services.storage), _disks(services.storage)
+        )
         filtered = await services.shared[FilterCounts].totals(bucket for bucket, _ in buckets)
         batches.flush()
         totals = counters.totals()
@@ -82,7 +86,8 @@ def routes(services: Services, counters: RequestCounters, batches: ReplyBatches)
             DAMAGED_READS.family(services),
             *_usage(buckets),
             *await _measures("metadata", services.metadata),
-            *await _measures("storage", services.storage),
+            *storage,
+            *disks,
         ]
         taken = {name for family in families for name in sample_names(family)}
         taken |= {HISTOGRAM + suffix for suffix in ("", "_bucket", "_count", "_sum", "_created")}
@@ -115,6 +120,15 @@ async def _measures(name: str, engine: MetadataEngine | StorageBackend) -> Seque
     except (MetadataBusy, MetadataUnavailable, StorageFault, OSError):
         return ()
     return [_gauge(f"{name}_{one.name}", one.help, (), [((), one.value)]) for one in measures]
+
+
+async def _disks(storage: StorageBackend) -> Sequence[MetricFamily]:
+    """The metrics of each disk. A backend with one disk has none."""
+    try:
+        disks = await storage.disks()
+    except (StorageFault, OSError):
+        return ()
+    return [*disk_families(disks)] if disks else ()
 
 
 async def _buckets(services: Services) -> Sequence[tuple[BucketRecord, Usage]]:

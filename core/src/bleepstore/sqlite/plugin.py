@@ -48,9 +48,12 @@ async def find_full_disks(services: Services) -> Iterable[Problem]:
             short[content] = size, free
     if not short:
         return ()
-    from bleepstore.sqlite.disk_problems import disk_problems
+    from bleepstore.sqlite.disk_problems import disk_problems, several_disks_problems
 
-    return disk_problems(short)
+    if disks := await services.storage.disks():
+        file_system = None if services.directory is None else services.directory.stat().st_dev
+        return [*several_disks_problems(short, disks, file_system)]
+    return disk_problems(short, can_add=services.settings.storage.backend == "local")
 
 
 class SqlitePlugin:

@@ -72,6 +72,15 @@ async def _waiting_drains(services: Services) -> Iterable[Problem]:
     return list(waiting_drains(disks))
 
 
+async def _failing_disks(services: Services) -> Iterable[Problem]:
+    if not (disks := await services.storage.disks()):
+        return ()
+    from bleepstore_backend_local.disks.disk_checks import DiskChecks
+
+    checks = services.shared[DiskChecks] = services.shared.get(DiskChecks) or DiskChecks()
+    return await checks.problems(services, disks)
+
+
 DISKS = CommandSpec(
     name="disks",
     help="show, add, drain or give up the disks of a store",
@@ -121,7 +130,11 @@ class LocalPlugin:
     @hookimpl
     def bleepstore_problems(self, context: Context) -> Iterable[ProblemCheck]:
         is_used = context.settings.storage.backend == "local"
-        return (ProblemCheck(name="drains", run=_waiting_drains),) if is_used else ()
+        checks = (
+            ProblemCheck(name="disks", run=_failing_disks),
+            ProblemCheck(name="drains", run=_waiting_drains),
+        )
+        return checks if is_used else ()
 
     @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from argparse import Namespace
 from collections.abc import Iterator
 
+from bleepstore.cli.admin.disk_table import disk_table
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer, bar, facts, table
 from bleepstore.terminal import format_bytes, format_duration
 
@@ -30,7 +31,8 @@ def _show(reply: Json) -> Iterator[Shown]:
     measures = {**metadata["measures"], **storage["measures"]}
     free, disk = measures.pop("disk_free_bytes", None), measures.pop("disk_bytes", None)
     if disk:
-        rows += [("disk", bar(disk - free, disk)), ("", f"{format_bytes(free)} free of {format_bytes(disk)}")]
+        rows.append(("all disks" if "disks" in reply else "disk", bar(disk - free, disk)))
+        rows.append(("", f"{format_bytes(free)} free of {format_bytes(disk)}"))
     rows += [
         (
             name.removesuffix("_bytes").replace("_", " "),
@@ -39,6 +41,7 @@ def _show(reply: Json) -> Iterator[Shown]:
         for name, value in measures.items()
     ]
     yield facts(rows)
+    yield from disk_table(reply.get("disks", ()))
     yield ""
     processes = (
         (

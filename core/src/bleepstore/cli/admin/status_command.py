@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from datetime import datetime
 
 from bleepstore.admin.status_calls import status_document
+from bleepstore.cli.admin.disk_table import disk_table, node_disk_table
 from bleepstore.cli.admin.output import Json, Shown, add_options, facts, print_shown, styled, table
 from bleepstore.cli.options import admin_client
 from bleepstore.client.blocking import BlockingClient, Refusal
@@ -92,6 +93,7 @@ def _show(status: Json) -> Iterator[Shown]:
     if is_cluster:
         yield ""
         yield table(("NODE", "FREE SPACE", "LAST SCRUB"), map(_node, nodes))
+    yield from node_disk_table(nodes) if is_cluster else disk_table(nodes[0].get("disks", ()))
 
 
 def _node(node: Json) -> tuple[str, str, str]:
@@ -129,7 +131,11 @@ def _problems(problems: list[Json], *, shows_all: bool) -> Iterator[Shown]:
 def _free(node: Json) -> str:
     if node["disk_bytes"] is None:
         return "unknown"
-    return f"{format_bytes(node['disk_free_bytes'])} of {format_bytes(node['disk_bytes'])}"
+    least = f"{format_bytes(node['disk_free_bytes'])} of {format_bytes(node['disk_bytes'])}"
+    if node.get("storage_bytes") in (None, node["disk_bytes"]):
+        return least
+    objects = f"{format_bytes(node['storage_free_bytes'])} of {format_bytes(node['storage_bytes'])}"
+    return f"{objects} for objects, {least} for metadata"
 
 
 def _ago(text: str | None) -> str:

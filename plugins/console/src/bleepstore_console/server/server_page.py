@@ -1,4 +1,4 @@
-"""The server: version, disk, last backup and the nodes of a cluster."""
+"""The server: version, disks, last backup and the nodes of a cluster."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from starlette.responses import RedirectResponse, Response
 
+from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.problem_banner import acknowledge
 from bleepstore_console.rendering import duration
 from bleepstore_console.sections import replication_rules
@@ -36,12 +37,24 @@ async def show(visitor: Visitor) -> Response:
         duration=duration(node["uptime_seconds"]),
         memory=sum(process["resident_bytes"] or 0 for process in node["processes"]),
         disks=disks(node["storage"]["measures"], node["metadata"]["measures"]),
+        disks_by_node=await _disks_by_node(visitor, node),
         faults=faults(node),
         lagging_rules=await replication_rules.with_warnings(visitor.client),
         backup=last_backup(node),
         check=moment(node["storage"]["measures"].get("scrubbed_timestamp_seconds")),
         may_list_tasks=await may_open(TASKS, visitor.client, visitor.session.notes),
     )
+
+
+async def _disks_by_node(visitor: Visitor, node: Mapping[str, Any]) -> Mapping[str, Sequence[Any]]:
+    """The disks of each node that has several. Those of other nodes need the right to call GetStatus."""
+    listed = {}
+    if node["nodes"]:
+        with suppress_error(403, 404, 503):  # the banner reports an outage
+            status = await visitor.client.admin("GET", "status", cached="true")
+            listed = {other["name"]: other.get("disks") for other in status["nodes"]}
+    listed[node["node"] or ""] = node.get("disks")
+    return {name: own for name, own in listed.items() if own}
 
 
 def faults(node: Mapping[str, Any]) -> Sequence[str]:

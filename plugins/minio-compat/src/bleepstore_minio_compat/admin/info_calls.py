@@ -1,4 +1,4 @@
-"""``mc admin info`` and the usage in ``mc stat``. Each node is a server with one drive."""
+"""``mc admin info`` and the usage in ``mc stat``. Each node is a server, and each disk a drive."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ async def server_info(request: Request, iam: Iam) -> Json:
     with ignored("AccessDenied"):
         buckets = await _buckets(x)
     network = {node["name"] or x.host: "online" if node["answers"] else "offline" for node in status["nodes"]}
-    online = sum(node["answers"] for node in status["nodes"])
+    servers = [_server(node, node["name"] or x.host, server, network) for node in status["nodes"]]
+    states = [drive["state"] for one in servers for drive in one["drives"]]
     return {
         "mode": "online",
         "deploymentID": server["metadata"]["store"],
@@ -26,34 +27,50 @@ async def server_info(request: Request, iam: Iam) -> Json:
         "usage": {"size": status["bytes"] or 0},
         "backend": {
             "backendType": "Erasure",
-            "onlineDisks": online,
-            "offlineDisks": len(network) - online,
+            "onlineDisks": states.count("ok"),
+            "offlineDisks": states.count("offline"),
             "totalSets": [1],
-            "totalDrivesPerSet": [len(network)],
+            "totalDrivesPerSet": [len(states)],
         },
-        "servers": [_server(node, node["name"] or x.host, server, network) for node in status["nodes"]],
+        "servers": servers,
     }
 
 
 def _server(node: Json, name: str, server: Json, network: Json) -> Json:
     """Version and uptime are known only for the node that answers."""
-    size, free = node["disk_bytes"] or 0, node["disk_free_bytes"] or 0
-    drive = {
-        "endpoint": name,
-        "state": "ok" if node["answers"] else "offline",
-        "totalspace": size,
-        "usedspace": max(size - free, 0),
-        "availspace": free,
-    }
     own = {"version": f"BleepStore {server['version']}", "uptime": server["uptime_seconds"]}
     return {
         "state": network[name],
         "endpoint": name,
         "network": network,
-        "drives": [drive],
+        "drives": _drives(node, name),
         "poolNumber": 1,
         "poolNumbers": [1],
         **(own if node["name"] == server["node"] else {}),
+    }
+
+
+def _drives(node: Json, name: str) -> list[Json]:
+    """A drained disk has no objects and gets none, so it is left out."""
+    if "disks" not in node:
+        return [
+            _drive(name, node["disk_bytes"] or 0, node["disk_free_bytes"] or 0, is_online=node["answers"])
+        ]
+    return [
+        _drive(name + disk["path"], disk["size"], disk["free"], is_online=not disk["missing"])
+        | {"path": disk["path"]}
+        for disk in node["disks"]
+        if disk["state"] != "drained"
+    ]
+
+
+def _drive(endpoint: str, size: int, free: int, *, is_online: bool) -> Json:
+    return {
+        "endpoint": endpoint,
+        "state": "ok" if is_online else "offline",
+        "totalspace": size,
+        "usedspace": max(size - free, 0),
+        "availspace": free,
     }
 
 

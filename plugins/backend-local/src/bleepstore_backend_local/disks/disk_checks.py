@@ -1,0 +1,119 @@
+"""The problems of a store with several disks. The core checks their free space."""
+
+from __future__ import annotations
+
+import asyncio
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from bleepstore.exchange import Services
+from bleepstore.problems import Problem
+from bleepstore.sqlite.disk_reserve import full_below
+from bleepstore.storage import BackendFailed, DiskStatus
+from bleepstore.terminal import printable
+
+from bleepstore_backend_local.disks.disk_list import parse, read_text
+from bleepstore_backend_local.disks.write_probe import WriteProbe
+from bleepstore_backend_local.root_files import DISK_LIST
+
+
+class DiskChecks:
+    """Keeps the probes of one server between the rounds."""
+
+    def __init__(self) -> None:
+        self._probes: dict[str, WriteProbe] = {}
+
+    async def problems(self, services: Services, disks: Sequence[DiskStatus]) -> Sequence[Problem]:
+        """``disks``: their state now, ``root_dir`` first. Raises StorageFault."""
+        if services.metadata.read_only:
+            disks = [replace(disk, write_fault="") for disk in disks]
+        elif faults := await self._write_faults(disks):
+            disks = await services.storage.disks()  # a disk may have been unmounted before its probe
+            disks = [
+                replace(disk, write_fault=disk.write_fault or faults.get(disk.path, "")) for disk in disks
+            ]
+        return [*disk_problems(disks), *_list_problems(disks)]
+
+    async def _write_faults(self, disks: Sequence[DiskStatus]) -> Mapping[str, str]:
+        """``DiskStatus.write_fault`` lacks the errors that only other workers have had."""
+        paths = [disk.path for disk in _written(disks) if not disk.write_fault]
+        self._probes = {path: self._probes.get(path) or WriteProbe(path) for path in paths}
+        reasons = await asyncio.gather(*(probe.why_unwritable() for probe in self._probes.values()))
+        return {path: f"cannot be written ({why})" for path, why in zip(paths, reasons, strict=True) if why}
+
+
+def _written(disks: Sequence[DiskStatus]) -> Sequence[DiskStatus]:
+    """``root_dir`` has the journal, so it is written in every state. A drain reports its own obstacles."""
+    return [disk for disk in disks if not disk.fault and (disk.state == "active" or disk is disks[0])]
+
+
+def disk_problems(disks: Sequence[DiskStatus]) -> Iterator[Problem]:
+    """The missing and the unwritable disks."""
+    has_target = any(
+        disk.state == "active" and not disk.write_fault and disk.free >= full_below(disk.size)
+        for disk in disks
+    )
+    for disk in disks:
+        if disk.fault and disk.state != "drained":
+            yield _missing(disk, has_target=has_target)
+    for disk in _written(disks):
+        if disk.write_fault:
+            yield _unwritable(disk, is_first=disk is disks[0], has_target=has_target)
+
+
+def _missing(disk: DiskStatus, *, has_target: bool) -> Problem:
+    path = printable(disk.path)
+    return Problem(
+        kind="disk-missing",
+        subject=path,
+        severity="critical",
+        text=f"The disk {path} {disk.fault}. Reads of files that are only there fail with 503. "
+        + _writes(has_target),
+        remedy=f"Mount it at {path}, or repair it; the server then uses it again. If it is dead, run "
+        f"`bleepstore disks forget {shlex.quote(path)}`, which lists the lost objects.",
+    )
+
+
+def _unwritable(disk: DiskStatus, *, is_first: bool, has_target: bool) -> Problem:
+    path = printable(disk.path)
+    effect = "It has the journal, so all writes can fail." if is_first else _writes(has_target)
+    return Problem(
+        kind="disk-unwritable",
+        subject=path,
+        severity="warning" if has_target and not is_first else "critical",
+        text=f"The disk {path} {disk.write_fault}. {effect}",
+        remedy="Read the log of the kernel, repair the file system, and mount it for writing. "
+        f"The user of the server must own the folders in {path}.",
+    )
+
+
+def _writes(has_target: bool) -> str:
+    return "New files go to the other disks." if has_target else "No other disk has room for new files."
+
+
+def _list_problems(disks: Sequence[DiskStatus]) -> Iterator[Problem]:
+    """A running server keeps the last list that it could read."""
+    root = disks[0].path
+    try:
+        if (content := read_text(root)) is not None:
+            parse(root, content)
+            return
+        fault = "is missing"
+    except BackendFailed:
+        fault = "is damaged"
+    except OSError as error:
+        fault = f"cannot be read ({error.strerror})"
+    further = ", ".join(disk.path for disk in disks[1:] if disk.state != "drained") or "there is none"
+    yield Problem(
+        kind="disk-list-damaged",
+        severity="critical",
+        text=printable(
+            f"The list of disks {root}/{DISK_LIST} {fault}. The server still uses its last list, but writes "
+            "and new workers can fail, and the server cannot start again."
+        ),
+        remedy=printable(
+            "Put the file back. Without a copy, stop the server, remove the file, and run "
+            f"`bleepstore disks add DIR` for each further disk ({further})."
+        ),
+    )
