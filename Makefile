@@ -47,6 +47,7 @@ help:
 	@echo "make fuzz [SECONDS=120] [TARGETS=...]          run each fuzzing target for some seconds"
 	@echo "make crash [ROUNDS=500] [CUTS=500] [BACKEND=aws|gcp|azure]   test crashes and power failures"
 	@echo "make damages [COUNT=100] [FIRST_SEED=0]        test scrub and salvage with random damages of the database"
+	@echo "make fill-disks                                fill three disks of one server (needs root)"
 	@echo "make torture [MINUTES=30] [SEED=...] [LOG=postgres]   test failures of cluster nodes under load"
 	@echo "make torture-log                               test a damaged log in each order of starts"
 	@echo "make bench [QUICK=1] [PEERS=\"--peer N=URL\"]    compare the speed with other servers"
@@ -123,6 +124,7 @@ include tests/emulators/emulators.mk
 include tests/gateways/gateways.mk
 include tests/durability/crash.mk
 include tests/salvage/damages.mk
+include tests/disks/filling.mk
 include tests/cluster/torture.mk
 include tests/containers/containers.mk
 include tests/helm/helm.mk
