@@ -33,6 +33,7 @@ ALLOWED = (
     Skip("tests/cluster/test_torture.py::*links*", "not possible here: *", NO_NETWORK),
     Skip("tests/cluster/test_torture.py::*disks*", "not possible here: *", "a node's own disk needs mounts"),
     Skip("tests/*", "file systems cannot be mounted here: *", "loop devices need root"),
+    Skip("tests/disks/*", "files of another user need root", "only root can change the owner of a file"),
     Skip("*", "the code of release * needs git and a clone *", "shallow clones and archives have no history"),
     Skip("*::TestKeyFolder::*", "the class has no fixture named outage", "the example uses no service"),
     Skip("*::TestOutbox::*", "the broker accepts messages of any size", "the example writes to a folder"),

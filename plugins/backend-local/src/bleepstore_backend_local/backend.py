@@ -61,6 +61,7 @@ from bleepstore_backend_local.root_files import (
     id_line,
     replace_file,
 )
+from bleepstore_backend_local.spare_space import pad_lock
 from bleepstore_backend_local.staging import LocalStaged, sync_folder
 
 if TYPE_CHECKING:
@@ -136,6 +137,10 @@ class LocalBackend(BlobFolder, StorageBackend):
                 sync_folder(self._root / "blobs")
                 sync_folder(self._root)
             self._open_journal()
+        if self._disk_set is not None:
+            from bleepstore_backend_local.disks.moved_root import update_marks_in_background
+
+            update_marks_in_background(self._root, store_id, self._disk_set.listed[1:])
 
     def _attach(self, store_id: str) -> None:
         with self._closed_on_failure():
@@ -220,6 +225,7 @@ class LocalBackend(BlobFolder, StorageBackend):
                 fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 file.truncate(0)
                 file.write(f"{self._token} {_first_process(self._token)}\n".encode())
+                pad_lock(descriptor)
             # Changing the lock from exclusive to shared is not atomic. If another server got the lock in
             # between, the file contains its token.
             fcntl.flock(file, fcntl.LOCK_SH)

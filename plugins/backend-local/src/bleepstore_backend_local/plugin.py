@@ -108,6 +108,13 @@ DISKS = CommandSpec(
             store=True,
             examples=("bleepstore disks drain ./data /mnt/disk2",),
         ),
+        CommandSpec(
+            name="forget",
+            help="remove a drained disk, or give up a dead one and list the lost objects",
+            module="bleepstore_backend_local.disk_commands.forget_command",
+            store=True,
+            examples=("bleepstore disks forget ./data /mnt/disk2",),
+        ),
     ),
 )
 

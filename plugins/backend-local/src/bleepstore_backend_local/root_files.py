@@ -19,6 +19,14 @@ def id_line(store_id: str, version: int) -> str:
     return f"{store_id} {version}\n"
 
 
+def has_several_disks(root: str) -> bool:
+    """Whether the format is not that of one disk, or cannot be read. Raises OSError."""
+    try:
+        return not Path(root, STORE_ID).read_bytes().endswith(f" {ONE_DISK}\n".encode())
+    except FileNotFoundError:
+        return True
+
+
 def replace_file(path: Path, text: str, *, durable: bool = True) -> None:
     """Write a file atomically, so that a power failure leaves the old or the new content. Raises OSError."""
     temporary = path.with_name(f"{path.name}-{os.getpid()}-{secrets.token_hex(4)}")

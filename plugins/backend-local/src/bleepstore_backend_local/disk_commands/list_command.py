@@ -15,6 +15,7 @@ from bleepstore.terminal import DONE, FOUND, add_json_option, format_bytes, prin
 from bleepstore_backend_local.disk_commands.store_disks import attached, opened_root
 from bleepstore_backend_local.disks.disk_list import read_list
 from bleepstore_backend_local.disks.drain_progress import read_progress
+from bleepstore_backend_local.disks.total_space import space_measures
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -25,9 +26,9 @@ def configure(parser: ArgumentParser) -> None:
 def run(options: Namespace) -> int:
     """Raises CommandFailed."""
     with opened_root(options) as root:
-        disks = asyncio.run(statuses(root))
-    counted = {disk.file_system: disk for disk in disks if disk.state != "drained" and not disk.fault}
-    size, free = sum(disk.size for disk in counted.values()), sum(disk.free for disk in counted.values())
+        disks = asyncio.run(statuses(root, options.settings.sections["storage.local"].disk_timeout / 1000))
+    total = {measure.name: int(measure.value) for measure in space_measures(disks)}
+    size, free = total["disk_bytes"], total["disk_free_bytes"]
     waiting = _waiting_drains(root)
     if options.json:
         listed = [{**_as_json(disk), "waiting": waiting.get(disk.path)} for disk in disks]
@@ -40,9 +41,9 @@ def run(options: Namespace) -> int:
     return FOUND if any(map(is_missing, disks)) else DONE
 
 
-async def statuses(root: Path) -> Sequence[DiskStatus]:
+async def statuses(root: Path, disk_timeout: float) -> Sequence[DiskStatus]:
     """All disks, also of a store that has only one. Raises BackendFailed, StorageFault, OSError."""
-    async with attached(root) as backend:
+    async with attached(root, disk_timeout) as backend:
         if disks := await backend.disks():
             return disks
     space = os.statvfs(root)

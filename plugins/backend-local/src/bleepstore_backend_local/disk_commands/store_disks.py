@@ -16,25 +16,21 @@ from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.backup.folder import GATEWAYS
 from bleepstore_backend_local.disks.disk_list import ListedDisk
 from bleepstore_backend_local.disks.disk_mark import read_mark
-from bleepstore_backend_local.disks.timed_calls import in_time
+from bleepstore_backend_local.disks.timed_calls import TIMEOUT, absolute, in_time, resolved
 from bleepstore_backend_local.root_files import STORE_ID
 
 
 def add_disk_argument(parser: ArgumentParser, text: str) -> None:
     """Add ``options.disk`` and ``--json``."""
-    parser.add_argument("disk", metavar="DISK", type=_folder, help=text)
+    parser.add_argument("disk", metavar="DISK", type=disk_path, help=text)
     add_json_option(parser)
 
 
-def _folder(text: str) -> Path:
+def disk_path(text: str) -> Path:
+    """The absolute path in an argument. Raises CommandFailed."""
     if not text:  # an unset variable of a script is not the current folder
         raise CommandFailed("DISK is empty: name the folder of the disk")
     return absolute(text)
-
-
-def absolute(path: Path | str) -> Path:
-    """The path without ``..``. Links stay, because the operator may point them elsewhere."""
-    return Path(os.path.abspath(path))  # noqa: PTH100
 
 
 def root_of(options: Namespace) -> Path:
@@ -59,17 +55,26 @@ def root_of(options: Namespace) -> Path:
 def opened_root(options: Namespace) -> Iterator[Path]:
     """:func:`root_of`. The block runs as the owner of the store, and its faults become CommandFailed."""
     root = root_of(options)
-    with as_owner(root), failures():
+    with as_owner(root), failures(root):
         yield root
 
 
 @contextlib.contextmanager
-def failures() -> Iterator[None]:
-    """Raise CommandFailed instead of the errors of the backend."""
+def failures(where: Path) -> Iterator[None]:
+    """Raise CommandFailed instead of the errors of the backend and of disks."""
     try:
         yield
+    except BrokenPipeError:
+        raise
+    except OSError as error:
+        raise CommandFailed(f"{error.filename or where}: {error.strerror}") from error
     except (BackendFailed, StorageFault) as error:
         raise CommandFailed(str(error)) from error
+
+
+def is_node(options: Namespace) -> bool:
+    """Whether the store is a node of a cluster."""
+    return bool(options.settings.metadata.engine == "raft")
 
 
 def owner_of(root: Path) -> tuple[int, int]:
@@ -82,9 +87,13 @@ def owner_of(root: Path) -> tuple[int, int]:
 def as_owner(root: Path) -> Iterator[None]:
     """If root runs the command, act as the user of the server, which must be able to read all new files."""
     user, group = owner_of(root)
-    if os.geteuid() != 0 or user == 0:
+    if os.geteuid() == user:
         yield
         return
+    if os.geteuid() != 0:
+        raise CommandFailed(
+            f"{root}: belongs to another user: run this as the user of the server, or as root"
+        )
     own_group, own_groups = os.getegid(), os.getgroups()
     os.setgroups(_groups_of(user, group))
     os.setegid(group)
@@ -107,9 +116,9 @@ def _groups_of(user: int, group: int) -> list[int]:
 
 
 @contextlib.asynccontextmanager
-async def attached(root: Path) -> AsyncIterator[LocalBackend]:
+async def attached(root: Path, disk_timeout: float = TIMEOUT) -> AsyncIterator[LocalBackend]:
     """The backend without the metadata, so a node needs no quorum. Raises BackendFailed, OSError."""
-    backend = LocalBackend(root)
+    backend = LocalBackend(root, disk_timeout=disk_timeout)
     await backend.attach((root / STORE_ID).read_text().partition(" ")[0])
     try:
         yield backend
@@ -120,7 +129,7 @@ async def attached(root: Path) -> AsyncIterator[LocalBackend]:
 def find_disk(root: Path, disks: Sequence[ListedDisk], folder: Path) -> ListedDisk:
     """The listed disk that a path names, also if it is missing or hangs. Raises CommandFailed."""
     paths = {disk: Path(disk.path or root) for disk in disks}
-    for identify in (absolute, _resolved):
+    for identify in (absolute, resolved):
         wanted = identify(folder)
         for disk, path in paths.items():
             if identify(path) == wanted:
@@ -134,13 +143,6 @@ def find_disk(root: Path, disks: Sequence[ListedDisk], folder: Path) -> ListedDi
                 return disk
     known = ", ".join(map(str, paths.values()))
     raise CommandFailed(f"{folder}: is not a disk of this store, which has {known}")
-
-
-def _resolved(path: Path | str) -> Path:
-    try:
-        return Path(in_time(os.path.realpath, path))
-    except OSError:
-        return Path(path)
 
 
 def command_line(options: Namespace, command: str, *arguments: Path | str) -> str:

@@ -17,7 +17,8 @@ from typing import get_args
 
 from bleepstore.storage import BackendFailed, DiskState
 
-from bleepstore_backend_local.root_files import DISK_LIST, replace_file
+from bleepstore_backend_local.root_files import DISK_LIST
+from bleepstore_backend_local.spare_space import replace_in_root
 
 FIRST = "first"
 """The id of ``root_dir``."""
@@ -53,7 +54,7 @@ def parse(root: Path | str, text: bytes | None) -> list[ListedDisk]:
     except (ValueError, TypeError, LookupError) as error:
         raise BackendFailed(
             f"{root}/{DISK_LIST}: is damaged ({error}): "
-            "remove it, and run `bleepstore disks add` for each further disk"
+            "rebuild it with `bleepstore disks add` for one of the further disks"
         ) from error
     return disks
 
@@ -70,15 +71,24 @@ def read_list(root: Path | str) -> list[ListedDisk]:
 
 def write_list(root: Path, disks: Sequence[ListedDisk]) -> None:
     """Replace the list durably. Call it under :func:`locked_list`. Raises OSError."""
-    replace_file(root / DISK_LIST, json.dumps({"disks": [asdict(disk) for disk in disks]}, indent=2) + "\n")
+    replace_in_root(
+        root / DISK_LIST, json.dumps({"disks": [asdict(disk) for disk in disks]}, indent=2) + "\n"
+    )
 
 
 @contextlib.contextmanager
 def locked_list(root: Path) -> Iterator[list[ListedDisk]]:
     """The disks. No other process changes them in the block. Raises OSError, BackendFailed."""
+    with list_lock(root):
+        yield read_list(root)
+
+
+@contextlib.contextmanager
+def list_lock(root: Path) -> Iterator[None]:
+    """The lock alone, for a list that may be damaged. Raises OSError."""
     lock = os.open(root / LOCK, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        yield read_list(root)
+        yield
     finally:
         os.close(lock)

@@ -34,6 +34,7 @@ from bleepstore_backend_local.disks.free_space import DiskSpaces
 from bleepstore_backend_local.disks.further_disk import FurtherDisk, abandon
 from bleepstore_backend_local.faults import faults
 from bleepstore_backend_local.reading import LocalReader
+from bleepstore_backend_local.root_files import has_several_disks
 
 T = TypeVar("T")
 
@@ -58,10 +59,12 @@ class DiskSet:
         self._load(read_text(first.root))
 
     def refresh(self) -> None:
-        """Read the list again. If it is gone or damaged, the disks stay as they are. Raises StorageFault."""
+        """Read the list again. If it is lost or damaged, the disks stay as they are. Raises StorageFault."""
         with faults(self.first.root):
             text = read_text(self.first.root)
-        if text is not None and text != self._text:
+            # Without its last further disk, a store has the first format and no list.
+            is_lost = text is None and self._text is not None and has_several_disks(self.first.root)
+        if not is_lost and text != self._text:
             with contextlib.suppress(BackendFailed):
                 self._load(text)
 

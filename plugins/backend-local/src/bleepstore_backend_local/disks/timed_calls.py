@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import os
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future, wait
@@ -29,3 +30,16 @@ def in_time(work: Callable[[Path], T], folder: Path | str) -> T:
     if not wait([result], TIMEOUT).done:
         raise TimeoutError(errno.ETIMEDOUT, f"does not answer within {TIMEOUT:.0f} s", str(folder))
     return result.result()
+
+
+def absolute(path: Path | str) -> Path:
+    """The path without ``..``. Links stay, because the operator may point them elsewhere."""
+    return Path(os.path.abspath(path))  # noqa: PTH100
+
+
+def resolved(path: Path | str) -> Path:
+    """The path without links, or as it is if its disk hangs."""
+    try:
+        return Path(in_time(os.path.realpath, path))
+    except OSError:
+        return Path(path)
