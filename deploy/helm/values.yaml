@@ -9,6 +9,13 @@ imagePullSecrets: []
 # 1: a single server. 3 or more: a cluster. Read "Change the number of nodes" before you change it.
 replicas: 1
 
+# In a cluster: the zone of each pod in the order of their numbers, such as [a, b, c].
+zones: []
+# Or the label of the pod that contains its zone. Kubernetes 1.35 and newer set topology.kubernetes.io/zone.
+zoneLabel: ""
+# In a cluster: the weight of each pod, such as [1, 1, 2], if you have enlarged some of the volumes.
+weights: []
+
 # The Secret with the keys. The chart never creates one.
 existingSecret: ""
 # The entries of that Secret. With `name`, an entry is in another Secret.

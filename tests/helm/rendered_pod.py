@@ -25,8 +25,14 @@ class Pod:
     """One pod. A new pod with the same folder has the same data volume."""
 
     def __init__(
-        self, objects: dict[str, Document], folder: Path, address: str, addresses: Sequence[str]
+        self,
+        objects: dict[str, Document],
+        folder: Path,
+        address: str,
+        addresses: Sequence[str],
+        number: int = 0,
     ) -> None:
+        self.name = f"{NAME}-{number}"
         self.address = address
         self.folder = folder
         self._objects = objects
@@ -71,6 +77,8 @@ class Pod:
             match variable:
                 case {"valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}}:
                     value = self.address
+                case {"valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}:
+                    value = self.name
                 case {"valueFrom": {"secretKeyRef": {"name": name, "key": key}}}:
                     value = SECRETS[name][key]
                 case _:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import random
 from concurrent.futures import ThreadPoolExecutor
@@ -32,7 +33,7 @@ def start(tmp_path, network):
 
     def start_pod(objects, number, hosts=(1,)):
         addresses = [f"{network}.{host}" for host in hosts]
-        pods.append(Pod(objects, tmp_path / f"pod-{number}", addresses[number], addresses))
+        pods.append(Pod(objects, tmp_path / f"pod-{number}", addresses[number], addresses, number))
         return pods[-1]
 
     yield start_pod
@@ -95,6 +96,12 @@ def assert_service_monitor_scrapes(objects, pod):
     )
 
 
+def sites(pod):
+    """Zone and weight of the nodes, in the order of their addresses."""
+    nodes = json.loads(pod.execute("bleepstore", "cluster", "status", "--json").stdout)["nodes"]
+    return [(node["zone"], node["weight"]) for node in sorted(nodes, key=lambda node: node["address"])]
+
+
 def test_minimal_values_give_a_server_that_writes_only_to_its_volumes(start):
     objects = render(MINIMAL)
     pod = start(objects, 0)
@@ -139,7 +146,7 @@ def test_single_server_becomes_a_cluster_and_keeps_objects_when_pods_are_replace
 
 
 def test_new_cluster_forms_and_returns_after_all_pods_got_new_addresses(start):
-    objects = render(FULL)
+    objects = render({**FULL, "zones": ["1", "b", "c"], "weights": [1_000_000, 500_000, 500_000]})
     pods = [start(objects, number, (1, 2, 3)) for number in range(3)]
     for pod in pods:
         pod.wait_until_ready()
@@ -148,6 +155,7 @@ def test_new_cluster_forms_and_returns_after_all_pods_got_new_addresses(start):
         assert_users_have_their_rights(pod)
         assert_service_monitor_scrapes(objects, pod)
     until(lambda: pods[0].execute("bleepstore", "cluster", "status").returncode == 0, "healthy cluster")
+    until(lambda: sites(pods[0]) == [("1", 1_000_000), ("b", 500_000), ("c", 500_000)], "zones and weights")
     stop_all(pods)
     assert not any(pod.files_outside_of_volumes() for pod in pods)
 

@@ -23,6 +23,12 @@ INVALID = [
     ({"existingSecret": ""}, "existingSecret: is required"),
     ({"replicas": 2}, "replicas: a cluster of 2"),
     ({"replicas": 0}, "/replicas"),
+    ({"zones": ["a"]}, "zones: is only for a cluster"),
+    ({"replicas": 3, "weights": [1, 2]}, "weights: has 2 entries, and replicas is 3"),
+    ({"replicas": 3, "weights": [1, 0, 1]}, "/weights/1"),
+    ({"replicas": 3, "zones": ["a", "b", "c d"]}, "/zones/2"),
+    ({"replicas": 3, "zones": ["a", "b", "c"], "zoneLabel": "zone"}, "cannot be used with zoneLabel"),
+    ({"config": {"cluster": {"zone": "a"}}}, "use zones or zoneLabel"),
     ({"fullnameOverride": "other"}, "fullnameOverride"),
     ({"persistence": {"enabled": False}}, "persistence.enabled: cannot be false"),
     ({"persistence": {"existingClaim": "export"}}, f"create the claim with the name data-{NAME}-0"),
@@ -104,6 +110,21 @@ def test_cluster_starts_together_on_different_machines_and_loses_one_node_at_a_t
     assert budget["maxUnavailable"] == 1
     for selector in (term["labelSelector"], budget["selector"]):
         assert selector["matchLabels"].items() <= pod["metadata"]["labels"].items()
+
+
+def test_changed_zones_replace_the_pods():
+    first, second = (render({**MINIMAL, "replicas": 3, "zones": list(zones)}) for zones in ("abc", "abd"))
+    assert pod_template(first) != pod_template(second)
+
+
+def test_zone_label_becomes_the_zone_and_spreads_the_pods():
+    label = "topology.kubernetes.io/zone"
+    pod = pod_template(render({**MINIMAL, "replicas": 3, "zoneLabel": label}))
+    source = {"fieldRef": {"fieldPath": f"metadata.labels['{label}']"}}
+    assert {"name": "BLEEPSTORE_CLUSTER_ZONE", "valueFrom": source} in pod["spec"]["containers"][0]["env"]
+    (spread,) = pod["spec"]["topologySpreadConstraints"]
+    assert spread["topologyKey"] == label
+    assert spread["labelSelector"]["matchLabels"].items() <= pod["metadata"]["labels"].items()
 
 
 def test_pod_keeps_modes_of_files_and_gets_no_variables_of_services(full):

@@ -27,6 +27,7 @@
   {{- fail "secrets.rootKey.key: is required with secrets.rootKey.name; without it, objects would not be encrypted" -}}
 {{- end -}}
 {{- include "bleepstore.checkStorageValues" . -}}
+{{- include "bleepstore.checkPlacement" . -}}
 {{- include "bleepstore.checkReservedSettings" . -}}
 {{- range $number, $user := .Values.users -}}
   {{- range prepend ($user.keys | default list) $user -}}
@@ -67,6 +68,7 @@
   "server.host" $fixed "server.port" "use service.port" "console.address" $fixed "console.enabled" "use console.enabled"
   "cluster.bind_addr" $fixed "cluster.peers" "use replicas" "cluster.discovery" "use replicas"
   "cluster.node_id" "each node chooses its own" "cluster.secret" "use secrets.clusterSecret"
+  "cluster.zone" "use zones or zoneLabel" "cluster.weight" "use weights"
   "auth.access_key" "use secrets.accessKey" "auth.secret_key" "use secrets.secretKey"
   "auth.key_file" "use secrets.keyFile"
   "buckets" "use buckets" "users" "use users" "groups" "use groups" "policies" "use policies" -}}

@@ -6,3 +6,6 @@ metadata:
   labels: {{- include "bleepstore.labels" . | nindent 4 }}
 data:
   bleepstore.yaml: | {{- include "bleepstore.configuration" . | nindent 4 }}
+  {{- with include "bleepstore.placementFiles" . | trim }}
+  {{- . | nindent 2 }}
+  {{- end }}

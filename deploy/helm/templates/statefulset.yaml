@@ -32,7 +32,7 @@ spec:
         {{- $labels := include "bleepstore.podLabels" . | fromYaml }}
         {{- merge (dict "bleepstore/mode" $mode) $labels .Values.podLabels | toYaml | nindent 8 }}
       annotations:
-        {{- $checksum := include "bleepstore.configuration" . | sha256sum }}
+        {{- $checksum := print (include "bleepstore.configuration" .) (include "bleepstore.placementFiles" .) | sha256sum }}
         {{- merge (dict "checksum/configuration" $checksum) .Values.podAnnotations | toYaml | nindent 8 }}
     spec:
       # For a Service named bleepstore or minio, Kubernetes would set variables that look like settings.
@@ -44,6 +44,15 @@ spec:
       {{- if get $.Values . }}
       {{- pick $.Values . | toYaml | nindent 6 }}
       {{- end }}
+      {{- end }}
+      {{- if and .Values.zoneLabel (not .Values.topologySpreadConstraints) }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: {{ quote .Values.zoneLabel }}
+          # A pod must be able to follow its volume, which may be bound to a zone.
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "bleepstore.selector" . | nindent 14 }}
       {{- end }}
       {{- if or (eq $mode "cluster") .Values.nodeAffinity }}
       affinity:
@@ -81,6 +90,9 @@ spec:
             - {name: BLEEPSTORE_CLUSTER_BIND_ADDR, value: "{{ .Values.ipv6 | ternary "[$(POD_IP)]" "$(POD_IP)" }}:9100"}
             - {name: BLEEPSTORE_CLUSTER_DISCOVERY, value: dns}
             - {name: BLEEPSTORE_CLUSTER_PEERS, value: "{{ $name }}-nodes:9100"}
+            {{- with include "bleepstore.placementVariables" . | trim }}
+            {{- . | nindent 12 }}
+            {{- end }}
             {{- end }}
             {{- range $variable, $entry := include "bleepstore.secretVariables" . | fromYaml }}
             - {name: {{ $variable }}, value: {{ include "bleepstore.secretFile" (list $ $entry) | quote }}}
