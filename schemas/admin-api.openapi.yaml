@@ -1903,6 +1903,10 @@ components:
                 $ref: "#/components/schemas/Disks"
               last_backup: {type: [string, "null"]}
               last_scrub: {type: [string, "null"]}
+              weight: {type: [integer, "null"], description: null without a cluster.}
+              zone: {type: [string, "null"]}
+              share: {type: [number, "null"], description: "The part of all copies of files that the node should hold, from 0 to 1."}
+              suggested_weight: {type: [integer, "null"], description: Set if the cluster could store much more with other weights.}
         problems:
           type: array
           items:

@@ -73,6 +73,12 @@ class Node(WarmServer):
         self.earlier = directory / "earlier.log"
         """What it printed in its earlier lives."""
 
+    def set_site(self, **site: Any) -> None:
+        """Have only these of the settings ``weight`` and ``zone`` from the next start on."""
+        cluster: Any = self.settings["cluster"]
+        others = {name: value for name, value in cluster.items() if name not in ("weight", "zone")}
+        self.settings = {**self.settings, "cluster": {**others, **site}}
+
     def enter(self) -> None:
         """Put the calling thread where this node's S3 port can be reached."""
         if self.machine is not None:
@@ -256,13 +262,14 @@ def running(
     environ: Mapping[str, str] | None = None,
     prelude: str = "",
     codes: Sequence[Mapping[str, str]] = (),
+    sites: Sequence[Mapping[str, Any]] = (),
     **settings: Any,
 ) -> Iterator[list[Node]]:
     """Started nodes of one new store, which end with the block.
 
     ``planted``: a name of ``planted_faults.FAULTS``. ``own_disks``: each node has a disk that can be full.
     ``workers``, ``environ``, ``prelude`` and ``settings`` are of all nodes. ``codes``: the first nodes run
-    these earlier releases (``release_code.environment_of``).
+    these earlier releases (``release_code.environment_of``). ``sites``: weight and zone of the first nodes.
     """
     if network is None:
         loopback = f"127.{random.randint(1, 250)}.{random.randint(0, 250)}"
@@ -279,6 +286,8 @@ def running(
     ]
     for node, code in zip(nodes, codes, strict=False):
         node.code = code
+    for node, site in zip(nodes, sites, strict=False):
+        node.set_site(**site)
     try:
         for node in nodes:
             node.prelude += prelude

@@ -90,6 +90,13 @@ class NodeStatus:
     """Since API 2.5."""
     disks: Sequence[DiskStatus] = ()
     """The result of ``StorageBackend.disks``: empty with one disk. Since API 2.5."""
+    weight: int | None = None
+    """This and the following values are set by :meth:`OtherNodes.with_shares`."""
+    zone: str = ""
+    share: float | None = None
+    """The part of all copies of files that it should hold, from 0 to 1."""
+    suggested_weight: int | None = None
+    """Set if the cluster could store much more with other weights."""
 
     def to_json(self) -> dict[str, Any]:
         """The status as a JSON object for other processes and nodes."""
@@ -116,6 +123,10 @@ class OtherNodes(ABC):
     @abstractmethod
     async def acknowledge(self, name: str) -> Sequence[str]:
         """Call :meth:`Problems.acknowledge` on each other member that answers. Returns all their results."""
+
+    def with_shares(self, nodes: Sequence[NodeStatus]) -> Sequence[NodeStatus]:
+        """The statuses of all members in the same order, with their weights, zones and shares."""
+        return nodes
 
 
 class Problems:

@@ -78,6 +78,10 @@ def _node(node: NodeStatus) -> Json:
         "disk_free_bytes": node.disk_free_bytes,
         "last_backup": _time(node.last_backup),
         "last_scrub": _time(node.last_scrub),
+        "weight": node.weight,
+        "zone": node.zone or None,
+        "share": node.share,
+        "suggested_weight": node.suggested_weight,
         **(_disks(node) if node.disks else {}),
     }
 

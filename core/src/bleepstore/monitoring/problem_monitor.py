@@ -126,7 +126,7 @@ class ProblemMonitor:
             own, others = await self.own_status(), list[NodeStatus]()
         else:
             own, answers = await asyncio.gather(self.own_status(), cluster.statuses())
-            others = [self._with_times(node) for node in answers]
+            own, *others = cluster.with_shares([own, *map(self._with_times, answers)])
         self._log_changes((own, *others))
         self._shared.write(begun, (own, *others))
         count = sum(len(node.problems) for node in (own, *others))

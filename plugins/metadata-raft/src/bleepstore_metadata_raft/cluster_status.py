@@ -14,6 +14,7 @@ from bleepstore_metadata_raft.clock_check import clock
 from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.log import Log, LogUnavailable
 from bleepstore_metadata_raft.membership import Member, Membership
+from bleepstore_metadata_raft.node_site import DEFAULT_SITE, dump_sites, load_sites
 from bleepstore_metadata_raft.writer import LogWriter
 
 Answer = Mapping[str, Any]
@@ -44,6 +45,7 @@ async def own_status(writer: LogWriter, log: Log, membership: Membership) -> Ans
         ],
         # Not in ``members``: older releases fail on an unknown value there.
         "draining": sorted(membership.draining),
+        "sites": dump_sites(membership.sites),
         "log": replicated,
     }
 
@@ -62,6 +64,11 @@ class NodeStatus:
     """The reason why it refuses writes."""
     draining: bool = False
     """It moves or has moved its files to the other nodes."""
+    weight: int = 1
+    zone: str = ""
+    share: float | None = None
+    """This and the suggestion are set only by ``cluster status``: see ``node_shares``."""
+    suggested_weight: int | None = None
 
     @property
     def member(self) -> Member:
@@ -132,10 +139,12 @@ async def cluster_status(client: Client, known: Sequence[Member]) -> ClusterStat
     own = ("id", "address", "in_service", "version", "applied", "refusal")
     current = [answer for answer in answers.values() if answer["in_service"]] or answers.values()
     draining = {id for answer in current for id in answer.get("draining", ())}
+    sites = load_sites(max(current, key=lambda answer: answer["applied"]).get("sites", {}))
     nodes = [
         NodeStatus(
             **{name: answers[id][name] for name in own} if id in answers else members[id],
             draining=id in draining,
+            **asdict(sites.get(id, DEFAULT_SITE)),
         )
         for id in sorted(answers.keys() | members.keys())
     ]

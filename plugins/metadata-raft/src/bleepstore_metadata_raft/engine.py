@@ -39,6 +39,7 @@ from bleepstore_metadata_raft.log_entry import store_task_command
 from bleepstore_metadata_raft.log_kinds import make_log, refuses
 from bleepstore_metadata_raft.log_recovery import LogRecovery
 from bleepstore_metadata_raft.log_retention import Retention
+from bleepstore_metadata_raft.log_zones import LogZones
 from bleepstore_metadata_raft.membership import Member, Membership
 from bleepstore_metadata_raft.metadata_copy import fetch_copy, read_copy, remove_copies
 from bleepstore_metadata_raft.node_discovery import Discovery
@@ -99,7 +100,7 @@ class RaftEngine(SqliteEngine):
         self._garbage: GarbageProgress | None = None
         self._retention: Retention | None = None
         self._reserve: DiskReserve | None = None
-        self._next_sync = 0.0
+        self._next_sync, self._log_zones = 0.0, LogZones()
         self._polling: asyncio.Task[None] | None = None
         secret, tls = cluster.secret.reveal().encode(), client_context(cluster.tls)
         self.client = Client(self.membership, secret, tls)
@@ -204,6 +205,7 @@ class RaftEngine(SqliteEngine):
                         await self._log.adapt_copies(
                             [f"{id}-{member.disk}" for id, member in self._roster.members.items()]
                         )
+                        await self._log_zones.spread(self._log, self._roster)
             except LogUnavailable as error:
                 log.debug("the log cannot be truncated now: %s", error)
             except Exception:

@@ -122,6 +122,13 @@ class Log(ABC):
         ``members``: see ``Identity.full``. One of them calls this regularly.
         """
 
+    async def move_copy(self, member: str) -> bool:
+        """Begin to move the copy of a member to any other one. Raises LogUnavailable.
+
+        ``member``: see ``Identity.full``. Returns whether the log has accepted the request.
+        """
+        return False
+
     @abstractmethod
     async def status(self) -> LogStatus:
         """Raises LogUnavailable."""

@@ -56,6 +56,8 @@ BATCH = 32
 SERVER_SILENCE = 3_000_000_000
 """Nanoseconds without a heartbeat after which a server counts as silent. Servers send one each second."""
 SERVERS, REMOVE_SERVER = "$SYS.REQ.SERVER.PING.JSZ", "$JS.API.SERVER.REMOVE"
+EVACUATE = f"$JS.API.STREAM.PEER.EVACUATE.{STREAM}"
+"""See https://docs.nats.io/reference/jetstream/api/stream/evacuate-peer. Since NATS 2.15."""
 
 logger = logging.getLogger("bleepstore.cluster")
 
@@ -251,6 +253,16 @@ class NatsLog(Log):
             self._removable = silent | set(members)
         finally:
             await close(client)
+
+    async def move_copy(self, member: str) -> bool:
+        question = json.dumps({"peer": member}).encode()
+        try:
+            answer = json.loads((await self._connection.client.request(EVACUATE, question, TIMEOUT)).data)
+        except FAULTS as error:
+            answer = {"error": f"{error!r}; this needs NATS 2.15 or later"}
+        if not answer.get("success"):
+            logger.warning("the copy of the log on %s cannot be moved: %s", _id(member), answer.get("error"))
+        return bool(answer.get("success"))
 
     async def status(self) -> LogStatus:
         """Ask the leader of the stream."""

@@ -105,11 +105,13 @@ class RaftPlugin:
         from bleepstore_metadata_raft.files.tasks import file_problems
         from bleepstore_metadata_raft.internal_http.tls import certificate_check
         from bleepstore_metadata_raft.node_problems import LogCopies, service_problems
+        from bleepstore_metadata_raft.site_problems import site_problems
 
         checks = [
             ProblemCheck(name="service of the node", run=service_problems),
             ProblemCheck(name="copies of the log", run=LogCopies().problems),
             ProblemCheck(name="copies of files", run=file_problems),
+            ProblemCheck(name="weights and zones", run=site_problems),
         ]
         if (certificate := context.settings.sections["cluster"].tls.certificate) is not None:
             checks.append(certificate_check(certificate))
@@ -121,10 +123,11 @@ class RaftPlugin:
         if services.settings.metadata.engine != self.name:
             return
         from bleepstore_metadata_raft.engine import RaftEngine
-        from bleepstore_metadata_raft.other_nodes import OtherMembers
+        from bleepstore_metadata_raft.files.node_shares import MembersWithShares
 
         if isinstance(services.metadata, RaftEngine):
-            services.problems.other_nodes = OtherMembers(services.metadata.client)
+            replicas = 0 if services.storage.capabilities.shared else services.settings.storage.replicas
+            services.problems.other_nodes = MembersWithShares(services.metadata.client, replicas)
 
     @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:

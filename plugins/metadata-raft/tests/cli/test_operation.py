@@ -231,7 +231,7 @@ async def test_command_names_silent_nodes_if_none_enters_service(
 
 def test_status_shows_faults_of_nodes() -> None:
     nodes = (
-        NodeStatus(id="a", address="a:1", in_service=True, version="1.0", applied=12),
+        NodeStatus(id="a", address="a:1", in_service=True, version="1.0", applied=12, zone="x", share=0.5),
         NodeStatus(
             id="b", address="b:1", in_service=False, version="1.0", applied=2, refusal="the disk is gone"
         ),
@@ -239,10 +239,10 @@ def test_status_shows_faults_of_nodes() -> None:
     )
     log = {"first": 1, "last": 12, "size": 2_500_000, "leader": "a", "members": ["b", "a"]}
     assert describe(ClusterStatus(nodes=nodes, log=log)) == [
-        "NODE  ADDRESS  STATE            BEHIND      VERSION",
-        "a     a:1      in service       0 entries   1.0",
-        "b     b:1      out of service   10 entries  1.0",
-        "c     c:1      does not answer",
+        "NODE  ADDRESS  STATE            BEHIND      VERSION  WEIGHT  ZONE  SHARE",
+        "a     a:1      in service       0 entries   1.0      1       x     50.0%",
+        "b     b:1      out of service   10 entries  1.0      1       -     -",
+        "c     c:1      does not answer                       1       -     -",
         "b: the disk is gone",
         "log: 2.5 MB, entries 1 to 12, kept by a, b, led by a",
     ]

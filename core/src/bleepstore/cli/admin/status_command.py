@@ -92,14 +92,22 @@ def _show(status: Json) -> Iterator[Shown]:
     yield facts(rows)
     if is_cluster:
         yield ""
-        yield table(("NODE", "FREE SPACE", "LAST SCRUB"), map(_node, nodes))
+        yield table(("NODE", "FREE SPACE", "LAST SCRUB", "WEIGHT", "ZONE", "SHARE"), map(_node, nodes))
+        yield from _suggestion(nodes)
     yield from node_disk_table(nodes) if is_cluster else disk_table(nodes[0].get("disks", ()))
 
 
-def _node(node: Json) -> tuple[str, str, str]:
-    if not node["answers"]:
-        return node["name"], "does not answer", ""
-    return node["name"], _free(node), _ago(node["last_scrub"])
+def _suggestion(nodes: list[Json]) -> Iterator[Shown]:
+    weights = [f"{one['suggested_weight']} on {one['name']}" for one in nodes if one.get("suggested_weight")]
+    if weights:
+        yield ""
+        yield f"The disks differ. To store more, set `cluster.weight` to {', '.join(weights)}."
+
+
+def _node(node: Json) -> tuple[str, ...]:
+    state = (_free(node), _ago(node["last_scrub"])) if node["answers"] else ("does not answer", "")
+    share = "-" if node.get("share") is None else f"{node['share']:.1%}"
+    return node["name"], *state, str(node.get("weight") or "-"), node.get("zone") or "-", share
 
 
 def _problems(problems: list[Json], *, shows_all: bool) -> Iterator[Shown]:

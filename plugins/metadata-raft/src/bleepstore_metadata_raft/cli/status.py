@@ -5,14 +5,17 @@ from __future__ import annotations
 import asyncio
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 
+from bleepstore.problems import NodeStatus as NodeProblems
 from bleepstore.problems import Problem
 from bleepstore.settings import Settings
 from bleepstore.terminal import DONE, FOUND, print_json, print_result, table
 
 from bleepstore_metadata_raft.cli.cluster_client import client_of, status_of, warnings
 from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus
+from bleepstore_metadata_raft.files.node_shares import NodeShares
+from bleepstore_metadata_raft.node_site import Site
 from bleepstore_metadata_raft.other_nodes import ask_problems, silent
 
 
@@ -44,7 +47,23 @@ async def _ask(settings: Settings) -> tuple[ClusterStatus, list[tuple[str, Probl
         nodes = await asyncio.gather(*(ask_problems(client, member) for member in answering))
     nodes += [silent(node.member) for node in status.nodes if not node.version]
     problems = [(node.node, problem) for node in nodes for problem in node.problems]
-    return status, sorted(problems, key=lambda pair: pair[1].severity != "critical")
+    problems.sort(key=lambda pair: pair[1].severity != "critical")
+    return _with_shares(status, nodes, settings), problems
+
+
+def _with_shares(status: ClusterStatus, answers: Sequence[NodeProblems], settings: Settings) -> ClusterStatus:
+    shares = NodeShares(
+        members=[node.member for node in status.nodes],
+        sites={node.id: Site(node.weight, node.zone) for node in status.nodes},
+        draining=[node.id for node in status.nodes if node.draining],
+        replicas=settings.storage.replicas if settings.storage.backend == "local" else 0,
+    )
+    by_id = {answer.node: answer for answer in shares.add_to(answers)}
+    nodes = [
+        replace(node, share=by_id[node.id].share, suggested_weight=by_id[node.id].suggested_weight)
+        for node in status.nodes
+    ]
+    return replace(status, nodes=nodes)
 
 
 def _problem_lines(problems: Sequence[tuple[str, Problem]]) -> Iterator[str]:
@@ -60,17 +79,23 @@ def _problem_lines(problems: Sequence[tuple[str, Problem]]) -> Iterator[str]:
 def describe(status: ClusterStatus) -> list[str]:
     """The status as lines of text."""
     last = max(node.applied for node in status.nodes)
-    rows = [("NODE", "ADDRESS", "STATE", "BEHIND", "VERSION")]
+    rows = [("NODE", "ADDRESS", "STATE", "BEHIND", "VERSION", "WEIGHT", "ZONE", "SHARE")]
     for node in status.nodes:
         behind = f"{last - node.applied} entries" if node.version else ""
-        rows.append(
-            (node.id, node.address, _state(node) + ", no new files" * node.draining, behind, node.version)
-        )
+        state = _state(node) + ", no new files" * node.draining
+        site = str(node.weight), node.zone or "-", "-" if node.share is None else f"{node.share:.1%}"
+        rows.append((node.id, node.address, state, behind, node.version, *site))
     return [
         *table(rows),
         *(f"{node.id}: {node.refusal}" for node in status.nodes if node.refusal),
         _log(status),
+        *_suggestion(status),
     ]
+
+
+def _suggestion(status: ClusterStatus) -> Iterator[str]:
+    if weights := [f"{node.suggested_weight} on {node.id}" for node in status.nodes if node.suggested_weight]:
+        yield f"the disks differ: to store more, set cluster.weight to {', '.join(weights)}"
 
 
 def _state(node: NodeStatus) -> str:

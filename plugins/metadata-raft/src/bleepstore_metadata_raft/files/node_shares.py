@@ -1,0 +1,105 @@
+"""Adds weight, zone and share to the status of each node, and suggests weights for unequal disks."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import lru_cache
+
+from bleepstore.problems import NodeStatus
+
+from bleepstore_metadata_raft.files.placement import Placement
+from bleepstore_metadata_raft.internal_http.client import Client
+from bleepstore_metadata_raft.membership import Member
+from bleepstore_metadata_raft.node_discovery import split_address
+from bleepstore_metadata_raft.node_site import DEFAULT_SITE, MAX_WEIGHT, Site, Sites
+from bleepstore_metadata_raft.other_nodes import OtherMembers
+
+GAIN = 1.25
+"""Weights are suggested if the disks differ by this factor, and the cluster could store as much more."""
+TOLERANCE = 0.06
+"""A suggested weight may differ by this part from the exact one, so that the numbers are small."""
+
+
+@dataclass(frozen=True, slots=True)
+class NodeShares:
+    """The shares of one list of members."""
+
+    members: Sequence[Member]
+    sites: Sites
+    draining: Collection[str]
+    replicas: int
+    """0 if all nodes use the same storage, and so have no shares."""
+
+    def add_to(self, nodes: Sequence[NodeStatus]) -> list[NodeStatus]:
+        """The statuses with weight, zone, share and suggested weight."""
+        shares = self._shares(self.sites)
+        whole = [node for node in nodes if not any(disk.fault for disk in node.disks)]
+        suggested = self._suggest({node.node: node.storage_bytes or 0 for node in whole}) if shares else {}
+        return [
+            replace(
+                node,
+                weight=self._site(node.node).weight,
+                zone=self._site(node.node).zone,
+                share=shares.get(node.node),
+                suggested_weight=suggested.get(node.node),
+            )
+            for node in nodes
+        ]
+
+    def _site(self, member: str) -> Site:
+        return self.sites.get(member, DEFAULT_SITE)
+
+    def _shares(self, sites: Sites) -> Mapping[str, float]:
+        members = tuple((member.id, sites.get(member.id, DEFAULT_SITE)) for member in self.members)
+        return _shares(members, self.replicas, frozenset(self.draining)) if self.replicas else {}
+
+    def _suggest(self, disks: Mapping[str, int]) -> Mapping[str, int]:
+        sizes = {one.id: disks.get(one.id, 0) for one in self.members if one.id not in self.draining}
+        # Nodes on one machine may share a disk. Its size then says nothing about their space.
+        hosts = {split_address(member.address)[0] for member in self.members}
+        if not sizes or not all(sizes.values()) or len(hosts) < len(self.members):
+            return {}
+        if max(sizes.values()) < GAIN * min(sizes.values()):
+            return {}
+        weights = _small_weights(sizes)
+        sites = {id: Site(weight, self._site(id).zone) for id, weight in weights.items()}
+        before, after = (_capacity(sizes, self._shares(one)) for one in (self.sites, sites))
+        return weights if after >= GAIN * before else {}
+
+
+class MembersWithShares(OtherMembers):
+    """The other nodes for ``bleepstore status``."""
+
+    def __init__(self, client: Client, replicas: int) -> None:
+        """``replicas``: see :class:`NodeShares`."""
+        super().__init__(client)
+        self._replicas = replicas
+
+    def with_shares(self, nodes: Sequence[NodeStatus]) -> Sequence[NodeStatus]:
+        known = self._client.membership
+        return NodeShares(known.members, known.sites, known.draining, self._replicas).add_to(nodes)
+
+
+@lru_cache(maxsize=4)
+def _shares(
+    members: tuple[tuple[str, Site], ...], replicas: int, draining: frozenset[str]
+) -> Mapping[str, float]:
+    sites = dict(members)
+    placement = Placement(list(sites), replicas, draining, sites)
+    return {member: placement.share(member) for member in sites}
+
+
+def _capacity(sizes: Mapping[str, int], shares: Mapping[str, float]) -> float:
+    """The bytes of all copies at which the first node is full."""
+    return min(size / shares[member] for member, size in sizes.items() if shares[member])
+
+
+def _small_weights(sizes: Mapping[str, int]) -> dict[str, int]:
+    """The lowest whole numbers that are nearly proportional to the sizes."""
+    smallest = min(sizes.values())
+    for lowest in range(1, 10):
+        exact = {member: size * lowest / smallest for member, size in sizes.items()}
+        if all(abs(round(weight) - weight) <= TOLERANCE * weight for weight in exact.values()):
+            break
+    return {member: min(round(weight), MAX_WEIGHT) for member, weight in exact.items()}
