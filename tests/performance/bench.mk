@@ -9,7 +9,7 @@ QUICK ?=
 PEERS ?=
 
 # The programs of `make bench` in their order, and the options of each.
-BENCH_PROGRAMS := sdk small_reads startup throughput latency multipart listing
+BENCH_PROGRAMS := sdk small_reads startup throughput latency multipart listing disks
 ifeq ($(QUICK),)
 BENCH_OUTPUT := docs/benchmarks
 BENCH_OPTIONS = --output $(BENCH_OUTPUT)
@@ -20,6 +20,7 @@ BENCH_throughput = --seconds 1 $(PEERS)
 BENCH_latency = --seconds 2 --clients 1 100 1000 $(PEERS) --servers bleepstore minio seaweedfs
 BENCH_multipart = $(PEERS) --servers bleepstore minio seaweedfs
 BENCH_listing = --seconds 1 --keys 1000000 --fill-seconds 8 $(PEERS) --servers bleepstore minio seaweedfs
+BENCH_disks =
 else
 BENCH_OUTPUT := build/benchmarks
 BENCH_OPTIONS = --output $(BENCH_OUTPUT) --quick --seconds 1
@@ -31,6 +32,7 @@ BENCH_throughput = $(QUICK_SERVERS)
 BENCH_latency = --clients 1 100 1000 $(QUICK_SERVERS)
 BENCH_multipart = --size 256 $(QUICK_SERVERS)
 BENCH_listing = --keys 10000 50000 --peer-keys 10000 --fill-seconds 5 $(QUICK_SERVERS)
+BENCH_disks = --megabytes 768 --clients 16
 endif
 
 $(BENCH_PEERS)/.installed: $(BENCH)/peers.yaml

@@ -26,6 +26,7 @@ PROGRAMS = {
     "multipart": "upload and download of 1 GB",
     "listing": "listings of up to a million keys",
     "scale": "requests to stores with up to ten million keys",
+    "disks": "one disk and three, and the latency during a drain",
     "startup": "time to start, and memory",
 }
 """The programs, with a description of their results."""
@@ -115,6 +116,7 @@ def goals(found: dict[str, Found]) -> Iterator[Goal]:
     yield from _sdk(found["sdk"])
     yield from _small_reads(found["small_reads"])
     yield from _startup(found["startup"])
+    yield from _drain(found["disks"])
 
 
 def _goal(ours: Figure, limit: str, result: str, *, reached: bool) -> Goal:
@@ -167,6 +169,15 @@ def _latency(part: Found) -> Iterator[Goal]:
         if ours := part.get(case):
             yield Goal(ours.case, "no errors", f"{ours.errors} errors", not ours.errors)
             yield Goal(f"{ours.case}, memory", "under 200 MiB", f"{ours.peak:.0f} MiB", 0 < ours.peak < 200)
+
+
+def _drain(part: Found) -> Iterator[Goal]:
+    is_complete = part.get("drain with clients", "speed") is not None
+    for during in (figure for figure in part.figures if figure.server == "during a drain"):
+        if before := part.get(during.case, "before a drain"):
+            ratio = during.latency["99"] / before.latency["99"]
+            result = f"{ratio:.2f}x" if is_complete else "the drain ended too early"
+            yield _goal(during, "p99 under 2x during a drain", result, reached=is_complete and ratio < 2)
 
 
 def page(found: dict[str, Found]) -> str:

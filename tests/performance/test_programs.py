@@ -31,6 +31,7 @@ SHORT = {
     "multipart": ["--size", "32", "--part", "8"],
     "listing": ["--keys", "1500"],
     "scale": ["--keys", "1500"],
+    "disks": ["--megabytes", "32", "--clients", "1", "--sizes", "128 KiB"],
     "startup": ["--starts", "1", "--idle", "0"],
 }
 ENVIRONMENT = {**os.environ, "BLEEPSTORE_SDK_LOAD": str(TOOLS / "go" / "bin" / "load")}

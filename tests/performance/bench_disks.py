@@ -1,0 +1,184 @@
+#!/usr/bin/env python3
+"""Measures what several disks cost: requests per second with one and three disks, and latency during a drain.
+
+    python tests/performance/bench_disks.py [--megabytes 1536] [--clients 1 16]
+
+The disks are folders on one file system. So a drain reads and writes the device that the clients use, and
+three disks cannot be faster than one.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import buckets
+import report
+import wrk
+from bench import BUCKET, Bench, arguments
+from figures import Figure, Run
+from load import Load
+from servers import BleepStore, command, environment
+
+KIB, MIB = 1024, 1024 * 1024
+SIZES = {"1 KiB": KIB, "128 KiB": 128 * KIB}
+"""The first is stored in the database, the second as a file."""
+STORED = 200
+RATE = 12_000
+"""PUTs per second to prepare: more than any server answers."""
+BEFORE, DURING = "before a drain", "during a drain"
+
+
+def disks(server: BleepStore, action: str, *words: object) -> Any:
+    line = [*command(), "disks", action, str(server.directory / "data"), *map(str, words), "--json"]
+    done = subprocess.run(line, capture_output=True, text=True, env=environment())
+    if done.returncode:
+        raise RuntimeError(f"bleepstore disks {action}: {done.stderr}")
+    return json.loads(done.stdout)
+
+
+def another_server(bench: Bench, name: str) -> BleepStore:
+    first = bench.servers[0]
+    if not isinstance(first, BleepStore):
+        raise SystemExit("--servers: the first server must be BleepStore")
+    server = BleepStore(name, bench.directory / name, workers=first.workers, settings=first.settings)
+    bench.start(server)
+    return server
+
+
+def add_folder(server: BleepStore, name: str) -> Path:
+    (folder := server.directory / name).mkdir()
+    disks(server, "add", folder)
+    return folder
+
+
+def stored_keys(size: str) -> list[str]:
+    return [f"stored/{SIZES[size]}/{number}" for number in range(STORED)]
+
+
+def fill(server: BleepStore) -> None:
+    buckets.make(server, BUCKET)
+    for size, length in SIZES.items():
+        buckets.fill(server, BUCKET, stored_keys(size), body=os.urandom(length), connections=4)
+
+
+def prepared(server: BleepStore, method: str, size: str, clients: int, seconds: float) -> Callable[[], Load]:
+    """A load whose requests are signed. A pause between two loads would let a drain run at full speed."""
+    signer, prefix, is_put = server.presigner(), os.urandom(4).hex(), method == "PUT"
+    keys = [f"{prefix}/{number}" for number in range(int(RATE * seconds))] if is_put else stored_keys(size)
+    requests = [signer.request(method, f"{BUCKET}/{key}") for key in keys]
+    body = os.urandom(SIZES[size]) if is_put else None
+    return partial(
+        wrk.run, server.url, requests, connections=clients, seconds=seconds, body=body, once=is_put
+    )
+
+
+def compare_rates(bench: Bench) -> None:
+    three = another_server(bench, "three disks")
+    add_folder(three, "second")
+    add_folder(three, "third")
+    bench.servers.append(three)
+    servers = [server for server in bench.servers if isinstance(server, BleepStore)]
+    for server in servers:
+        fill(server)
+    for round_ in bench.turns():
+        for method in ("PUT", "GET"):
+            for server in servers:
+                load = prepared(server, method, "128 KiB", 32, bench.options.seconds)
+                bench.run(server, f"{method} 128 KiB, 32 conn.", round_, load)
+
+
+def latency_loads(bench: Bench, server: BleepStore) -> dict[str, Callable[[], Load]]:
+    return {
+        f"{method} {size}, {clients} conn.": prepared(server, method, size, clients, bench.options.seconds)
+        for size in bench.options.sizes
+        for method in ("GET", "PUT")
+        for clients in bench.options.clients
+    }
+
+
+def moved_bytes(root: Path) -> int:
+    """Of the drain of the further disk. A command would take too long to read it."""
+    disk = json.loads((root / "disks.json").read_text())["disks"][1]
+    progress = root / f"drain-{disk['id']}.json"
+    return int(json.loads(progress.read_text())["moved_bytes"]) if progress.exists() else 0
+
+
+def measure_drain(bench: Bench, server: BleepStore, second: Path, round_: int) -> dict[str, float]:
+    """Move all files to ``second`` without clients, and back with clients. Returns both speeds in MB/s."""
+    root = server.directory / "data" / "objects"
+    os.sync()
+    began = time.monotonic()
+    alone = disks(server, "drain", root)["moved_bytes"] / (time.monotonic() - began)
+    disks(server, "add", root)
+    before, during = latency_loads(bench, server), latency_loads(bench, server)
+    warm_up = prepared(server, "GET", "1 KiB", 4, 1)
+    os.sync()
+    bench.settle()
+    bench.runs += [Run(case, BEFORE, round_, load(), None, 0) for case, load in before.items()]
+    with ThreadPoolExecutor(1) as thread:
+        beginning = thread.submit(disks, server, "drain", second, "--no-wait")
+        while not beginning.done():
+            warm_up()
+        beginning.result()
+    began, moved = time.monotonic(), moved_bytes(root)
+    bench.runs += [Run(case, DURING, round_, load(), None, 0) for case, load in during.items()]
+    paced = (moved_bytes(root) - moved) / (time.monotonic() - began)
+    if disks(server, "list")["disks"][1]["state"] != "draining":
+        paced = 0
+    disks(server, "drain", second)
+    disks(server, "add", second)
+    return {"drain without clients": alone / 1e6, "drain with clients": paced / 1e6}
+
+
+def measure_drains(bench: Bench) -> None:
+    server = another_server(bench, "drain")
+    fill(server)
+    for size in (MIB, 16 * MIB):
+        keys = [f"moved/{size}/{number}" for number in range(bench.options.megabytes * MIB // 2 // size)]
+        buckets.fill(server, BUCKET, keys, body=os.urandom(size), connections=2)
+    second = add_folder(server, "second")
+    rounds = [measure_drain(bench, server, second, round_) for round_ in bench.turns()]
+    for case in rounds[0]:
+        speeds = [speed[case] for speed in rounds]
+        if all(speeds):
+            bench.figure(Figure(case, "speed", sum(speeds) / len(speeds), "MB/s"))
+        else:
+            bench.notes.append("**The drain ended before the clients: repeat it with more `--megabytes`.**")
+
+
+def main() -> None:
+    parser = arguments(__doc__)
+    parser.set_defaults(servers=["bleepstore"], seconds=1.0)
+    parser.add_argument("--megabytes", type=int, default=1536, help="size of the files that a drain moves")
+    parser.add_argument("--clients", type=int, nargs="+", default=[1, 16])
+    parser.add_argument("--sizes", nargs="+", choices=SIZES, default=list(SIZES))
+    with Bench(parser.parse_args()) as bench:
+        compare_rates(bench)
+        measure_drains(bench)
+        found = bench.found()
+        names = [server.name for server in bench.servers]
+        rates = [figure for figure in found if figure.server in names]
+        latencies = [figure for figure in found if figure.server in (BEFORE, DURING)]
+        speeds = [replace(figure, cpu=None) for figure in found if figure.server == "speed"]
+        bench.notes.append(
+            "The disks are folders on one file system, so a drain reads and writes the device of the clients."
+        )
+        text = f"## One disk and three\n\n{report.table(rates, names)}\n\n## Latency during a drain\n\n"
+        text += "Milliseconds at p50 / p95 / p99 / p99.9 (mean of the rounds), and the ratio of the p99.\n\n"
+        text += report.table(latencies, [BEFORE, DURING], report.latency_cell)
+        text += "\n\n## Speed of a drain\n\nMost bytes are in files of 1 and 16 MiB.\n\n"
+        text += report.table(speeds, ["speed"], generator=False)
+        report.write(bench, "disks", "Several disks", text, report.as_latency(latencies, "99"))
+
+
+if __name__ == "__main__":
+    main()
