@@ -3,17 +3,20 @@
 import json
 import os
 import shutil
+import signal
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 
 import pytest
 from bleepstore_backend_local.disks.adding import add_disk
 from bleepstore_backend_local.disks.disk_list import read_list
+from bleepstore_backend_local.journal import Journal
 from crash_rounds import wait_until
 from disk_server import content, files_on, move_file, root_of
 from loop_disk import MB
 from s3_client import S3Client
 from warm_command import run_command
-from warm_server import WarmServer
+from warm_server import WarmServer, fork
 
 pytestmark = pytest.mark.system
 
@@ -66,7 +69,7 @@ def states(server):
 def test_drain_under_reads_and_writes_empties_the_disk_and_loses_nothing(server, disk):
     with ThreadPoolExecutor(1) as thread:
         command = thread.submit(disks, server, "drain", disk, "--json")
-        while not command.done():
+        while files_on(disk) and not command.done():
             check_all(server)
             assert ask(server, "PUT", "/photos/key0", content("key0")).status == 200
     assert command.result().returncode == 0, command.result().stderr
@@ -132,6 +135,38 @@ def test_drain_with_unreadable_file_moves_the_others_and_fails(server, disk):
     assert states(server) == ["active", "draining"]
 
 
+def test_command_takes_over_when_the_server_stops_and_ends_at_ctrl_c_or_a_cancellation(
+    server, disk, tmp_path
+):
+    def start_command(name):
+        log = tmp_path / name
+        log.touch()
+        command = fork(log, ["disks", "drain", str(server.directory / "data"), str(disk)], {}, "")
+        stack.callback(command.kill)
+        wait_until(lambda: "the drain waits: 1 upload" in log.read_text())
+        return command, log
+
+    journal = Journal(root_of(server) / "journal", "upload")
+    journal.enter("0" * 32)
+    (disk / "tmp" / ("0" * 32)).touch()
+    with ExitStack() as stack:
+        stack.callback(journal.close)
+        command, log = start_command("interrupted")
+        command.send_signal(signal.SIGINT)
+        assert command.wait() == 130
+        assert "the drain continues in the server" in log.read_text()
+        command, log = start_command("cancelled")
+        assert disks(server, "add", disk).returncode == 0
+        assert command.wait() == 2
+        assert "the drain is cancelled" in log.read_text()
+        command, log = start_command("alone")
+        server.kill()
+        journal.leave("0" * 32)
+        assert command.wait() == 0
+    assert states(server) == ["active", "drained"]
+    check_all(server.start())
+
+
 def test_drain_with_server_that_moves_nothing_says_so(server, disk):
     server.kill()
     server.prelude = (
@@ -158,6 +193,8 @@ def test_drain_without_room_is_refused_or_waits_until_there_is_room(loop_disk, s
     server.start()
     wait_until(lambda: "no other disk has room" in disks(server, "list").stdout)
     assert 0 < json.loads(disks(server, "list", "--json").stdout)["disks"][0]["progress"] < 1
+    status = run_command("status", "--endpoint", server.url, "--config", server.configure())
+    assert "no other disk has room" in " ".join(status.stdout.split())
     ballast.unlink()
     wait_until(lambda: states(server) == ["drained", "active"])
     check_all(server, MB)
@@ -172,7 +209,9 @@ def test_adding_a_disk_to_a_full_store_moves_a_few_files_and_ends_the_507(loop_d
         while (status := ask(server, "PUT", f"/photos/{count}", content("a", MB)).status) == 200:
             count += 1
         assert status == 507
-        assert ask(server, "PUT", "/photos/small", b"a").status in (200, 507)
+        fill(first)
+        assert ask(server, "PUT", "/photos/small", b"a").status in (200, 507)  # may free the reserve
+        fill(first)
         added = disks(server, "add", second)
         assert added.returncode == 0, added.stderr
         wait_until(lambda: "to make room for the database" in server.log.read_text())

@@ -15,7 +15,6 @@ import subprocess
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -105,10 +104,13 @@ def latency_loads(bench: Bench, server: BleepStore) -> dict[str, Callable[[], Lo
     }
 
 
+def further_disk(root: Path) -> Any:
+    """Its entry in the list. While a command reads it, the drain would run at full speed."""
+    return json.loads((root / "disks.json").read_text())["disks"][1]
+
+
 def moved_bytes(root: Path) -> int:
-    """Of the drain of the further disk. A command would take too long to read it."""
-    disk = json.loads((root / "disks.json").read_text())["disks"][1]
-    progress = root / f"drain-{disk['id']}.json"
+    progress = root / f"drain-{further_disk(root)['id']}.json"
     return int(json.loads(progress.read_text())["moved_bytes"]) if progress.exists() else 0
 
 
@@ -132,7 +134,7 @@ def measure_drain(bench: Bench, server: BleepStore, second: Path, round_: int) -
     began, moved = time.monotonic(), moved_bytes(root)
     bench.runs += [Run(case, DURING, round_, load(), None, 0) for case, load in during.items()]
     paced = (moved_bytes(root) - moved) / (time.monotonic() - began)
-    if disks(server, "list")["disks"][1]["state"] != "draining":
+    if further_disk(root)["state"] != "draining":
         paced = 0
     disks(server, "drain", second)
     disks(server, "add", second)
@@ -168,7 +170,7 @@ def main() -> None:
         names = [server.name for server in bench.servers]
         rates = [figure for figure in found if figure.server in names]
         latencies = [figure for figure in found if figure.server in (BEFORE, DURING)]
-        speeds = [replace(figure, cpu=None) for figure in found if figure.server == "speed"]
+        speeds = [figure for figure in found if figure.server == "speed"]
         bench.notes.append(
             "The disks are folders on one file system, so a drain reads and writes the device of the clients."
         )

@@ -229,8 +229,11 @@ async def test_fault_of_a_disk_keeps_the_source_until_a_move_succeeds(store, rea
         else:
             patch.setattr(open_files, "sync_file", failed_sync)
         store.start()
-        await until(lambda: store.progress.is_stuck)
-    assert store.files() == [store.source]
+        await until(lambda: store.progress.remedy)
+    assert store.progress.is_stuck == (
+        fault == "wrong read"
+    )  # only then may the remedy be to give the file up
+    assert store.source.read_bytes().startswith(DATA)
     monkeypatch.setattr(drain, "RETRY_FAILED", 0)
     await store.task
     assert await read(store.blob) == DATA

@@ -19,7 +19,7 @@ from bleepstore.terminal import counted
 from bleepstore_backend_local.blob_folder import BlobFolder
 from bleepstore_backend_local.disks.disk_list import locked_list, write_list
 from bleepstore_backend_local.disks.drain_progress import MAX_PATHS, read_progress, write_progress
-from bleepstore_backend_local.disks.further_disk import DiskMissing, DiskRetired
+from bleepstore_backend_local.disks.further_disk import DiskMissing, DiskRetired, FurtherDisk
 from bleepstore_backend_local.moving.disk_content import (
     FOLDERS,
     StoredFile,
@@ -27,8 +27,8 @@ from bleepstore_backend_local.moving.disk_content import (
     list_folder,
     stored_files,
 )
-from bleepstore_backend_local.moving.file_move import FULL, FileInUse, FileMove
-from bleepstore_backend_local.moving.open_files import FileChanged, change
+from bleepstore_backend_local.moving.file_move import MOVE_ERRORS, FileInUse, FileMove
+from bleepstore_backend_local.moving.open_files import FileChanged, TargetFailed, change
 from bleepstore_backend_local.moving.route import NoRoom, Route
 from bleepstore_backend_local.root_files import DISK_LIST
 from bleepstore_backend_local.staging import sync_folder
@@ -41,7 +41,7 @@ MIN_DELAY, MAX_DELAY = 0.1, 2.0
 RETRY_FAILED = 30.0
 """Seconds after which a file that failed is read again. Reads of bad sectors delay all other reads."""
 
-ADD_ROOM = "Add or mount a disk, or delete objects. The drain then continues."
+ADD_ROOM = "Add, mount or repair a disk, or delete objects. The drain then continues."
 MOUNT = "Mount the disk, and the drain continues. If it is dead, run `bleepstore disks forget`."
 CHECK_DISK = "Check the disk and the permissions of its files. The drain tries again."
 GIVE_UP = f"{CHECK_DISK} To give the files up, unmount the disk and run `bleepstore disks forget`."
@@ -146,7 +146,7 @@ class Drain:
 
         try:
             size = await FileMove(self._route, file.name, self._pacer, advanced).run()
-        except (FileInUse, FileChanged, NoRoom, OSError, StorageFault) as error:
+        except MOVE_ERRORS as error:
             self._advanced(-copied)
             self._note_failure(file, error)
         else:
@@ -157,15 +157,15 @@ class Drain:
         await self._pacer.pace()
 
     def _note_failure(self, file: StoredFile, error: Exception) -> None:
-        if isinstance(error, DiskMissing) and getattr(self._disk, "fault", ""):
+        if isinstance(error, DiskMissing) and isinstance(self._disk, FurtherDisk) and self._disk.fault:
             raise error
-        if isinstance(error, FileInUse | FileChanged | DiskRetired | FileExistsError):
+        if isinstance(error, FileInUse | FileChanged | DiskRetired):
             self._round.in_use += 1
         elif isinstance(error, NoRoom | DiskMissing):
             self._round.no_room = str(error)
             self._round.too_large = min(self._round.too_large, file.size)
-        elif isinstance(error, OSError) and error.errno in FULL:
-            self._round.no_room = "the other disks are full"
+        elif isinstance(error, TargetFailed):
+            self._round.no_room = str(error)
         else:
             text = f"{self._disk.path(file.name)}: {_described(error, file.name)}"
             if file.name not in self._failed:

@@ -12,11 +12,11 @@ from bleepstore.pacer import Pacer
 from bleepstore.storage import Aside, StorageFault
 
 from bleepstore_backend_local import inventory
-from bleepstore_backend_local.blob_folder import BlobFolder
 from bleepstore_backend_local.disks.further_disk import DiskMissing, DiskRetired
+from bleepstore_backend_local.faults import TOO_MANY_FILES
 from bleepstore_backend_local.format import BLOCK
-from bleepstore_backend_local.moving.open_files import FileChanged, NewCopy, OpenFile
-from bleepstore_backend_local.moving.route import Route
+from bleepstore_backend_local.moving.open_files import Copy, FileChanged, NewCopy, OpenFile, TargetFailed
+from bleepstore_backend_local.moving.route import NoRoom, Route
 
 PIECE_BLOCKS = 16
 """Blocks that one call reads or writes without clients: 1 MiB."""
@@ -29,6 +29,9 @@ class FileInUse(Exception):
     """A write of the blob has not ended. If it fails, it removes the file at the path that it wrote."""
 
 
+MOVE_ERRORS = (FileInUse, FileChanged, NoRoom, TargetFailed, StorageFault, OSError)
+
+
 class FileMove:
     """One attempt. After any failure the source or a durable copy exists."""
 
@@ -38,11 +41,11 @@ class FileMove:
         self._name = name
         self._pacer = pacer
         self._advanced = advanced
-        self._files: list[OpenFile] = []
-        self._source = self._file_on(route.source)
+        self._source = OpenFile(route.source, name)
+        self._files = [self._source]
 
     async def run(self) -> int:
-        """Return the size of the file. Raises FileInUse, FileChanged, NoRoom, StorageFault and OSError."""
+        """Return the size of the file. Raises the errors in :data:`MOVE_ERRORS`."""
         try:
             if not await self._source.run(self._source.open):
                 return 0
@@ -53,17 +56,25 @@ class FileMove:
             finally:
                 self._route.source.journal.leave(self._name)
             return self._source.size
+        except TargetFailed as failure:
+            self._avoid(failure)
+            raise
         finally:
             for file in self._files:
                 file.release()
 
-    def _file_on(self, disk: BlobFolder) -> OpenFile:
-        self._files.append(OpenFile(disk, self._name))
-        return self._files[-1]
+    def _avoid(self, failure: TargetFailed) -> None:
+        """Let the next moves and writes prefer another disk."""
+        space = self._route.disks.spaces[failure.disk]
+        if failure.error.errno in FULL:
+            space.note_full()
+        elif failure.error.errno not in TOO_MANY_FILES:
+            space.note_failure(str(failure.error.strerror))
 
     async def _open_earlier_copies(self) -> list[OpenFile]:
-        copies = []
-        for file in map(self._file_on, self._route.targets()):
+        copies: list[OpenFile] = []
+        for disk in self._route.targets():
+            self._files.append(file := Copy(disk, self._name))
             with contextlib.suppress(DiskMissing):
                 if await file.run(file.open):
                     copies.append(file)
@@ -138,7 +149,7 @@ class FileMove:
         await copy.change(copy.sync)
         await self._read(copy)
         if copy.checksum != written:
-            raise OSError(errno.EIO, f"its copy on {copy.disk.root} differs from what was written")
+            raise TargetFailed(copy.disk, OSError(errno.EIO, "it returns other bytes than were written"))
         self._check_direction(copy)
 
     async def _read(self, file: OpenFile, use: Callable[[bytes], Awaitable[None]] | None = None) -> None:
@@ -178,6 +189,6 @@ async def _removed_on_failure(copy: NewCopy) -> AsyncIterator[None]:
     try:
         yield
     except Exception:
-        with contextlib.suppress(OSError, StorageFault):
+        with contextlib.suppress(TargetFailed, StorageFault):
             await copy.change(copy.remove)
         raise

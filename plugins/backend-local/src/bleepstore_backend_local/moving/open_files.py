@@ -33,6 +33,15 @@ class FileChanged(Exception):
     """A write or a delete has changed the blob during its move. Try again later if it still exists."""
 
 
+class TargetFailed(Exception):
+    """An error of the disk to which a file moves. The source may be in order."""
+
+    def __init__(self, disk: BlobFolder, error: OSError) -> None:
+        super().__init__(f"the disk {disk.root} cannot take a file ({error.strerror})")
+        self.disk = disk
+        self.error = error
+
+
 async def change(disk: BlobFolder, work: Callable[[], T]) -> T:
     """A further disk has other threads for writes: if they hang, it can still be read."""
     return await (disk.change(work) if isinstance(disk, FurtherDisk) else disk.call(work))
@@ -174,7 +183,19 @@ class OpenFile:
             threading.Thread(target=close, name="bleepstore-move", daemon=True).start()
 
 
-class NewCopy(OpenFile):
+class Copy(OpenFile):
+    """A file on the disk to which a blob moves. Its steps raise TargetFailed instead of OSError."""
+
+    def _locked(self, step: Callable[[], T]) -> T:
+        try:
+            return super()._locked(step)
+        except FileExistsError as error:  # a write of the same blob, or the rest of an interrupted move
+            raise FileChanged(self.name) from error
+        except OSError as error:
+            raise TargetFailed(self.disk, error) from error
+
+
+class NewCopy(Copy):
     """A file that a move writes."""
 
     _writing = -1

@@ -13,8 +13,7 @@ from bleepstore.terminal import counted
 
 from bleepstore_backend_local.disks.database_room import kept_for_database, needed_by_database
 from bleepstore_backend_local.moving.disk_content import stored_files
-from bleepstore_backend_local.moving.file_move import FileInUse, FileMove
-from bleepstore_backend_local.moving.open_files import FileChanged
+from bleepstore_backend_local.moving.file_move import MOVE_ERRORS, FileMove
 from bleepstore_backend_local.moving.route import NoRoom, Route
 
 SMALL = 64 * 1024 * 1024
@@ -37,7 +36,7 @@ async def relieve(route: Route, pacer: Pacer) -> bool:
             async for files in stored_files(route.source):
                 await route.choose(1)  # ends the search if all disks are full
                 for name in (file.name for file in files if file.size <= largest):
-                    with contextlib.suppress(FileInUse, FileChanged, NoRoom, OSError, StorageFault):
+                    with contextlib.suppress(*MOVE_ERRORS):
                         moved += bool(await FileMove(route, name, pacer, lambda _: None).run())
                     size, free = _space(root)
                     if free >= kept_for_database(size):
