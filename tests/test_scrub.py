@@ -157,6 +157,7 @@ def test_store_in_order_is_clean(store: Store) -> None:
         "inline": 1,
         "inline_bytes": 5 * KIB,
         **dict.fromkeys(("damaged", "missing", "unreadable", "stranger", "miscounted"), 0),
+        **dict.fromkeys(("missing-disk", "unchecked"), 0),
     }
     assert store.blobs() == before
     done = store.run()

@@ -267,7 +267,7 @@ async def test_backup_that_is_cut_off_leaves_the_one_before(store, backup, resto
         raise OSError(errno.ENOSPC, "No space left on device")
 
     with monkeypatch.context() as patch:
-        patch.setattr(backup_module.BlobCopy, "run", fail)
+        patch.setattr(blobs_module.BlobCopy, "run", fail)
         assert await backup() == 2
     assert await restore() == 0
     async with Store(tmp_path / "restored") as restored:

@@ -1,11 +1,25 @@
-"""Puts the damaged objects that a backup has found on the list of problems."""
+"""Keeps the list of problems in step with the damage that a backup finds and a restore mends."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import json
+from collections.abc import Collection, Sequence
+from pathlib import Path
+from typing import NamedTuple
 
 from bleepstore.exchange import Services
-from bleepstore.upkeep.damaged_objects import record_holders
+from bleepstore.metadata import Holder
+from bleepstore.problems import Problem
+from bleepstore.sqlite.scan import Scan
+from bleepstore.storage import ENDINGS
+from bleepstore.upkeep.damaged_objects import KIND, blob_of, record_holders
+from bleepstore.upkeep.scrub_report import describe_holder
+
+__all__ = ["RecordedDamage", "describe_holder", "record_damaged_blobs"]
+
+_OTHER_PARTS = """
+    SELECT DISTINCT blob FROM segments
+    WHERE list IN (SELECT list FROM segments WHERE blob IN (SELECT value FROM json_each(?)))"""
 
 
 async def record_damaged_blobs(
@@ -14,3 +28,40 @@ async def record_damaged_blobs(
     """Record the objects that still use these blobs. Raises MetadataUnavailable."""
     holders = await services.metadata.holders(blobs)
     await record_holders(services, holders, detail)
+
+
+class RecordedDamage(NamedTuple):
+    """The problems of the kind ``damaged-object`` at one moment. Since API 2.5."""
+
+    services: Services
+    problems: Sequence[Problem]
+    blobs: Collection[str]
+    """The blobs that they name, and the other parts of their objects: a problem names only one part."""
+
+    @classmethod
+    async def of(cls, services: Services, database: Path) -> RecordedDamage:
+        """Raises MetadataUnavailable."""
+        problems = services.problems.recorded(KIND)
+        blobs = {*filter(None, map(blob_of, problems))}
+        if blobs:
+            blobs.update(name for (name,) in await Scan(database).rows(_OTHER_PARTS, (json.dumps([*blobs]),)))
+        return cls(services, problems, blobs)
+
+    @property
+    def is_incomplete(self) -> bool:
+        """Whether there is damage in blobs whose names are not recorded."""
+        return not all(map(blob_of, self.problems))
+
+    async def update(self, whole: Collection[str], lacking: Sequence[Holder], *, is_all_read: bool) -> None:
+        """End the problems of the blobs that are ``whole``, and record the objects that are ``lacking``.
+
+        ``is_all_read``: all other files were read without an error. Raises MetadataUnavailable.
+        """
+        is_rest_whole = is_all_read and self.is_incomplete and not await self._has_damaged_inline()
+        for problem in self.problems:
+            if blob in whole if (blob := blob_of(problem)) else is_rest_whole:
+                self.services.problems.resolve(KIND, problem.subject)
+        await record_holders(self.services, lacking, "its data is damaged or missing, also in the backup")
+
+    async def _has_damaged_inline(self) -> bool:
+        return bool([blob async for blob in self.services.metadata.inline_blobs(ENDINGS) if not blob.whole])

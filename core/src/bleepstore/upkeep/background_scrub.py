@@ -41,7 +41,8 @@ def periodic_scrub(days: int) -> Callable[[Services], Awaitable[None]]:
             if ending == ENDINGS[-1]:
                 if await scrub.check_metadata():
                     await scrub.check_counts()
-                await services.storage.scrubbed()
+                if not scrub.totals.missing_disks:
+                    await services.storage.scrubbed()
                 log.info("%s", summary(scrub.totals))
                 scrub.totals = Totals()
             # If the machine slept for more than a round, skip the slices that it missed before the last

@@ -18,8 +18,8 @@ from bleepstore.storage import ENDINGS, Damaged, StorageFault
 
 KIND = "damaged-object"
 REMEDY = (
-    "Upload the object again, or delete it; with versioning, delete this version. Or copy its file from a "
-    "backup and run `bleepstore scrub`, which also finds all other damaged objects."
+    "Upload the object again, or delete it; with versioning, delete this version. Or get its file from a "
+    "backup with `bleepstore restore --missing`. `bleepstore scrub` finds all other damaged objects."
 )
 _BLOB = re.compile(r"\b[0-9a-f]{32}\b")
 
@@ -85,13 +85,18 @@ def resolve_scrubbed(services: Services, endings: range, begun: int, damaged: Co
     ``damaged``: the blobs in which it has found damage, in this slice or an earlier one.
     """
     for problem in services.problems.recorded(KIND):
-        blob = _Found(*json.loads(problem.state)).blob
-        if problem.subject == MORE or not _BLOB.fullmatch(blob):
+        if not (blob := blob_of(problem)):
             is_whole = endings[-1] == ENDINGS[-1] and not damaged
         else:
             is_whole = has_ending(blob, endings) and blob not in damaged
         if is_whole and problem.since <= begun:
             services.problems.resolve(KIND, problem.subject)
+
+
+def blob_of(problem: Problem) -> str:
+    """The damaged blob. Empty if it is not known, or if the problem stands for several objects."""
+    blob = _Found(*json.loads(problem.state)).blob
+    return blob if problem.subject != MORE and _BLOB.fullmatch(blob) else ""
 
 
 def has_ending(blob: str, endings: range) -> bool:

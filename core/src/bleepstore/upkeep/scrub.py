@@ -12,6 +12,8 @@ refer to blobs. A possible problem is checked again before it is reported:
     three things are checked in this order: the journals of writes in progress, the latest rows, and the
     storage backend. A write that ended before the first check has its row by then, or has left no file
     behind.
+
+While a disk is missing, the blobs that are on no other disk are only counted. Such a scrub is not complete.
 """
 
 from __future__ import annotations
@@ -59,6 +61,8 @@ class Kind(enum.Enum):
     MISCOUNTED = "miscounted"
     """The recorded number or size of the objects in a bucket is wrong. Quotas use them. They are
     corrected."""
+    MISSING_DISK = "missing-disk"
+    """A disk is not mounted, or does not answer. Its files are not checked."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -67,7 +71,7 @@ class Finding:
 
     kind: Kind
     blob: str
-    """The name of the blob or the bucket."""
+    """The name of the blob or the bucket, or the path of the disk."""
     detail: str
     holders: tuple[Holder, ...] = ()
     """The objects and parts that the blob belongs to."""
@@ -82,6 +86,10 @@ class Totals:
     inline: int = 0
     inline_bytes: int = 0
     found: dict[Kind, int] = field(default_factory=lambda: dict.fromkeys(Kind, 0))
+    unchecked: int = 0
+    """Number of blobs that may be on a missing disk."""
+    missing_disks: set[str] = field(default_factory=set)
+    """Their paths."""
 
     @property
     def clean(self) -> bool:
@@ -121,6 +129,10 @@ class Scrub:
         self._suspects: dict[str, Blob] = {}
         self._damaged: set[str] = set()
         """Blobs with a finding. Each is kept until its slice is checked again."""
+        self._unchecked: set[str] = set()
+        """Blobs of the current slice that may be on a missing disk."""
+        self._lacks_disk = False
+        """Whether a disk was missing during the current slice."""
         self.totals = Totals()
         self.progress = 0.0
         """The completed part of :meth:`run`, 0 to 1."""
@@ -130,6 +142,7 @@ class Scrub:
         if not await self.check_metadata():
             return  # files of hidden rows would look like strangers
         first, names = 0, set[str]()
+        await self._look_at_disks()
         for ending in ENDINGS:
             names.update(await self._storage.names(range(ending, ending + 1)))
             if len(names) >= SLICE or ending == ENDINGS[-1]:
@@ -165,12 +178,32 @@ class Scrub:
 
     async def slice(self, endings: range) -> None:
         """Check the blobs whose names end in one of these hex numbers."""
+        await self._look_at_disks()
         await self._slice(endings, set(await self._storage.names(endings)))
+
+    async def _look_at_disks(self) -> bool:
+        """Whether a disk is missing now. Each one is reported once."""
+        missing = [disk for disk in await self._storage.disks() if disk.fault and disk.state != "drained"]
+        for disk in missing:
+            self._lacks_disk = True
+            if disk.path not in self.totals.missing_disks:
+                self.totals.missing_disks.add(disk.path)
+                detail = f"the disk {disk.fault}, so its files are not checked: mount it, and scrub again"
+                self._add_finding(Finding(kind=Kind.MISSING_DISK, blob=disk.path, detail=detail))
+        return bool(missing)
+
+    async def _is_behind_missing_disk(self, name: str, fault: StorageFault | None) -> bool:
+        """Whether the fault of a blob may come from a missing disk. Then the blob counts as unchecked."""
+        if not isinstance(fault, Unavailable) or not (self._lacks_disk or await self._look_at_disks()):
+            return False
+        self._unchecked.add(name)
+        return True
 
     async def _slice(self, endings: range, names: set[str]) -> None:
         done, share = endings.start / len(ENDINGS), len(endings) / len(ENDINGS)
         total, begun = len(names) or 1, self._services.clock()
         self._damaged = {name for name in self._damaged if not has_ending(name, endings)}
+        await self._look_at_disks()
         blobs, turn = self._metadata.blobs(endings), asyncio.Lock()
 
         async def work() -> None:
@@ -198,7 +231,10 @@ class Scrub:
         await self._find_strangers(endings, names)
         if self._read:
             await self._check_inline(endings)
-            resolve_scrubbed(self._services, endings, begun, self._damaged)
+            if not self._lacks_disk:
+                resolve_scrubbed(self._services, endings, begun, self._damaged)
+        self.totals.unchecked += len(self._unchecked)
+        self._unchecked, self._lacks_disk = set(), False
         self.progress = done + share
 
     async def _check(self, blob: Blob, names: set[str]) -> None:
@@ -211,6 +247,8 @@ class Scrub:
             first = here or blob.name not in self._seen
             self._seen.add(blob.name)
         fault = await self._fault(blob, read=self._read and first, here=here)
+        if await self._is_behind_missing_disk(blob.name, fault):
+            return
         if fault is not None:
             self._suspects[blob.name] = blob
         if first and (here or fault is None):
@@ -243,11 +281,11 @@ class Scrub:
         with self._metadata.reading():
             for name, holders in _by_blob(await self._metadata.holders(list(suspects))):
                 fault = await self._fault(suspects[name], read=self._read)
-                if fault is not None:
-                    await self._report_fault(name, fault, holders)
+                if fault is not None and not await self._is_behind_missing_disk(name, fault):
+                    await self._report_fault(suspects[name], fault, holders)
 
-    async def _report_fault(self, name: str, fault: StorageFault, holders: tuple[Holder, ...]) -> None:
-        kind, moved = Kind.UNREADABLE, None
+    async def _report_fault(self, blob: Blob, fault: StorageFault, holders: tuple[Holder, ...]) -> None:
+        name, kind, moved = blob.name, Kind.UNREADABLE, None
         if isinstance(fault, BlobMissing):
             kind = Kind.MISSING
         elif isinstance(fault, Damaged):
@@ -255,7 +293,11 @@ class Scrub:
             if self._quarantine:
                 moved = await self._storage.set_aside(name, Aside.QUARANTINE)
         detail = "the file is missing" if kind is Kind.MISSING else str(fault)
+        is_mended = moved is not None and await self._fault(blob, read=True) is None
+        detail += "; another copy is intact" if is_mended else ""
         self._add_finding(Finding(kind=kind, blob=name, detail=detail, holders=holders, moved=moved))
+        if is_mended:
+            return
         self._damaged.add(name)
         if not isinstance(fault, Unavailable):
             await record_holders(self._services, holders, detail)

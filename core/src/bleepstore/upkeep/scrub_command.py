@@ -51,7 +51,8 @@ async def _scrub(options: Namespace, services: Services) -> int:
     )
     async with line.ticking(lambda: f"{scrub.progress:4.0%}  {summary(scrub.totals)}"):
         await scrub.run()
-    if not options.quick and scrub.progress:  # damaged metadata ends it before the first blob
+    # Damaged metadata ends it before the first blob.
+    if not options.quick and scrub.progress and not scrub.totals.missing_disks:
         await services.storage.scrubbed()
     line.say(json.dumps(totals_as_json(scrub.totals)) if options.json else summary(scrub.totals))
     return DONE if scrub.totals.clean else FOUND

@@ -18,7 +18,7 @@ def describe(finding: Finding) -> str:
     """One line with the kind, the blob, its objects, the detail, and the new path if it was moved."""
     text = f"{finding.kind.value} {printable(finding.blob)}"
     if finding.holders:
-        shown = ", ".join(map(_holder, finding.holders[:SHOWN]))
+        shown = ", ".join(map(describe_holder, finding.holders[:SHOWN]))
         more = len(finding.holders) - SHOWN
         text += f" of {shown}" + (f" and {more} more" if more > 0 else "")
     text += f": {printable(finding.detail)}"
@@ -28,6 +28,8 @@ def describe(finding: Finding) -> str:
 def summary(totals: Totals) -> str:
     """One line with the numbers of checked blobs and of findings."""
     found = ", ".join(f"{count:,} {kind.value}" for kind, count in totals.found.items() if count)
+    if totals.unchecked:
+        found += f", {counted(totals.unchecked, 'blob')} not checked"
     return (
         f"scrubbed {counted(totals.blobs, 'blob')} ({totals.blob_bytes / MIB:,.1f} MiB) and "
         f"{counted(totals.inline, 'inline object')} ({totals.inline_bytes / MIB:,.1f} MiB): "
@@ -50,10 +52,12 @@ def as_json(finding: Finding) -> dict[str, Any]:
 def totals_as_json(totals: Totals) -> dict[str, Any]:
     """The last line of ``--json``."""
     looked = {name: getattr(totals, name) for name in ("blobs", "blob_bytes", "inline", "inline_bytes")}
+    looked["unchecked"] = totals.unchecked
     return {"kind": "summary", **looked, **{kind.value: totals.found[kind] for kind in Kind}}
 
 
-def _holder(holder: Holder) -> str:
+def describe_holder(holder: Holder) -> str:
+    """Bucket and key, with the version or the upload."""
     text = f"{holder.bucket}/{printable(holder.key)}"
     if holder.version is not None:
         text += f" (version {holder.version})"

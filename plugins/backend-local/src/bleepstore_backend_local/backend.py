@@ -412,6 +412,13 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     async def verify(self, blob: Blob) -> None:
         """Read a whole blob from the disk, not from the cache, and check it."""
+        if (disks := self.disk_set()) is not None:
+            from bleepstore_backend_local.disks import scrubbing
+            from bleepstore_backend_local.moving.surplus import remove_surplus
+
+            if len(intact := await scrubbing.verify(disks, blob)) > 1:
+                await remove_surplus(disks, blob.name, intact)
+            return
         reader = await self._open_anywhere(blob, 0, None, from_disk=True)
         try:
             async for _ in reader:
@@ -421,10 +428,15 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     async def names(self, endings: range) -> Collection[str]:
         """Names of all files in ``blobs/`` and ``tmp/`` of the disks that answer. See ``inventory.names``."""
-        lists, _ = await self.visit(
-            lambda disk: inventory.names(Path(disk.root), endings, sparse=disk.sparse)
-        )
-        return lists[0] if len(lists) == 1 else set[str]().union(*lists)
+        if self._disk_set is None:
+            with faults(self.root):
+                listed = await self.call(inventory.names, self._root, endings, sparse=self.sparse)
+            if self.disk_set() is None:
+                return listed
+        from bleepstore_backend_local.disks import scrubbing
+
+        assert self._disk_set is not None
+        return await scrubbing.names(self._disk_set, endings)
 
     async def in_flight(self) -> Collection[str]:
         """Names in all journals."""
@@ -433,13 +445,12 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     async def set_aside(self, name: str, where: Aside) -> str | None:
         """Move a file to ``quarantine/`` or ``trash/`` of its disk."""
+        if (disks := self.disk_set()) is not None:
+            from bleepstore_backend_local.disks import scrubbing
 
-        def move(disk: BlobFolder) -> str | None:
-            moved = inventory.set_aside(Path(disk.root), name, where, durable=self.durable)
-            return moved if disk is self or moved is None else f"{disk.root}/{moved}"
-
-        places, _ = await self.visit(move, changes=True)
-        return next(filter(None, places), None)
+            return await scrubbing.set_aside(disks, name, where)
+        with faults(self.root):
+            return await self.call(inventory.set_aside, self._root, name, where, durable=self.durable)
 
 
 def _first_process(token: str) -> str:

@@ -80,6 +80,12 @@ def trailer_size(size: int) -> int:
     return 4 * -(-size // BLOCK) + FOOTER.size
 
 
+def data_size(length: int) -> int:
+    """Size of the blob in an intact file with ``length`` bytes."""
+    rest = max(length - FOOTER.size, 0)
+    return max(rest - 4 * -(-rest // (BLOCK + 4)), 0)
+
+
 def read_trailer(trailer: bytes, size: int, blob: str) -> array[int]:
     """The block checksums in a trailer. Raises Damaged if the trailer is not valid for this blob."""
     if len(trailer) != trailer_size(size):

@@ -157,11 +157,14 @@ class LocalPlugin:
             ),
             CommandSpec(
                 name="restore",
-                help="create a store from a backup",
+                help="create a store from a backup, or bring back its lost files",
                 module="bleepstore_backend_local.backup.restore",
                 store=True,
                 group="Backup and repair",
-                examples=("bleepstore restore ./restored ./backup  # the new store, then its backup",),
+                examples=(
+                    "bleepstore restore ./restored ./backup  # the new store, then its backup",
+                    "bleepstore restore ./data ./backup --missing",
+                ),
             ),
             CommandSpec(
                 name="salvage",

@@ -34,7 +34,7 @@ _shtab_bleepstore_commands() {
     rekey:'Encrypt existing objects with the newest keys, also while the server runs.'
     replication:'Copy buckets to other buckets and servers.'
     rescan:'Compare the metadata of a gateway with the cloud, while no server runs.'
-    restore:'Create a store from a backup.'
+    restore:'Create a store from a backup, or bring back its lost files.'
     salvage:'Build a new store from one whose database is damaged.'
     scrub:'Read and check all stored data, also while the server runs.'
     serve:'Run the server.'
@@ -127,7 +127,9 @@ _shtab_bleepstore_config_commands() {
 
 _shtab_bleepstore_disks_commands() {
   local _commands=(
-    add:'Use a further disk for new files.'
+    add:'Use a further disk for new files, while the server runs or not. For a disk that the store already has, this ends a drain, records a new path, or rebuilds a lost list of disks.'
+    drain:'Move all files of a disk to the other disks, and wait until it is empty. `bleepstore disks add` cancels the drain. The exit code is 1 if files cannot be moved.'
+    forget:'Remove a drained disk from the list, or give up a dead disk. For a dead disk the command lists the objects that are lost, and asks before it changes anything.'
     list:'Show size, use and state of each disk. The exit code is 1 if a disk is missing.'
   )
   _describe 'bleepstore disks commands' _commands
@@ -856,6 +858,31 @@ _shtab_bleepstore_disks_add_options=(
 # guard to ensure default positional specs are added only once per session
 _shtab_bleepstore_disks_add_defaults_added=0
 
+_shtab_bleepstore_disks_drain_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  "--json[print JSON]"
+  "--no-wait[only begin the drain\; the server does it]"
+  ":data directory (default\: .\/bleepstore-data):_files -/"
+  ":the folder of the disk:"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_disks_drain_defaults_added=0
+
+_shtab_bleepstore_disks_forget_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  "--json[print JSON]"
+  "*--also[another dead disk to give up at the same time\; can be repeated]:DISK:"
+  "--yes[do not ask for a confirmation]"
+  ":data directory (default\: .\/bleepstore-data):_files -/"
+  ":the path of the disk, see \`bleepstore disks\`:"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_disks_forget_defaults_added=0
+
 _shtab_bleepstore_disks_list_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
@@ -1172,7 +1199,9 @@ _shtab_bleepstore_rescan_defaults_added=0
 _shtab_bleepstore_restore_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--verify[read and check all restored data]"
+  "--missing[bring back only the files that the existing store lacks, also while its server runs]"
+  "*--disk[create the store with this further disk, and spread the files (repeatable)]:FOLDER:_files -/"
+  "--verify[read and check all restored data\; with --missing, all files of the store]"
   "--json[print JSON]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
   ":the folder of the backup:"
@@ -1186,6 +1215,8 @@ _shtab_bleepstore_salvage_options=(
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--backup[take from this backup what the damaged ranges contained]:FOLDER:_files -/"
   "*--node[also take files from the data directory of another node of the cluster (repeatable)]:FOLDER:_files -/"
+  "*--disk[a further disk of the old store, if it is mounted elsewhere or the list is lost (repeatable)]:FOLDER:_files -/"
+  "*--new-disk[an empty directory that becomes a further disk of the new store (repeatable)]:FOLDER:_files -/"
   "--json[print a JSON object for each finding, and a summary]"
   ":data directory (default\: .\/bleepstore-data):_files -/"
   ":a new or empty directory for the new store:"
@@ -1616,6 +1647,8 @@ _shtab_bleepstore_disks() {
       curcontext="${curcontext%:*:*}:_shtab_bleepstore_disks-$line[1]:"
       case $line[1] in
         add) _arguments -C -s $_shtab_bleepstore_disks_add_options ;;
+        drain) _arguments -C -s $_shtab_bleepstore_disks_drain_options ;;
+        forget) _arguments -C -s $_shtab_bleepstore_disks_forget_options ;;
         list) _arguments -C -s $_shtab_bleepstore_disks_list_options ;;
       esac
   esac

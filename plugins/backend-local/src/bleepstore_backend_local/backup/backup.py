@@ -32,12 +32,15 @@ from bleepstore.terminal import (
 )
 
 from bleepstore_backend_local.backend import BACKED_UP, LocalBackend
-from bleepstore_backend_local.backup.blobs import BlobCopy, remove_others, started
+from bleepstore_backend_local.backup.blobs import remove_others, started
 from bleepstore_backend_local.backup.earlier import keep_good_data
 from bleepstore_backend_local.backup.folder import (
     DATABASE,
     OBJECTS,
     check_objects,
+    check_outside,
+    check_owner,
+    disk_timeout,
     failures,
     key_reminders,
     locked,
@@ -46,6 +49,7 @@ from bleepstore_backend_local.backup.folder import (
     store_id,
     summary,
 )
+from bleepstore_backend_local.backup.gathering import GatheringCopy, Incomplete
 from bleepstore_backend_local.backup.notes import Notes, read_notes, write_notes
 from bleepstore_backend_local.staging import sync_folder
 
@@ -57,6 +61,7 @@ class Source(NamedTuple):
     objects: Path | None
     """``None`` for a gateway."""
     is_node: bool
+    disk_timeout: float
     node: Services | None = None
     """The services of a cluster's node. They update its metadata, and read blobs from other nodes."""
     is_read_only: bool = False
@@ -84,8 +89,7 @@ def run(options: Namespace) -> int:
     database, objects = places_of(options.settings)
     if not database.exists():
         raise CommandFailed(f"{database}: {NO_STORE}")
-    if database.stat().st_uid != os.geteuid():  # the server must be able to read the files of this process
-        raise CommandFailed(f"{database}: belongs to another user: run this as the user of the server")
+    check_owner(database)
     with failures(options.destination):
         try:
             return asyncio.run(_run(options, database, objects))
@@ -120,7 +124,7 @@ def _check_store(database: Path, options: Namespace) -> None:
 async def _run(options: Namespace, database: Path, objects: Path | None) -> int:
     is_node = options.settings.metadata.engine != "sqlite"
     async with contextlib.AsyncExitStack() as stack:
-        source = Source(database, objects, is_node=is_node)
+        source = Source(database, objects, is_node=is_node, disk_timeout=disk_timeout(options.settings))
         if (reason := why_read_only(database)) is not None:
             snapshot = SnapshotEngine(database, reason)
             stack.push_async_callback(snapshot.stop)
@@ -170,6 +174,7 @@ async def back_up(
     store = store_id(source.database)
     if source.node is None and source.objects is not None:  # in a cluster, other nodes may have the blobs
         check_objects(source.objects, store)
+    check_outside(folder)
     make_backup_folder(folder)
     backup, new = folder / DATABASE, folder / f"{DATABASE}.new"
     with locked(folder):
@@ -221,21 +226,29 @@ async def _copy_blobs(source: Source, folder: Path, new: Path, *, verify: bool, 
     """Copy the blobs of the database ``new``."""
     if source.objects is None:
         return Copied(DONE, "", ["This is only the metadata of a gateway. The objects are in the cloud."], ())
-    earlier, lines = folder / DATABASE, []
+    earlier, notes = folder / DATABASE, read_notes(folder)
     async with started(folder / OBJECTS, store_id(new)) as target:
-        copy = BlobCopy(
+        copy = GatheringCopy(
             new,
-            LocalBackend(source.objects),
+            LocalBackend(source.objects, disk_timeout=source.disk_timeout),
             target,
             verify=verify,
             is_update=earlier.exists(),
-            suspects=read_notes(folder).damaged_blobs,
+            suspects=notes.damaged_blobs,
             elsewhere=None if source.node is None else source.node.storage,
             as_json=as_json,
         )
-        code = await copy.run()
+        try:
+            code = await copy.run()
+        except Incomplete:
+            _remove_unfinished(new)
+            if copied := [name for name in copy.faulty_blobs if target.path(name).exists()]:
+                # The next run does not copy these damaged files again, and would take them for intact.
+                write_notes(folder, notes._replace(damaged_blobs=sorted({*notes.damaged_blobs, *copied})))
+            raise
+    lines = [f"{disk} The backup did not need it." for disk in copy.missing_disks]
     if copy.damaged and earlier.exists() and await asyncio.to_thread(first_damage, earlier) is None:
-        lines = await keep_good_data(folder, new, copy.damaged)
+        lines += await keep_good_data(folder, new, copy.damaged)
     return Copied(code, copy.changes, lines, sorted({holder.blob for holder in copy.damaged}))
 
 

@@ -6,9 +6,10 @@ import asyncio
 import contextlib
 import errno
 import stat
-from collections.abc import AsyncIterator, Collection, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import TypeVar
 
 from bleepstore.metadata import Holder
 from bleepstore.sqlite.scan import Scan
@@ -26,6 +27,8 @@ AT_ONCE = 8
 BATCH = 1000
 JUDGED = 100_000
 """Number of files that are looked up in the database together, because each lookup scans all rows."""
+
+T = TypeVar("T")
 
 
 class BlobCopy:
@@ -50,7 +53,7 @@ class BlobCopy:
         ``elsewhere``: the backend of a cluster, for blobs that are missing in ``source``.
         ``as_json``: standard output is for JSON, so damaged objects are printed on standard error.
         """
-        self._scan = Scan(database)
+        self._database, self._scan = database, Scan(database)
         self._source, self._target = source, target
         self._elsewhere, self._as_json = elsewhere, as_json
         self._verify, self._is_update, self._suspects = verify, is_update, set(suspects)
@@ -59,6 +62,11 @@ class BlobCopy:
         self._blobs = self._new = self._new_bytes = self._mended = 0
         self._faults: dict[str, str] = {}
         """The error of each damaged or missing blob, by name."""
+
+    @property
+    def faulty_blobs(self) -> Collection[str]:
+        """The names of the blobs that were found damaged or missing until now."""
+        return self._faults.keys()
 
     @property
     def changes(self) -> str:
@@ -90,12 +98,16 @@ class BlobCopy:
                 if not inline.whole:
                     self._faults[inline.name] = "the inline bytes are not what was written"
         await asyncio.to_thread(self._sync)
+        await self._check_complete()
         if not self._faults:
             return DONE
         self.damaged = await self._scan.holders(list(self._faults))
         for holder in self.damaged:
             line.say(f"{holder.bucket}/{holder.key}: {self._faults[holder.blob]}")
         return FOUND
+
+    async def _check_complete(self) -> None:
+        """Raises CommandFailed if it is unknown whether the blobs that were not copied are lost."""
 
     def _sync(self) -> None:
         for number in ENDINGS:
@@ -104,17 +116,19 @@ class BlobCopy:
     async def _take(self, pool: ThreadPoolExecutor, blobs: Sequence[Blob]) -> None:
         # Copies of an object share a blob, and two threads would use the same temporary file for it.
         blobs = [*{blob.name: blob for blob in blobs}.values()]
-        taken = await asyncio.to_thread(lambda: list(pool.map(self._bring, blobs)))
+        taken = await self._bring_all(pool, blobs)
         self._blobs += len(blobs)
         self._new += sum(size > 0 for size in taken)
         self._new_bytes += sum(taken)
         if self._elsewhere is not None:
-            lacking = [blob for blob in blobs if blob.name in self._faults]
-            for at in range(0, len(lacking), AT_ONCE):
-                await asyncio.gather(*map(self._fetch, lacking[at : at + AT_ONCE]))
+            await in_groups(self._fetch, [blob for blob in blobs if blob.name in self._faults])
         for blob, size in zip(blobs, taken, strict=True):
             if self._verify or (self._is_update and size > 0) or blob.name in self._suspects:
                 await self._check(blob)
+
+    async def _bring_all(self, pool: ThreadPoolExecutor, blobs: Sequence[Blob]) -> list[int]:
+        """The number of bytes that were copied for each blob."""
+        return await asyncio.to_thread(lambda: list(pool.map(self._bring, blobs)))
 
     def _bring(self, blob: Blob, *, anew: bool = False) -> int:
         """Link or copy a blob. Returns the number of bytes.
@@ -144,29 +158,15 @@ class BlobCopy:
         """Copy a blob from another node of the cluster."""
         if self._elsewhere is None:
             return
-        label = await self._elsewhere.read_label(blob.name)
-        staged = await self._target.stage(blob.name, target=Target(bucket="", key="", label=label))
         try:
-            reader = await self._elsewhere.open(blob)
-            try:
-                async for piece in reader:
-                    await staged.write(piece)
-            finally:
-                await reader.close()
-            await staged.publish()
+            await copy_blob(self._elsewhere, self._target, blob)
         except StorageFault as fault:
             text = "is on no node" if isinstance(fault, BlobMissing) else f"cannot be read: {fault}"
             self._faults[blob.name] = f"blob {blob.name} {text}"
-        except BaseException:
-            await staged.discard()
-            raise
         else:
-            await staged.settle()
             del self._faults[blob.name]
             self._new += 1
             self._new_bytes += blob.size
-            return
-        await staged.discard()
 
     async def _check(self, blob: Blob) -> None:
         try:
@@ -177,21 +177,55 @@ class BlobCopy:
 
     async def _mend(self, blob: Blob) -> None:
         """Replace a damaged copy with an intact one. Other blocks may be damaged in a damaged source."""
-        try:
-            if not self._source.path(blob.name).is_file():  # opening a pipe would block
-                raise BlobMissing(blob.name)
-            await self._source.verify(blob)
-        except StorageFault:
+        if not await self._bring_again(blob):
             await self._fetch(blob)
-        else:
-            del self._faults[blob.name]
-            await asyncio.to_thread(self._bring, blob, anew=True)
         if blob.name not in self._faults:
             try:
                 await self._target.verify(blob)
                 self._mended += 1
             except StorageFault as fault:
                 self._faults[blob.name] = str(fault)
+
+    async def _bring_again(self, blob: Blob) -> bool:
+        """Copy a blob if the source has it intact. Returns whether it has."""
+        try:
+            if not self._source.path(blob.name).is_file():  # opening a pipe would block
+                return False
+            await self._source.verify(blob)
+        except StorageFault:
+            return False
+        del self._faults[blob.name]
+        await asyncio.to_thread(self._bring, blob, anew=True)
+        return True
+
+
+async def in_groups(work: Callable[[Blob], Awaitable[T]], blobs: Sequence[Blob]) -> list[T]:
+    """The results for all blobs, :data:`AT_ONCE` at a time. An error is raised after its group has ended."""
+    results: list[T] = []
+    for at in range(0, len(blobs), AT_ONCE):
+        for result in await asyncio.gather(*map(work, blobs[at : at + AT_ONCE]), return_exceptions=True):
+            if isinstance(result, BaseException):
+                raise result
+            results.append(result)
+    return results
+
+
+async def copy_blob(source: StorageBackend, target: StorageBackend, blob: Blob) -> None:
+    """Copy a blob with its label, and check each block. Raises StorageFault."""
+    place = Target(bucket="", key="", label=await source.read_label(blob.name))
+    reader = await source.open(blob)
+    try:
+        staged = await target.stage(blob.name, size=blob.size, target=place)
+        try:
+            async for piece in reader:
+                await staged.write(piece)
+            await staged.publish()
+        except BaseException:
+            await staged.discard()
+            raise
+        await staged.settle()
+    finally:
+        await reader.close()
 
 
 @contextlib.asynccontextmanager

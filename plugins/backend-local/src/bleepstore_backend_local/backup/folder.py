@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import os
 import shutil
 import sqlite3
 from collections.abc import Iterator
@@ -15,9 +16,11 @@ from bleepstore.metadata.commands import ENCRYPTION_LEVEL
 from bleepstore.settings import Settings
 from bleepstore.sqlite.moved_database import BACKUP_MARKER, make_folder
 from bleepstore.sqlite.schema import connect
-from bleepstore.storage import StorageFault
+from bleepstore.storage import Aside, StorageFault
 from bleepstore.terminal import CommandFailed, counted, format_bytes
 
+from bleepstore_backend_local.blob_folder import DISK_TIMEOUT
+from bleepstore_backend_local.disks.disk_mark import MARK
 from bleepstore_backend_local.label_attribute import copy_label
 from bleepstore_backend_local.root_files import STORE_ID
 from bleepstore_backend_local.staging import sync_file
@@ -42,6 +45,12 @@ def places_of(settings: Settings) -> tuple[Path, Path | None]:
             raise CommandFailed(f"{name}: {chosen} cannot be backed up or restored by this command")
     assert database is not None
     return database, settings.sections["storage.local"].root_dir if backend == "local" else None
+
+
+def disk_timeout(settings: Settings) -> float:
+    """Seconds after which a further disk that does not answer counts as missing."""
+    section = settings.sections.get("storage.local")
+    return DISK_TIMEOUT if section is None else float(section.disk_timeout) / 1000
 
 
 def make_backup_folder(folder: Path) -> None:
@@ -70,13 +79,33 @@ def store_id(database: Path) -> str:
         return str(connection.execute("SELECT store_id FROM state").fetchone()[0])
 
 
+def id_of_objects(objects: Path) -> str:
+    """The id of the store that a folder belongs to. Empty if it has none."""
+    try:
+        return (objects / STORE_ID).read_text().split(" ")[0]
+    except FileNotFoundError:
+        return ""
+
+
+def check_owner(database: Path) -> None:
+    """Raises CommandFailed if the server could not read the files of this process."""
+    if database.stat().st_uid != os.geteuid():
+        raise CommandFailed(f"{database}: belongs to another user: run this as the user of the server")
+
+
+def check_outside(folder: Path) -> None:
+    """Raises CommandFailed if a folder is among the files of a disk, which scrub and drains move."""
+    names, real = ("blobs", "tmp", "journal", *(where.value for where in Aside)), folder.resolve()
+    for parent in (real, *real.parents):
+        if parent.name in names and any((parent.parent / mark).exists() for mark in (STORE_ID, MARK)):
+            raise CommandFailed(
+                f"{folder}: is inside {parent}, which belongs to a store: name another folder"
+            )
+
+
 def check_objects(objects: Path, store: str) -> None:
     """Raises CommandFailed if a folder does not belong to the store."""
-    try:
-        found = (objects / STORE_ID).read_text().split(" ")[0]
-    except FileNotFoundError:
-        found = ""
-    if found != store:
+    if id_of_objects(objects) != store:
         raise CommandFailed(
             f"{objects}: does not hold the objects of this store: mount its disk, or give the configuration "
             "that names their directory or the cloud of a gateway with --config"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from argparse import ArgumentParser, Namespace
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from itertools import islice
 from pathlib import Path
 
@@ -43,7 +43,11 @@ from bleepstore_backend_local.backup.folder import (
     store_id,
     summary,
 )
+from bleepstore_backend_local.backup.missing_files import restore_missing
 from bleepstore_backend_local.backup.notes import read_notes
+from bleepstore_backend_local.backup.restored_disks import attach_disks, check_disks
+from bleepstore_backend_local.backup.spreading import SpreadingCopy
+from bleepstore_backend_local.root_files import DISK_LIST
 from bleepstore_backend_local.staging import sync_folder
 
 RESCAN = "Before you start the gateway, update it from the cloud: bleepstore rescan --fix"
@@ -53,25 +57,35 @@ SHOWN = 20
 
 def configure(parser: ArgumentParser) -> None:
     parser.add_argument("backup", metavar="BACKUP", type=Path, help="the folder of the backup")
-    text = "read and check all restored data"
+    how = parser.add_mutually_exclusive_group()
+    text = "bring back only the files that the existing store lacks, also while its server runs"
+    how.add_argument("--missing", action="store_true", help=text)
+    text = "create the store with this further disk, and spread the files (repeatable)"
+    how.add_argument("--disk", metavar="FOLDER", type=Path, action="append", default=[], help=text)
+    text = "read and check all restored data; with --missing, all files of the store"
     parser.add_argument("--verify", action="store_true", help=text)
     add_json_option(parser)
 
 
 def run(options: Namespace) -> int:
     """Restore, print, and return the exit code. Raises CommandFailed."""
-    if options.settings.metadata.engine != "sqlite":
+    if options.settings.metadata.engine != "sqlite" and not options.missing:
         raise CommandFailed(
             "restore works only for a single server: restore there, then start a cluster with its data"
         )
     database, objects = places_of(options.settings)
+    if objects is None and (options.missing or options.disk):
+        raise CommandFailed("--missing and --disk need storage.backend: local. A gateway has no files")
     with failures(database.parent):
+        if options.missing and objects is not None:
+            return asyncio.run(restore_missing(options, database, objects))
         return asyncio.run(
             restore(
                 options.backup,
                 database,
                 objects,
                 options.settings,
+                disks=options.disk,
                 verify=options.verify,
                 as_json=options.json,
             )
@@ -82,7 +96,10 @@ def _check_free(database: Path, objects: Path | None, settings: Settings) -> Non
     """Raises CommandFailed if there is a store that was used, or a file with data of one."""
     if database.exists():
         if not is_unused(database, objects, configured_buckets(settings)):
-            raise CommandFailed(f"{database}: there is a store already: restore into a new directory")
+            raise CommandFailed(
+                f"{database}: there is a store already: restore into a new directory, or bring back only its "
+                "lost files with --missing"
+            )
     elif left := files_with_data(database):  # SQLite would apply a log to the restored database
         raise CommandFailed(f"{left[0]}: is of a database that is gone: move {database}-* away first")
 
@@ -113,6 +130,7 @@ async def restore(
     objects: Path | None,
     settings: Settings,
     *,
+    disks: Sequence[Path] = (),
     verify: bool = False,
     as_json: bool = False,
 ) -> int:
@@ -130,14 +148,16 @@ async def restore(
     with contextlib.nullcontext() if is_plain_copy else locked(folder, shared=True):
         await asyncio.to_thread(_check_backup, folder, for_gateway=objects is None)
         notes, rules = read_notes(folder), await due_rules(backup, settings.lifecycle)
+        if objects is not None:
+            check_disks(objects, store_id(backup), disks)
         make_folder(database.parent)
         with await directory_locks.admit(lock_path(database), directory_locks.new_token()):
             _check_free(database, objects, settings)
             remove_store(database, objects)
             if objects is not None:
-                async with started(objects, store_id(backup)) as target:
+                async with _started_with_disks(objects, store_id(backup), disks) as target:
                     source = LocalBackend(folder / OBJECTS)
-                    copy = BlobCopy(
+                    copy = (BlobCopy if target.disk_set() is None else SpreadingCopy)(
                         backup, source, target, verify=verify, suspects=notes.damaged_blobs, as_json=as_json
                     )
                     code, changes = await copy.run(), copy.changes
@@ -156,6 +176,17 @@ async def restore(
             as_json=as_json,
         )
     return code
+
+
+@contextlib.asynccontextmanager
+async def _started_with_disks(
+    objects: Path, store: str, disks: Sequence[Path]
+) -> AsyncIterator[LocalBackend]:
+    if disks or (objects / DISK_LIST).exists():
+        async with started(objects, store):
+            await asyncio.to_thread(attach_disks, objects, disks)
+    async with started(objects, store) as target:
+        yield target
 
 
 def _put_database(backup: Path, database: Path) -> Precautions:

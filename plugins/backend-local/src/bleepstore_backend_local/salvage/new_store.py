@@ -25,6 +25,7 @@ from bleepstore_backend_local.backup.folder import DATABASE, OBJECTS
 from bleepstore_backend_local.root_files import ONE_DISK, STORE_ID, id_line
 from bleepstore_backend_local.salvage.data_checks import DataChecks
 from bleepstore_backend_local.salvage.lost_and_found import fill_lost_and_found
+from bleepstore_backend_local.salvage.new_disks import check_room, new_disks
 from bleepstore_backend_local.salvage.old_store import OldStore
 from bleepstore_backend_local.salvage.salvage_report import REPORT, SalvageReport
 from bleepstore_backend_local.salvage.server_configuration import ServerConfiguration
@@ -47,32 +48,47 @@ class Outcome(NamedTuple):
     precautions: Precautions
 
 
-def build(old: OldStore, new: Path, configuration: ServerConfiguration, *, as_json: bool) -> Outcome:
+def build(
+    old: OldStore, new: Path, disks: Sequence[Path], configuration: ServerConfiguration, *, as_json: bool
+) -> Outcome:
     """Create the store in ``new``, which is empty or missing. After a failure it is empty.
 
+    ``disks``: empty folders that become its further disks.
     Raises CommandFailed, OSError, sqlite3.Error, MetadataFailed.
     """
     make_folder(new)
     (new / OBJECTS).mkdir(mode=0o700)  # fails if another salvage has begun here
-    with _emptied_on_failure(new):
+    targets = [new / OBJECTS, *disks]
+    with _emptied_on_failure(new), contextlib.ExitStack() as stack:
+        if len(old.objects) > 1 and not old.is_node:  # nodes have copies of the same files
+            check_room(old.objects, targets)
         _make_objects(new / OBJECTS, old.id)
+        stack.enter_context(new_disks(new / OBJECTS, old.id, disks))
         (new / REPORT).touch(mode=0o600)
         with (
             (new / REPORT).open("w") as file,
             contextlib.closing(finishing.create_database(new / UNFINISHED, new / WORK, old.id)) as database,
         ):
             report = SalvageReport(file, as_json=as_json)
-            files = SourceFiles(old.objects, old.backup_objects, new / OBJECTS, is_partial=old.is_node)
+            files = SourceFiles(old.objects, old.backup_objects, targets, elsewhere=_elsewhere(old))
             _fill(Import(database, report.add), old, files, configuration)
             precautions = after_restore(database)
             leave_cluster(database)  # this commits
         (new / WORK).unlink()
         _record_losses(new, [*old.losses, SALVAGE_LOSS] if report.has_loss else old.losses)
-        _publish(new)
+        _publish(new, targets)
     return Outcome(report, precautions)
 
 
+def _elsewhere(old: OldStore) -> str:
+    if old.missing_disks:
+        return "a missing disk may have it"
+    return "another node may have it (--node)" if old.is_node else ""
+
+
 def _fill(rows: Import, old: OldStore, files: SourceFiles, configuration: ServerConfiguration) -> None:
+    for text in old.missing_disks:
+        rows.report(Finding(LOST, text))
     for fault in old.trees.file.faults:
         rows.report(Finding(DAMAGE, fault))
     if old.trees.file.has_lost_commits:
@@ -115,12 +131,12 @@ def _record_losses(new: Path, losses: Sequence[Problem]) -> None:
         raise CommandFailed(f"{new}: the list of problems cannot be written: is the disk full?")
 
 
-def _publish(new: Path) -> None:
-    blobs = new / OBJECTS / "blobs"
+def _publish(new: Path, disks: Sequence[Path]) -> None:
     for file in (new / REPORT, new / UNFINISHED):
         _sync(file)
-    for folder in (*(path for path in blobs.iterdir() if any(path.iterdir())), blobs, new / OBJECTS):
-        sync_folder(folder)
+    for blobs in (disk / "blobs" for disk in disks):
+        for folder in (*(path for path in blobs.iterdir() if any(path.iterdir())), blobs, blobs.parent):
+            sync_folder(folder)
     if (new / "status").exists():
         sync_folder(new / "status")
     sync_folder(new)

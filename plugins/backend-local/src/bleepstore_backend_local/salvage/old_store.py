@@ -18,13 +18,16 @@ from bleepstore.terminal import CommandFailed
 from bleepstore_backend_local.backup.folder import DATABASE, OBJECTS, locked
 from bleepstore_backend_local.journal import is_name
 from bleepstore_backend_local.root_files import STORE_ID
+from bleepstore_backend_local.salvage.old_disks import find_disks
 
 
 class OldStore(NamedTuple):
     id: str
     trees: PageTrees
     objects: Sequence[Path]
-    """Its folder of objects, and those of other nodes."""
+    """Its folder of objects, those of other nodes, and the further disks of all of them."""
+    missing_disks: Sequence[str]
+    """See :attr:`OldDisks.missing`."""
     is_node: bool
     backup: PageTrees | None
     backup_objects: Path | None
@@ -33,8 +36,13 @@ class OldStore(NamedTuple):
 
 
 @contextlib.contextmanager
-def opened(database: Path, objects: Path, nodes: Sequence[Path], backup: Path | None) -> Iterator[OldStore]:
-    """No server can start with the store while the block runs. Raises CommandFailed, OSError."""
+def opened(
+    database: Path, objects: Path, nodes: Sequence[Path], backup: Path | None, named: Sequence[Path]
+) -> Iterator[OldStore]:
+    """No server can start with the store while the block runs. Raises CommandFailed, OSError.
+
+    ``named``: further disks that the lists may lack.
+    """
     store = _id_of(objects)
     roots = [objects, *(node / OBJECTS if (node / OBJECTS).is_dir() else node for node in nodes)]
     with contextlib.ExitStack() as stack:
@@ -53,7 +61,10 @@ def opened(database: Path, objects: Path, nodes: Sequence[Path], backup: Path | 
         _check_database(database, trees, store)
         is_node = any(row["name"].startswith("cluster") for row in TableRows(trees, "notes").rows())
         losses = [problem for problem in Problems(database.parent).recorded() if problem.is_loss]
-        yield OldStore(store, trees, roots, is_node, saved, backup and backup / OBJECTS, losses)
+        disks, missing = find_disks(roots, named, store)
+        yield OldStore(
+            store, trees, [*roots, *disks], missing, is_node, saved, backup and backup / OBJECTS, losses
+        )
 
 
 def _id_of(objects: Path) -> str:

@@ -10,7 +10,8 @@ from bleepstore.backups.needed_files import KEY_FILE_INSIDE
 from bleepstore.sqlite.stored_keys import active_keys
 from bleepstore.terminal import DONE, FOUND, CommandFailed, print_error, print_json, print_result
 
-from bleepstore_backend_local.backup.folder import DATABASE, failures, places_of, summary
+from bleepstore_backend_local.backup.folder import DATABASE, check_outside, failures, places_of, summary
+from bleepstore_backend_local.salvage.new_disks import check_folders
 from bleepstore_backend_local.salvage.new_store import Outcome, build
 from bleepstore_backend_local.salvage.old_store import opened
 from bleepstore_backend_local.salvage.salvage_report import REPORT
@@ -23,6 +24,10 @@ def configure(parser: ArgumentParser) -> None:
     parser.add_argument("--backup", metavar="FOLDER", type=Path, help=text)
     text = "also take files from the data directory of another node of the cluster (repeatable)"
     parser.add_argument("--node", metavar="FOLDER", type=Path, action="append", default=[], help=text)
+    text = "a further disk of the old store, if it is mounted elsewhere or the list is lost (repeatable)"
+    parser.add_argument("--disk", metavar="FOLDER", type=Path, action="append", default=[], help=text)
+    text = "an empty directory that becomes a further disk of the new store (repeatable)"
+    parser.add_argument("--new-disk", metavar="FOLDER", type=Path, action="append", default=[], help=text)
     parser.add_argument(
         "--json", action="store_true", help="print a JSON object for each finding, and a summary"
     )
@@ -39,29 +44,36 @@ def run(options: Namespace) -> int:
     assert objects is not None
     new: Path = options.new
     with failures(new):
-        _check_new(new, [objects, *options.node, *filter(None, (options.backup, options.directory))])
-        with opened(database, objects, options.node, options.backup) as old:
+        for folder in (new, *options.new_disk):
+            _check_apart(folder, [objects, *options.node, *filter(None, (options.backup, options.directory))])
+        if new.exists() and any(new.iterdir()):
+            raise CommandFailed(f"{new}: is not empty: name a new or an empty directory")
+        check_folders(options.new_disk, new)
+        with opened(database, objects, options.node, options.backup, options.disk) as old:
             is_node = old.is_node or options.settings.metadata.engine != "sqlite" or bool(options.node)
             configuration = ServerConfiguration(options.settings, options.open_store)
-            outcome = build(old._replace(is_node=is_node), new, configuration, as_json=options.json)
+            outcome = build(
+                old._replace(is_node=is_node), new, options.new_disk, configuration, as_json=options.json
+            )
         if options.json:
             print_json({"kind": "summary", **outcome.report.counts})
             for line in _next_steps(database.parent, new, outcome):
                 print_error(line)
         else:
             print_result(f"{new}: {summary(new / DATABASE)}", *_next_steps(database.parent, new, outcome))
+        for text in old.missing_disks:
+            print_error(f"the new store may lack many objects: {text}")
     return FOUND if outcome.report.has_loss else DONE
 
 
-def _check_new(new: Path, sources: Sequence[Path | str]) -> None:
+def _check_apart(new: Path, sources: Sequence[Path | str]) -> None:
     """Raises CommandFailed."""
-    if new.exists() and any(new.iterdir()):
-        raise CommandFailed(f"{new}: is not empty: name a new or an empty directory")
     for source in sources:
         if new.resolve().is_relative_to(Path(source).resolve()):
             raise CommandFailed(
                 f"{new}: is inside {source}, which salvage does not change: name another directory"
             )
+    check_outside(new)
 
 
 def _next_steps(old: Path, new: Path, outcome: Outcome) -> Iterator[str]:

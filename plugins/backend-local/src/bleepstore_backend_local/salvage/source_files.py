@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
+import shutil
 import stat
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -17,10 +18,13 @@ from bleepstore_backend_local.reading import PIECE
 
 
 class SourceFiles:
-    def __init__(self, own: Sequence[Path], backup: Path | None, target: Path, *, is_partial: bool) -> None:
-        """All paths are folders of objects. ``is_partial``: ``own`` lacks files that other nodes have."""
+    def __init__(
+        self, own: Sequence[Path], backup: Path | None, targets: Sequence[Path], *, elsewhere: str
+    ) -> None:
+        """All paths are folders with ``blobs/``. ``elsewhere``: where files may be that ``own`` lacks."""
         self.own = own
-        self._backup, self._target, self._is_partial = backup, target, is_partial
+        self._backup, self._targets, self._elsewhere = backup, targets, elsewhere
+        self._by_device = {target.stat().st_dev: target for target in reversed(targets)}
 
     def _places(self, name: str, roots: Sequence[Path]) -> Iterator[Path]:
         for root in roots if is_name(name.encode()) else ():
@@ -30,11 +34,18 @@ class SourceFiles:
 
     def was_removed(self, name: str) -> bool:
         """Whether the server has removed a blob, because its object was deleted or replaced."""
-        return not self._is_partial and next(self._places(name, self.own), None) is None
+        return not self._elsewhere and next(self._places(name, self.own), None) is None
 
     def path(self, name: str) -> Path:
         """The place of a blob in the new store."""
-        return self._target / "blobs" / name[-2:] / name
+        first, *others = (target / "blobs" / name[-2:] / name for target in self._targets)
+        return next((path for path in others if path.exists()), first)
+
+    def _target_for(self, source: Path) -> Path:
+        """The new disk that can have a hard link to a file, or else the one with the most room."""
+        same = self._by_device.get(source.stat().st_dev)
+        disk = same or max(self._targets, key=lambda target: shutil.disk_usage(target).free)
+        return disk / "blobs" / source.name[-2:] / source.name
 
     def bring(self, name: str, size: int) -> Path | None:
         """Link or copy a blob that matches its checksums. ``None`` if there is none. Raises OSError."""
@@ -45,7 +56,7 @@ class SourceFiles:
             return target if target.stat().st_size == size + trailer_size(size) else None
         for source in self._places(name, [*self.own, *filter(None, [self._backup])]):
             if self._is_intact(source, name, size):
-                link_or_copy(source, target)
+                link_or_copy(source, target := self._target_for(source))
                 return target
         return None
 
@@ -53,7 +64,7 @@ class SourceFiles:
         """The reason why :meth:`bring` has failed."""
         if next(self._places(name, self.own), None) is not None:
             return "its file is damaged, or does not have the recorded size"
-        return "its file is missing" + (": another node may have it (--node)" if self._is_partial else "")
+        return "its file is missing" + (f": {self._elsewhere}" if self._elsewhere else "")
 
     def _is_intact(self, path: Path, name: str, size: int) -> bool:
         try:

@@ -1,0 +1,164 @@
+"""Copies the blobs of a store to a backup, from whichever disk has them.
+
+``root_dir`` is tried first, as in a store with one disk. A further disk is read piece by piece in its own
+threads, so a disk that hangs counts as missing, and a large file does not.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import errno
+import os
+import stat
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from pathlib import Path
+
+from bleepstore.storage import Blob, StorageFault, Unavailable
+from bleepstore.terminal import CommandFailed, counted
+
+from bleepstore_backend_local.backup.blobs import BlobCopy, in_groups
+from bleepstore_backend_local.backup.folder import store_id
+from bleepstore_backend_local.blob_folder import BlobFolder
+from bleepstore_backend_local.disks.disk_set import DiskSet
+from bleepstore_backend_local.disks.file_copies import fault_of_copy, find_copies
+from bleepstore_backend_local.format import trailer_size
+from bleepstore_backend_local.label_attribute import read_label, write_label
+from bleepstore_backend_local.root_files import DISK_LIST
+from bleepstore_backend_local.staging import sync_file, write_all
+
+PIECE = 2 * 1024 * 1024
+
+
+class Incomplete(CommandFailed):
+    """The backup lacks files that may be on a missing disk."""
+
+
+class GatheringCopy(BlobCopy):
+    """The source is a store. :meth:`run` also raises :class:`Incomplete`."""
+
+    _disks: DiskSet | None = None
+    missing_disks: Sequence[str] = ()
+    """A sentence for each disk that was missing at the end."""
+
+    async def run(self) -> int:
+        self._unreachable: dict[str, StorageFault] = {}
+        try:
+            return await super().run()
+        finally:
+            await self._source.stop()
+
+    async def _source_disks(self) -> DiskSet | None:
+        """The list is looked for each time, because the second disk may be added during the backup."""
+        if self._disks is None and os.access(f"{self._source.root}/{DISK_LIST}", os.F_OK):
+            await self._source.attach(store_id(self._database))
+            self._disks = self._source.disk_set()
+        return self._disks
+
+    async def _check_complete(self) -> None:
+        if (disks := await self._source_disks()) is None:
+            return
+        if lacking := [fault for name, fault in self._unreachable.items() if name in self._faults]:
+            raise Incomplete(
+                f"{'; '.join(sorted({*map(str, lacking)}))}, so {counted(len(lacking), 'file')} cannot be "
+                f"copied and {Path(self._target.root).parent} was not updated: mount the disk and run the "
+                "backup again, or give the disk up with `bleepstore disks forget`"
+            )
+        missing = (disk for disk in await disks.statuses() if disk.fault and disk.state != "drained")
+        self.missing_disks = [f"The disk {disk.path} {disk.fault}." for disk in missing]
+
+    async def _bring_all(self, pool: ThreadPoolExecutor, blobs: Sequence[Blob]) -> list[int]:
+        taken = dict(zip(blobs, await super()._bring_all(pool, blobs), strict=True))
+        lacking = [blob for blob in blobs if blob.name in self._faults]
+        if lacking and (disks := await self._source_disks()) is not None:
+            sizes = await in_groups(partial(self._gather, disks), lacking)
+            taken.update((blob, size) for blob, size in zip(lacking, sizes, strict=True) if size)
+        return [*taken.values()]
+
+    async def _bring_again(self, blob: Blob) -> bool:
+        if (disks := await self._source_disks()) is None:
+            return await super()._bring_again(blob)
+        return await self._gather(disks, blob, only_intact=True) > 0
+
+    async def _gather(self, disks: DiskSet, blob: Blob, *, only_intact: bool = False) -> int:
+        """Link or copy a blob from any disk. Returns the number of bytes. Raises OSError for the target."""
+        tried: Sequence[BlobFolder] = ()
+        while True:
+            holding, failures = await find_copies(disks, blob.name)
+            for disk in holding:
+                try:
+                    if await self._take_from(disk, blob, check=only_intact or len(holding) > 1):
+                        self._faults.pop(blob.name, None)
+                        return blob.size + trailer_size(blob.size)
+                except Unavailable as fault:
+                    failures = [*failures, fault]
+            if not holding or holding == tried:  # otherwise the file may have moved on
+                break
+            tried = holding
+        if failures:
+            self._unreachable[blob.name] = failures[0]
+        return 0
+
+    async def _take_from(self, disk: BlobFolder, blob: Blob, *, check: bool) -> bool:
+        """Whether the target has the copy of this disk now. Raises Unavailable, OSError."""
+        source, target = disk.path(blob.name), self._target.path(blob.name)
+        try:
+            status = await disk.call(os.lstat, source)
+            if not stat.S_ISREG(status.st_mode):
+                fault = f"blob {blob.name} is not a regular file"
+            elif status.st_size != blob.size + trailer_size(blob.size):
+                fault = f"blob {blob.name} is cut short"
+            elif check and (damage := await fault_of_copy(disk, blob)) is not None:
+                if isinstance(damage, Unavailable):
+                    raise damage
+                fault = str(damage)
+            else:
+                await _link_or_copy(disk, source, target)
+                return True
+        except OSError as error:
+            if error.errno not in (errno.ENOENT, errno.EIO):
+                raise OSError(error.errno, error.strerror, error.filename or str(target)) from error
+            fault = f"blob {blob.name}: {error.strerror}"
+        self._faults[blob.name] = fault
+        return False
+
+
+async def _link_or_copy(disk: BlobFolder, source: Path, target: Path) -> None:
+    """Create ``target`` atomically. Raises OSError, Unavailable."""
+    new = target.with_name(f"{target.name}.new")
+    await asyncio.to_thread(new.unlink, missing_ok=True)
+    try:
+        try:
+            await disk.call(new.hardlink_to, source)
+        except FileNotFoundError:
+            raise
+        except OSError:  # another file system, or no support for hard links
+            await _copy(disk, source, new)
+        await asyncio.to_thread(new.replace, target)
+    finally:
+        new.unlink(missing_ok=True)
+
+
+async def _copy(disk: BlobFolder, source: Path, target: Path) -> None:
+    label = await disk.call(read_label, source, source.name)  # first: later the file may have moved
+    file = await asyncio.to_thread(os.open, target, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+    try:
+        at, piece = 0, b""
+        while not at or len(piece) == PIECE:
+            piece = await disk.call(_read_piece, source, at)
+            await asyncio.to_thread(write_all, file, piece)
+            at += PIECE
+        if label is not None:
+            with contextlib.suppress(OSError):
+                write_label(file, source.name, label)
+        await asyncio.to_thread(sync_file, file)
+    finally:
+        os.close(file)
+
+
+def _read_piece(path: Path, at: int) -> bytes:
+    with path.open("rb") as file:
+        file.seek(at)
+        return file.read(PIECE)

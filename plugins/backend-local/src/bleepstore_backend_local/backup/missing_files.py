@@ -1,0 +1,180 @@
+"""``bleepstore restore --missing``: brings back the files that an existing store needs and lacks.
+
+The rows of the store say which files it needs. The database of the backup is not read: a blob never changes,
+so the file with its name is the right one, whatever happened to its objects and keys. The server removes no
+garbage while this runs. So if an object is deleted in that time, its file is removed afterwards as usual.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from argparse import Namespace
+from collections.abc import Collection, Iterator, Sequence
+from pathlib import Path
+
+from bleepstore.backups.found_damage import RecordedDamage, describe_holder
+from bleepstore.exchange import Services
+from bleepstore.metadata import Holder
+from bleepstore.sqlite.copying import garbage_kept
+from bleepstore.sqlite.moved_database import BACKUP_MARKER
+from bleepstore.sqlite.snapshot import why_read_only
+from bleepstore.storage import ENDINGS, Blob, BlobMissing, StorageFault, Unavailable
+from bleepstore.terminal import DONE, FOUND, CommandFailed, Line, counted, format_bytes, print_outcome
+
+from bleepstore_backend_local.backend import LocalBackend
+from bleepstore_backend_local.backup.blobs import BATCH, in_groups
+from bleepstore_backend_local.backup.folder import (
+    OBJECTS,
+    check_owner,
+    disk_timeout,
+    id_of_objects,
+    locked,
+    store_id,
+)
+from bleepstore_backend_local.backup.spreading import BAD, copy_from_backup, replace_from_backup
+
+
+class MissingFiles:
+    def __init__(self, services: Services, store: LocalBackend, backup: LocalBackend) -> None:
+        """``store``: the disks of this server or node. ``services.storage`` also reads from other nodes."""
+        self._services, self._store, self._backup = services, store, backup
+        self.checked = self.restored = self.restored_bytes = 0
+        self.lacking: dict[str, str] = {}
+        """Why a blob cannot be restored, by name."""
+        self.whole: set[str] = set()
+        """The suspects that can be read now."""
+
+    def progress(self) -> str:
+        size = format_bytes(self.restored_bytes)
+        return f"{counted(self.checked, 'file')} checked, {self.restored:,} restored ({size})"
+
+    async def run(self, suspects: Collection[str], *, read_all: bool) -> None:
+        """Open each file, and read ``suspects`` completely. Raises StorageFault, MetadataUnavailable."""
+
+        async def mend(blob: Blob) -> None:
+            if fault := await self._mend(blob, read=read_all or blob.name in suspects):
+                self.lacking[blob.name] = fault
+            elif blob.name in suspects:
+                self.whole.add(blob.name)
+            self.checked += 1
+
+        self.checked = 0
+        batch: dict[str, Blob] = {}  # by name, because copies of an object share a blob
+        async for blob in self._services.metadata.blobs(ENDINGS):
+            if blob.name not in self.lacking:
+                batch[blob.name] = blob
+            if len(batch) == BATCH:
+                await in_groups(mend, [*batch.values()])
+                batch.clear()
+        await in_groups(mend, [*batch.values()])
+
+    async def _mend(self, blob: Blob, *, read: bool) -> str:
+        """Returns why the blob is still missing or damaged, or an empty text."""
+        try:
+            if read:
+                await self._store.verify(blob)
+            else:
+                await (await self._store.open(blob, 0, 0)).close()
+        except BlobMissing:
+            if await self._is_left_to_cluster(blob, read=read):
+                return ""
+            fault = await copy_from_backup(self._backup, self._store, blob)
+        except BAD:
+            fault = await replace_from_backup(self._backup, self._store, blob)
+            if fault and self._services.metadata.replicated:
+                with contextlib.suppress(StorageFault):
+                    await self._services.storage.verify(blob)  # takes the copy of another node
+                    return ""
+        else:
+            return ""
+        if not fault:
+            self.restored += 1
+            self.restored_bytes += blob.size
+        return fault
+
+    async def _is_left_to_cluster(self, blob: Blob, *, read: bool) -> bool:
+        """Whether another node has the blob, or is responsible for it and cannot be asked."""
+        if not self._services.metadata.replicated:
+            return False
+        try:
+            reader = await self._services.storage.open(blob, 0, None if read else 0)
+            try:
+                async for _ in reader:
+                    pass
+            finally:
+                await reader.close()
+        except StorageFault as fault:
+            return isinstance(fault, Unavailable) and not read and not self._services.storage.keeps(blob.name)
+        return True
+
+
+async def restore_missing(options: Namespace, database: Path, objects: Path) -> int:
+    """Restore, print, and return the exit code. Raises CommandFailed, and the errors of ``failures``."""
+    folder: Path = options.backup
+    _check_places(database, folder)
+    labels = options.settings.sections["storage.local"].labels
+    store = LocalBackend(objects, labels=labels, disk_timeout=disk_timeout(options.settings))
+    async with contextlib.AsyncExitStack() as stack:
+        stack.enter_context(locked(folder, shared=True))
+        stack.enter_context(garbage_kept(database))
+        services: Services = await stack.enter_async_context(options.open_store(shared=True))
+        await store.attach(services.metadata.store_id)
+        stack.push_async_callback(store.stop)
+        await _check_disks(store)
+        await store.abandoned()  # removes the unfinished files of an interrupted run
+        files = MissingFiles(services, store, LocalBackend(folder / OBJECTS))
+        damage = await RecordedDamage.of(services, database)
+        async with Line(as_json=options.json).ticking(files.progress):
+            await files.run(damage.blobs, read_all=False)
+            if read_all := options.verify or damage.is_incomplete:  # later, because it can take hours
+                await files.run(damage.blobs, read_all=True)
+        holders = await services.metadata.holders([*files.lacking]) if files.lacking else ()
+        await damage.update(files.whole, holders, is_all_read=read_all)
+    _print(database.parent, files, holders, as_json=options.json)
+    return FOUND if holders else DONE
+
+
+def _check_places(database: Path, folder: Path) -> None:
+    """Raises CommandFailed."""
+    if not database.exists():
+        raise CommandFailed(f"{database}: there is no store: to create it, run restore without --missing")
+    check_owner(database)
+    if (reason := why_read_only(database)) is not None:
+        raise CommandFailed(reason)
+    if not (folder / BACKUP_MARKER).exists() or not id_of_objects(folder / OBJECTS):
+        raise CommandFailed(f"{folder}: holds no backup with files (bleepstore restore DIR BACKUP --missing)")
+    if id_of_objects(folder / OBJECTS) != store_id(database):
+        raise CommandFailed(f"{folder}: holds the backup of another store")
+
+
+async def _check_disks(store: LocalBackend) -> None:
+    """Raises CommandFailed. The files of a disk that comes back would be stored twice."""
+    for disk in await store.disks():
+        if disk.fault and disk.state != "drained":
+            raise CommandFailed(
+                f"the disk {disk.path} {disk.fault}, so nothing was restored: mount it, or give it up with "
+                "`bleepstore disks forget`, and run this again"
+            )
+
+
+def _print(directory: Path, files: MissingFiles, holders: Sequence[Holder], *, as_json: bool) -> None:
+    lacking = [
+        {name: getattr(holder, name) for name in ("bucket", "key", "version", "upload", "blob")}
+        | {"detail": files.lacking[holder.blob]}
+        for holder in holders
+    ]
+    document = {"directory": str(directory), "files": files.restored, "bytes": files.restored_bytes}
+    lines = () if as_json else _lines(files, holders)
+    text = f"{directory}: {counted(files.restored, 'file')} restored ({format_bytes(files.restored_bytes)})"
+    print_outcome({**document, "lacking": lacking, "intact": not holders}, text, *lines, as_json=as_json)
+
+
+def _lines(files: MissingFiles, holders: Sequence[Holder]) -> Iterator[str]:
+    for holder in holders:
+        yield f"{describe_holder(holder)}: {files.lacking[holder.blob]}"
+    if holders:
+        objects = {(holder.bucket, holder.key, holder.version, holder.upload) for holder in holders}
+        yield (
+            f"{counted(len(objects), 'object')} cannot be read: "
+            "try another backup, or upload them again or delete them."
+        )

@@ -1,0 +1,84 @@
+"""Copies the blobs of a backup to a new store with several disks."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+
+from bleepstore.storage import Aside, BackendFailed, Blob, BlobMissing, Damaged
+
+from bleepstore_backend_local.backend import LocalBackend
+from bleepstore_backend_local.backup.blobs import BlobCopy, copy_blob, in_groups
+from bleepstore_backend_local.format import trailer_size
+
+BAD = (Damaged, BackendFailed)
+"""The faults of a file that exists, but cannot be read."""
+
+
+class SpreadingCopy(BlobCopy):
+    """Each file is checked, and written like that of an upload. :meth:`run` also raises StorageFault."""
+
+    async def run(self) -> int:
+        await self._target.abandoned()  # removes the unfinished files of an interrupted restore
+        return await super().run()
+
+    async def _bring_all(self, pool: ThreadPoolExecutor, blobs: Sequence[Blob]) -> list[int]:
+        return await in_groups(self._spread, blobs)
+
+    async def _spread(self, blob: Blob) -> int:
+        try:
+            await (await self._target.open(blob, 0, 0)).close()
+        except BlobMissing:
+            fault = await copy_from_backup(self._source, self._target, blob)
+        except BAD:
+            fault = await replace_from_backup(self._source, self._target, blob)
+        else:
+            return 0
+        if fault:
+            self._faults[blob.name] = fault
+        return 0 if fault else blob.size + trailer_size(blob.size)
+
+    async def _bring_again(self, blob: Blob) -> bool:
+        if await replace_from_backup(self._source, self._target, blob):
+            return False
+        del self._faults[blob.name]
+        return True
+
+
+async def copy_from_backup(backup: LocalBackend, store: LocalBackend, blob: Blob) -> str:
+    """Copy a blob that the store lacks. Returns why the backup does not have it, or an empty text.
+
+    Raises StorageFault if the store cannot be written.
+    """
+    try:
+        if await asyncio.to_thread(backup.path(blob.name).is_file):  # opening a pipe would block
+            await copy_blob(backup, store, blob)
+            return ""
+    except BAD:
+        if not (fault := await _fault_in_backup(backup, blob)):
+            raise
+        return fault
+    return await _fault_in_backup(backup, blob)
+
+
+async def replace_from_backup(backup: LocalBackend, store: LocalBackend, blob: Blob) -> str:
+    """:func:`copy_from_backup` for a damaged file. It is quarantined only if the backup has an intact one."""
+    if fault := await _fault_in_backup(backup, blob):
+        return fault
+    await store.set_aside(blob.name, Aside.QUARANTINE)
+    try:
+        await store.verify(blob)  # another disk may have an intact copy
+    except BlobMissing:
+        return await copy_from_backup(backup, store, blob)
+    return ""
+
+
+async def _fault_in_backup(backup: LocalBackend, blob: Blob) -> str:
+    if not await asyncio.to_thread(backup.path(blob.name).is_file):
+        return f"blob {blob.name} is not in the backup"
+    try:
+        await backup.verify(blob)
+    except BAD as fault:
+        return f"the copy in the backup is damaged: {fault}"
+    return ""

@@ -1,0 +1,93 @@
+"""The methods of the backend for ``scrub``, in a store with several disks.
+
+Files that are not blobs, and files that were set aside, are named by absolute paths, which show their disks.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Collection, Sequence
+from functools import partial
+from pathlib import Path
+
+from bleepstore.storage import Aside, Blob, BlobMissing, StorageFault, Unavailable
+
+from bleepstore_backend_local import inventory
+from bleepstore_backend_local.blob_folder import BlobFolder
+from bleepstore_backend_local.disks.disk_set import DiskSet
+from bleepstore_backend_local.disks.file_copies import fault_of_copy, find_copies
+from bleepstore_backend_local.faults import faults
+from bleepstore_backend_local.format import data_size
+from bleepstore_backend_local.journal import is_name
+
+
+async def names(disks: DiskSet, endings: range) -> Collection[str]:
+    """The names on the disks that are not missing. Raises StorageFault if one of them cannot be listed."""
+    lists, failures = await disks.visit(partial(_names_on, endings))
+    _raise_errors(failures)
+    return set[str]().union(*lists)
+
+
+def _names_on(endings: range, disk: BlobFolder) -> list[str]:
+    listed, folder = inventory.names(Path(disk.root), endings, sparse=disk.sparse), _absolute(disk)
+    return [f"{folder}/{name}" if "/" in name else name for name in listed]
+
+
+def _absolute(disk: BlobFolder) -> str:
+    return os.path.abspath(disk.root)  # noqa: PTH100 - keeps links
+
+
+def _raise_errors(failures: Sequence[StorageFault]) -> None:
+    for fault in failures:
+        if not isinstance(fault, Unavailable):
+            raise fault
+
+
+async def verify(disks: DiskSet, blob: Blob) -> Sequence[BlobFolder]:
+    """Read all copies of a blob, and return their disks.
+
+    Raises the fault of a bad copy. Without a copy, raises BlobMissing or the fault of a missing disk.
+    """
+    while True:
+        holding, failures = await find_copies(disks, blob.name)
+        if not holding:
+            raise failures[0] if failures else BlobMissing(blob.name)
+        results = [await fault_of_copy(disk, blob) for disk in holding]
+        bad = [fault for fault in results if fault is not None and not isinstance(fault, BlobMissing)]
+        _raise_errors(bad)
+        if None in results:
+            return [disk for disk, fault in zip(holding, results, strict=True) if fault is None]
+        if bad:
+            raise bad[0]
+        if (await find_copies(disks, blob.name)).disks == holding:  # it has not moved, but is a broken link
+            raise BlobMissing(blob.name)
+
+
+async def set_aside(disks: DiskSet, name: str, where: Aside) -> str | None:
+    """Move a file to ``quarantine/`` or ``trash/`` of its disk. An intact second copy is not quarantined."""
+    chosen: Sequence[BlobFolder] = ()
+    if where is Aside.QUARANTINE and is_name(name.encode()):
+        chosen = (await find_copies(disks, name)).disks
+        if len(chosen) > 1:
+            chosen = [disk for disk in chosen if await _is_bad(disk, name)] or chosen
+
+    def move(disk: BlobFolder) -> str | None:
+        folder = _absolute(disk)
+        if chosen and disk not in chosen:
+            return None
+        moved = inventory.set_aside(
+            Path(folder), name.removeprefix(f"{folder}/"), where, durable=disk.durable
+        )
+        return None if moved is None else f"{folder}/{moved}"
+
+    places, failures = await disks.visit(move, changes=True)
+    _raise_errors(failures)
+    return next(filter(None, places), None)
+
+
+async def _is_bad(disk: BlobFolder, name: str) -> bool:
+    with contextlib.suppress(StorageFault), faults(name):
+        length = (await disk.call(os.lstat, disk.path(name))).st_size
+        return await fault_of_copy(disk, Blob(name=name, size=data_size(length))) is not None
+    return True

@@ -1,0 +1,82 @@
+"""Finds the further disks of the damaged store, and of the other nodes. It only reads them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from bleepstore.storage import BackendFailed
+from bleepstore.terminal import CommandFailed
+
+from bleepstore_backend_local.disks.disk_list import ListedDisk, parse, read_text
+from bleepstore_backend_local.disks.disk_mark import MARK, Mark, read_mark
+from bleepstore_backend_local.disks.timed_calls import in_time
+from bleepstore_backend_local.root_files import DISK_LIST, SEVERAL_DISKS, STORE_ID
+
+
+class OldDisks(NamedTuple):
+    present: Sequence[Path]
+    missing: Sequence[str]
+    """A sentence for each disk or list that is missing, with the remedy."""
+
+
+def find_disks(roots: Sequence[Path], named: Sequence[Path], store: str) -> OldDisks:
+    """The disks that ``roots`` list, and those that the operator has named. Raises CommandFailed, OSError."""
+    present, missing = [*named], list[str]()
+    named_ids = {_named_mark(folder, store).disk for folder in named}
+    for root in roots:
+        listed = _listed(root)
+        if listed is None and not named:
+            missing.append(
+                f"{root / DISK_LIST} is lost or damaged, so the further disks were not read: "
+                "name each with --disk, and salvage again"
+            )
+        for disk in listed or ():
+            if disk.state == "drained" or disk.id in named_ids:
+                continue
+            if reason := _why_missing(disk, store):
+                missing.append(
+                    f"the disk {disk.path} {reason}, so its files were not read: "
+                    "mount it or name its new path with --disk, and salvage again"
+                )
+            else:
+                present.append(Path(disk.path))
+    return OldDisks([*dict.fromkeys(present)], missing)
+
+
+def _listed(root: Path) -> Sequence[ListedDisk] | None:
+    """The further disks; ``None`` if the store has some, but its list is lost."""
+    text = read_text(root)
+    if text is None and (root / STORE_ID).read_bytes().split()[1:] == [b"%d" % SEVERAL_DISKS]:
+        return None
+    try:
+        return parse(root, text)[1:]
+    except BackendFailed:
+        return None
+
+
+def _named_mark(folder: Path, store: str) -> Mark:
+    """A disk with a damaged mark is accepted: the checksums of each file cover its name."""
+    try:
+        mark = in_time(read_mark, folder)
+    except ValueError:
+        return Mark(store=store, disk="", root="")
+    if mark is None:
+        raise CommandFailed(f"{folder}: has no file {MARK}: mount the disk, and name its folder with blobs/")
+    if mark.store != store:
+        raise CommandFailed(f"{folder}: belongs to another store")
+    return mark
+
+
+def _why_missing(disk: ListedDisk, store: str) -> str:
+    """The path of ``root_dir`` in the mark does not matter: a copy of it may be salvaged."""
+    try:
+        mark = in_time(read_mark, disk.path)
+    except OSError as error:
+        return f"cannot be read ({error.strerror})"
+    except ValueError:
+        return f"has a damaged file {MARK}"
+    if mark is None:
+        return "is not mounted"
+    return "" if (mark.store, mark.disk) == (store, disk.id) else "has another disk mounted"
