@@ -36,7 +36,7 @@ object.__setattr__(history_calls.CALLS[0], "handler", handler)
 """
 """A server that has just started has a single bar."""
 SEVERAL_DISKS = """
-from bleepstore.admin import server_calls
+from bleepstore.admin import server_calls, status_calls
 from bleepstore.admin.disk_documents import disk_document
 from bleepstore.storage import DiskStatus
 
@@ -48,9 +48,17 @@ async def disks(services):
         disk_document(DiskStatus(path="/mnt/old", state="drained")),
     ]
 
-server_calls._disks = disks
+async def get_server(call, real=server_calls.get_server):
+    nodes = [{"name": name, "in_service": name == "one"} for name in ("one", "store-2.storage.example.com")]
+    return {**await real(call), "node": "one", "nodes": nodes}
+
+def node(status, real=status_calls._node):
+    return {**real(status), "name": "one", "zone": "rack-a", "weight": 1, "suggested_weight": 3, "share": 0.5}
+
+server_calls._disks, status_calls._node = disks, node
+object.__setattr__(server_calls.CALLS[0], "handler", get_server)
 """
-"""Disks in all states. A real drain would end before the picture."""
+"""A node of a cluster with disks in all states. A real drain would end before the picture."""
 
 
 @pytest.fixture(scope="module")

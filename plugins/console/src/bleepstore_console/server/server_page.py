@@ -31,13 +31,15 @@ class Disk(NamedTuple):
 async def show(visitor: Visitor) -> Response:
     """The server, for administrators. In a cluster, the node that answers."""
     node = await visitor.client.admin("GET", "server")
+    statuses = await _statuses(visitor) if node["nodes"] else {}
     return await visitor.page(
         "server/server.html",
         node=node,
         duration=duration(node["uptime_seconds"]),
         memory=sum(process["resident_bytes"] or 0 for process in node["processes"]),
         disks=disks(node["storage"]["measures"], node["metadata"]["measures"]),
-        disks_by_node=await _disks_by_node(visitor, node),
+        statuses=statuses,
+        disks_by_node=disks_by_node(node, statuses),
         faults=faults(node),
         lagging_rules=await replication_rules.with_warnings(visitor.client),
         backup=last_backup(node),
@@ -46,15 +48,18 @@ async def show(visitor: Visitor) -> Response:
     )
 
 
-async def _disks_by_node(visitor: Visitor, node: Mapping[str, Any]) -> Mapping[str, Sequence[Any]]:
-    """The disks of each node that has several. Those of other nodes need the right to call GetStatus."""
-    listed = {}
-    if node["nodes"]:
-        with suppress_error(403, 404, 503):  # the banner reports an outage
-            status = await visitor.client.admin("GET", "status", cached="true")
-            listed = {other["name"]: other.get("disks") for other in status["nodes"]}
-    listed[node["node"] or ""] = node.get("disks")
-    return {name: own for name, own in listed.items() if own}
+async def _statuses(visitor: Visitor) -> Mapping[str, Mapping[str, Any]]:
+    """The nodes of the last check by name. Empty for a person who may not call GetStatus."""
+    with suppress_error(403, 404, 503):  # the banner reports an outage
+        status = await visitor.client.admin("GET", "status", cached="true")
+        return {node["name"]: node for node in status["nodes"]}
+    return {}
+
+
+def disks_by_node(node: Mapping[str, Any], statuses: Mapping[str, Mapping[str, Any]]) -> Mapping[str, Any]:
+    """The disks of each node that has several. ``node``: the reply of GetServer, which is more recent."""
+    nodes = {**statuses, node["node"] or "": node}
+    return {name: status["disks"] for name, status in nodes.items() if "disks" in status}
 
 
 def faults(node: Mapping[str, Any]) -> Sequence[str]:
