@@ -12,15 +12,17 @@ from admin_clients import minio_admin
 from bleepstore.terminal import CommandFailed
 from bleepstore_backend_local.disks.adding import add_disk
 from bleepstore_backend_local.disks.disk_list import locked_list, write_list
+from bleepstore_backend_local.disks.drain_progress import DrainProgress, write_progress
+from bleepstore_backend_local.moving.mover import mover_lock
 from cluster_nodes import running, until
-from disk_server import root_of
+from disk_server import files_on, root_of
 from jsonschema import Draft202012Validator
 from loop_disk import MB
 from mc_program import Mc
 from query_calls import connect
 from release_code import environment_of
 from server_process import FIRST, PATIENCE, SECOND, Account, environment
-from status_client import call, status, status_command, wait_for_problem, wait_until_mended
+from status_client import call, problems, status, status_command, wait_for_problem, wait_until_mended
 from warm_command import run_command
 from warm_server import WarmServer
 
@@ -119,6 +121,16 @@ def test_missing_disk_is_shown_everywhere_until_it_is_back(server, tmp_path):
     wait_until_mended(server)
 
 
+def test_missing_disk_is_not_a_problem_after_it_is_forgotten(server, tmp_path):
+    disk = added(server, tmp_path / "second")
+    disk.rename(tmp_path / "away")
+    wait_for_problem(server, "disk-missing")
+    result = run_command("disks", "forget", server.directory / "data", disk, "--yes")
+    assert result.returncode == 0, result.stderr
+    wait_until_mended(server)
+    assert metrics(server) == {}
+
+
 def test_absent_drained_disk_is_not_a_problem(server, tmp_path):
     disk = added(server, tmp_path / "second")
     with locked_list(root_of(server)) as (first, second):
@@ -129,16 +141,50 @@ def test_absent_drained_disk_is_not_a_problem(server, tmp_path):
     assert f'present{{path="{disk}"}}' not in metrics(server)
 
 
-def test_damaged_or_removed_list_is_a_problem_until_it_is_put_back(server, tmp_path):
+def test_progress_of_a_drain_is_shown_by_each_worker(server, tmp_path):
+    root = root_of(server)
+    with mover_lock(root) as is_mover:  # so the server does not finish the drain
+        assert is_mover
+        disk = added(server, tmp_path / "second")
+        with locked_list(root) as (first, second):
+            write_list(root, [first, replace(second, state="draining")])
+        write_progress(root, second.id, DrainProgress(moved_bytes=1, left_bytes=3))
+        for _ in range(5):
+            samples = metrics(server)
+            assert samples[f'drain_progress_ratio{{path="{disk}"}}'] == 0.25
+            assert samples[f'state{{path="{disk}",state="draining"}}'] == 1
+        for text in (status_command(server).stdout, admin_server(server)):
+            assert row(text, disk).endswith("draining, 25% done")
+        assert "25% done" in console_page(server)
+
+
+def test_warning_for_the_first_disk_ends_by_following_its_remedies(loop_disk, tmp_path):
+    loop_disk("data", 100 * MB)
+    large = loop_disk("large", 400 * MB).folder
+    server = WarmServer(tmp_path, settings={"metadata": {"durability": "relaxed"}})
+    try:
+        s3 = connect(server.start().url, "s3", FIRST)
+        s3.create_bucket(Bucket="photos")
+        while not (listed := problems(server, "disk-nearly-full")):
+            s3.put_object(Bucket="photos", Key=str(len(files_on(root_of(server)))), Body=bytes(4 * MB))
+        assert "`bleepstore disks add DIR`" in listed[0]["remedy"]
+        assert run_command("disks", "add", tmp_path / "data", large).returncode == 0
+        assert run_command("disks", "drain", tmp_path / "data", root_of(server)).returncode == 0
+        wait_until_mended(server)
+        assert " for objects, " in status_command(server).stdout
+    finally:
+        server.kill()
+
+
+def test_damaged_or_removed_list_is_a_problem_until_it_is_rebuilt(server, tmp_path):
     disk, path = added(server, tmp_path / "second"), root_of(server) / "disks.json"
     assert status(server)["safe"]
-    content = path.read_bytes()
     for spoil, fault in ((lambda: path.write_text("{"), "is damaged"), (path.unlink, "is missing")):
         spoil()
         problem = wait_for_problem(server, "disk-list-damaged")
         assert f"{path} {fault}" in problem["text"]
-        assert str(disk) in problem["remedy"]
-        path.write_bytes(content)
+        assert f"`bleepstore disks add {disk}`" in problem["remedy"]
+        assert run_command("disks", "add", server.directory / "data", disk).returncode == 0
         wait_until_mended(server)
 
 
@@ -195,6 +241,7 @@ def test_nodes_show_the_disks_of_others_next_to_the_last_release(tmp_path):
         assert get(other, "/_bleepstore/health/ready").status_code == 200
         page = console_page(new)
         assert f"Node {name}" in page
+        assert "<td>1</td>" in page, "the weight"
         assert "It is not mounted." in page
         drives = [len(one["drives"]) for one in json.loads(minio_admin(new.url).info())["servers"]]
         assert sorted(drives) == [1, 1, 2]

@@ -11,6 +11,7 @@ from disk_server import content, files_on, root_of
 from loop_disk import MB
 from s3_client import S3Client
 from server_process import ServerProcess, command, environment
+from status_client import wait_for_problem, wait_until_mended
 
 pytestmark = pytest.mark.system
 
@@ -117,7 +118,12 @@ def test_disk_that_hangs_is_missing_until_it_answers(server, tmp_path):
     fill(server, folder)
     with hanging(folder):
         check_only_far_is_unavailable(server)
+        assert "does not answer" in wait_for_problem(server, "disk-missing")["text"]
+        assert (
+            f'_disk_present{{path="{folder}"}} 0' in ask(server, "GET", "/_bleepstore/metrics").body.decode()
+        )
     wait_until(lambda: ask(server, "GET", "/photos/far").body == content("far"))
+    wait_until_mended(server)
 
 
 def test_server_and_commands_start_and_exit_while_a_disk_hangs(server, tmp_path):

@@ -8,7 +8,7 @@ from bleepstore.terminal import printable
 
 
 def disk_document(disk: DiskStatus) -> Json:
-    """The members are those of ``bleepstore disks --json``."""
+    """It has all members of a disk in ``bleepstore disks --json``."""
     return {
         "path": printable(disk.path),
         "state": disk.state,

@@ -357,8 +357,9 @@ class LocalBackend(BlobFolder, StorageBackend):
             raise failures[0]
 
     async def disks(self) -> Sequence[DiskStatus]:
-        """The state of each disk, if the store has had several."""
-        return () if (disks := self.disk_set()) is None else await disks.statuses()
+        """The state of each disk, if the store has several."""
+        disks = self.disk_set()
+        return () if disks is None or len(disks.listed) == 1 else await disks.statuses()
 
     async def measures(self) -> Sequence[Measure]:
         """Disk space, whether files get labels, and the times of the last scrub and backup."""

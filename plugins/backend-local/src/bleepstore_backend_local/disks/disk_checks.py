@@ -6,14 +6,15 @@ import asyncio
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from pathlib import Path
 
 from bleepstore.exchange import Services
 from bleepstore.problems import Problem
 from bleepstore.sqlite.disk_reserve import full_below
-from bleepstore.storage import BackendFailed, DiskStatus
+from bleepstore.storage import DiskStatus
 from bleepstore.terminal import printable
 
-from bleepstore_backend_local.disks.disk_list import parse, read_text
+from bleepstore_backend_local.disks.list_changes import intact_list
 from bleepstore_backend_local.disks.write_probe import WriteProbe
 from bleepstore_backend_local.root_files import DISK_LIST
 
@@ -33,7 +34,7 @@ class DiskChecks:
             disks = [
                 replace(disk, write_fault=disk.write_fault or faults.get(disk.path, "")) for disk in disks
             ]
-        return [*disk_problems(disks), *_list_problems(disks)]
+        return [*disk_problems(disks), *_list_problems(disks)] if disks else ()
 
     async def _write_faults(self, disks: Sequence[DiskStatus]) -> Mapping[str, str]:
         """``DiskStatus.write_fault`` lacks the errors that only other workers have had."""
@@ -95,16 +96,11 @@ def _writes(has_target: bool) -> str:
 def _list_problems(disks: Sequence[DiskStatus]) -> Iterator[Problem]:
     """A running server keeps the last list that it could read."""
     root = disks[0].path
-    try:
-        if (content := read_text(root)) is not None:
-            parse(root, content)
-            return
-        fault = "is missing"
-    except BackendFailed:
-        fault = "is damaged"
-    except OSError as error:
-        fault = f"cannot be read ({error.strerror})"
-    further = ", ".join(disk.path for disk in disks[1:] if disk.state != "drained") or "there is none"
+    if intact_list(Path(root)) is not None:
+        return
+    fault = "is damaged" if Path(root, DISK_LIST).exists() else "is missing"
+    present = (disk.path for disk in disks[1:] if disk.state != "drained" and not disk.fault)
+    command = f"bleepstore disks add {shlex.quote(next(present, root))}"
     yield Problem(
         kind="disk-list-damaged",
         severity="critical",
@@ -112,8 +108,5 @@ def _list_problems(disks: Sequence[DiskStatus]) -> Iterator[Problem]:
             f"The list of disks {root}/{DISK_LIST} {fault}. The server still uses its last list, but writes "
             "and new workers can fail, and the server cannot start again."
         ),
-        remedy=printable(
-            "Put the file back. Without a copy, stop the server, remove the file, and run "
-            f"`bleepstore disks add DIR` for each further disk ({further})."
-        ),
+        remedy=printable(f"Run `{command}`, which rebuilds the list."),
     )
