@@ -54,7 +54,7 @@ def request_handling(
 
 def entry_factory(services: Services) -> Callable[..., S3Entry]:
     """Creates the entry. Without a watcher, requests do not even check for one."""
-    watcher = services.shared.get(RequestWatcher)  # type: ignore[type-abstract]
+    watcher = services.shared.get(RequestWatcher)  # type: ignore[type-abstract]  # only a key
     if watcher is None:
         return S3Entry
     from bleepstore.s3.watched_entry import WatchedEntry  # only a server for tests needs it

@@ -35,7 +35,7 @@ class RequestLog(RequestWatcher):
 
     @staticmethod
     def of(services: Services) -> RequestLog:
-        log = services.shared[RequestWatcher]  # type: ignore[type-abstract]
+        log = services.shared[RequestWatcher]  # type: ignore[type-abstract]  # only a key
         assert isinstance(log, RequestLog)
         return log
 
