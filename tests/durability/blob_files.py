@@ -9,6 +9,7 @@ from pathlib import Path
 
 from bleepstore.sqlite.apply.usage_counters import COUNT
 from bleepstore.sqlite.rows import USAGE, usage_values
+from bleepstore_backend_local.disks.disk_list import read_list
 from bleepstore_backend_local.format import FOOTER, check_blocks, read_trailer, trailer_size
 from bleepstore_backend_local.journal import WIDTH
 from store_model import Violation
@@ -18,9 +19,10 @@ _NAMES = "SELECT blob FROM {} WHERE NOT inline AND blob IS NOT NULL"
 
 
 def files(data: Path) -> dict[str, Path]:
-    """All files that are blobs or may become some, by name."""
-    objects = data / "objects"
-    found = [*(objects / "tmp").iterdir(), *(objects / "blobs").glob("*/*")]
+    """All files that are blobs or may become some, by name. A finished file hides an unfinished one."""
+    root = data / "objects"
+    disks = [root, *(Path(disk.path) for disk in read_list(root)[1:] if disk.state != "drained")]
+    found = [path for pattern in ("tmp/*", "blobs/*/*") for disk in disks for path in disk.glob(pattern)]
     return {path.name: path for path in found}
 
 

@@ -49,6 +49,14 @@ ROOT_UNSYNCED = """
 from bleepstore_backend_local.backend import LocalBackend
 LocalBackend._make_root = lambda self: self._root.mkdir(parents=True, exist_ok=True)
 """
+MOVED_BYTES_UNSYNCED = """
+import bleepstore_backend_local.moving.open_files as open_files
+open_files.sync_file = lambda file: None
+"""
+MOVED_NAMES_UNSYNCED = """
+import bleepstore_backend_local.moving.open_files as open_files
+open_files.sync_folder = lambda folder: None
+"""
 REPLY_BEFORE_COMMIT = """
 import asyncio
 from bleepstore.metadata.commands import CommitObject

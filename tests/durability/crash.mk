@@ -10,3 +10,10 @@ crash: $(VENV)/.development $(if $(filter local,$(BACKEND)),,emulators)
 	$(BIN)/python tests/durability/crashes.py --backend '$(BACKEND)' --rounds $(ROUNDS)
 	$(if $(filter local,$(BACKEND)),$(BIN)/python tests/durability/recording.py --cuts $(CUTS))
 	$(if $(filter local,$(BACKEND)),$(BIN)/python tests/durability/key_rotation.py --cuts $(CUTS))
+
+# Kills and power cuts while disks are added and drained.
+.PHONY: crash-disks
+crash-disks: ROUNDS = 200
+crash-disks: CUTS = 200
+crash-disks: $(VENV)/.development
+	$(BIN)/python tests/durability/disk_crashes.py --rounds $(ROUNDS) --cuts $(CUTS)

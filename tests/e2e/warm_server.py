@@ -132,9 +132,11 @@ class _Forked:
         self.send_signal(signal.SIGKILL)
 
 
-def fork(log: Path, arguments: Sequence[str], environ: Mapping[str, str], prelude: str) -> Any:
+def fork(
+    log: Path, arguments: Sequence[str], environ: Mapping[str, str], prelude: str, warm: Warm | None = None
+) -> Any:
     """A ``bleepstore`` command with output to ``log``, as far as it is a Popen."""
-    warm = shared_warm()
+    warm = warm or shared_warm()
     return _Forked(warm, warm.ask("fork", str(log), arguments, dict(environ), prelude, ()))
 
 
