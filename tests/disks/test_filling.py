@@ -12,6 +12,7 @@ import urllib.error
 import urllib.request
 import zlib
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
 import boto3
@@ -19,6 +20,7 @@ import pytest
 from bleepstore_backend_local.disks.adding import add_disk
 from bleepstore_backend_local.disks.choosing import least_for_database
 from bleepstore_backend_local.disks.database_room import needed_by_database
+from bleepstore_backend_local.moving.mover import mover_lock
 from botocore.config import Config
 from botocore.exceptions import ClientError
 from crash_rounds import wait_until
@@ -158,7 +160,9 @@ def start(loop_disk, tmp_path):
 
 def test_disks_fill_evenly_refuse_only_when_full_and_take_writes_after_deletes(start):
     store = start(SMALLEST_DISK, 2 * SMALLEST_DISK, 4 * SMALLEST_DISK)
-    with ThreadPoolExecutor(CLIENTS) as pool:
+    # Files that move off the first disk after a refusal would change the room that it had.
+    with mover_lock(root_of(store.server)) as is_mover, ThreadPoolExecutor(CLIENTS) as pool:
+        assert is_mover
         list(pool.map(store.fill, range(CLIENTS)))
         assert store.largest_room() < store.refused[0] + SLACK
         assert max(store.spreads[100:]) < 0.1  # at the start, only the first disk has the database
@@ -196,11 +200,13 @@ def test_upload_continues_on_other_disk_when_another_program_takes_the_space(sta
 
 def take_inodes(folder: Path) -> None:
     for number in range(os.statvfs(folder).f_ffree):
-        os.mknod(folder / "lost+found" / str(number))
+        with suppress(OSError):  # the server's probe may have the last one
+            os.mknod(folder / "lost+found" / str(number))
 
 
 def make_read_only(folder: Path) -> None:
-    subprocess.run(["mount", "-o", "remount,ro", folder], check=True)
+    """It is refused while the server's probe has a file open."""
+    wait_until(lambda: not subprocess.run(["mount", "-o", "remount,ro", folder], check=False).returncode)
 
 
 @pytest.mark.parametrize("spoil", [take_inodes, make_read_only])
