@@ -27,7 +27,7 @@ class ServiceHeader:
 
         async def with_header(pipeline: Pipeline, x: Exchange) -> Reply:
             # A row is read before anything else can happen on this loop.
-            serving = str(metadata._writer.service.is_serving(clock()))
+            serving = str(metadata._writer and metadata._writer.service.is_serving(clock()))
             try:
                 reply = await answer(pipeline, x)
             except S3Error as error:

@@ -1,5 +1,6 @@
 """Three nodes in one process, each with its own disk, and with real HTTP between them."""
 
+import asyncio
 import contextlib
 import secrets
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -12,8 +13,13 @@ from bleepstore.storage import Blob, StorageBackend
 from bleepstore.testing.metadata import Store
 from bleepstore.testing.storage import STORE, random_bytes
 from bleepstore_backend_local.backend import LocalBackend
+from bleepstore_metadata_raft.files import copy_problems as checks
+from bleepstore_metadata_raft.files import repair_schedule
 from bleepstore_metadata_raft.files.blob_requests import BlobRequests
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
+from bleepstore_metadata_raft.files.member_requests import MemberRequests
+from bleepstore_metadata_raft.files.own_room import OwnRoom
+from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.internal_http.server import InternalServer
@@ -52,7 +58,9 @@ class Node:
     def backend(self, disk: StorageBackend | None = None) -> SpreadBackend:
         client = Client(self.membership, SECRET, client_context(self.tls))
         notes = CopyNotes(self.root.with_name(f"{self.id}-copies"))
-        return SpreadBackend(disk or self.disk, client, notes, replicas=self.replicas, sync=self.sync)
+        disk = disk or self.disk
+        room = OwnRoom(disk, self.root.parent, log_bytes=0)
+        return SpreadBackend(disk, client, notes, room, replicas=self.replicas, sync=self.sync)
 
     async def listen(self) -> None:
         port = await self._open.enter_async_context(self.server.listen(self.membership.me.address))
@@ -187,3 +195,59 @@ async def fill(store, cluster, put):
 def at_home(cluster: Cluster, blobs: list[Blob]) -> bool:
     placement = next(iter(cluster.nodes.values())).files.copies.placement
     return all(cluster.having(blob) == set(placement.holders(blob.name)) for blob in blobs)
+
+
+class Rounds:
+    """The repair of the nodes of a cluster."""
+
+    def __init__(self, cluster: Cluster, store) -> None:
+        self._cluster, self._store = cluster, store
+        self.schedules: dict[str, RepairSchedule] = {}
+        self.tasks: dict[str, asyncio.Task[None]] = {}
+
+    def start(self, ids: str) -> None:
+        for id in ids:
+            node = self._cluster[id]
+            schedule = self.schedules[id] = RepairSchedule(node.files, self._store.engine)
+            node.routes |= MemberRequests(schedule, self._store.engine, node.root / "draining").routes
+            self.tasks[id] = asyncio.create_task(schedule.run())
+
+    async def stop(self, ids: str) -> None:
+        for id in ids:
+            del self.schedules[id]
+            (task := self.tasks.pop(id)).cancel()
+            with contextlib.suppress(asyncio.CancelledError):
+                await task
+
+    async def problems(self) -> dict[str, str]:
+        """The texts by id."""
+        lists = await asyncio.gather(*map(checks.copy_problems, self.schedules.values()))
+        return {problem.id: problem.text for problems in lists for problem in problems}
+
+    async def until(self, *ids: str) -> dict[str, str]:
+        """Wait until exactly these problems exist."""
+        async with asyncio.timeout(60):
+            while (problems := await self.problems()).keys() != set(ids):
+                await asyncio.sleep(0.01)
+        return problems
+
+    async def gauge(self, name: str) -> float:
+        lists = [await schedule.backend.measures() for schedule in self.schedules.values()]
+        return sum(measure.value for measures in lists for measure in measures if measure.name == name)
+
+
+@pytest.fixture
+async def rounds(cluster, store, monkeypatch) -> AsyncIterator[Rounds]:
+    monkeypatch.setattr(repair_schedule, "DELAYS", (0.05, 0.05))
+    monkeypatch.setattr(repair_schedule, "POLL_INTERVAL", 0.05)
+    monkeypatch.setattr(repair_schedule, "REST", 0)
+    monkeypatch.setattr(checks, "ROUND_WAIT", 0)
+    rounds = Rounds(cluster, store)
+    yield rounds
+    await rounds.stop("".join(rounds.tasks))
+
+
+async def eventually(condition: Callable[[], bool]) -> None:
+    async with asyncio.timeout(60):
+        while not condition():
+            await asyncio.sleep(0.01)

@@ -3,82 +3,23 @@
 import asyncio
 import contextlib
 import secrets
-from collections.abc import AsyncIterator, Callable
 
 import pytest
-from bleepstore.storage import OutOfSpace
+from bleepstore.storage import BackendFailed
 from bleepstore_metadata_raft.files import copy_problems as checks
 from bleepstore_metadata_raft.files import repair_schedule
 from bleepstore_metadata_raft.files.copy_count import Progress
 from bleepstore_metadata_raft.files.copy_search import CopySearch
-from bleepstore_metadata_raft.files.member_requests import MemberRequests
-from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
 
-from .conftest import Cluster, at_home
+from .conftest import Cluster, Rounds, at_home, eventually
 
 pytestmark = pytest.mark.anyio
 
 
-class Rounds:
-    """The repair of the nodes of a cluster."""
-
-    def __init__(self, cluster: Cluster, store) -> None:
-        self._cluster, self._store = cluster, store
-        self.schedules: dict[str, RepairSchedule] = {}
-        self.tasks: dict[str, asyncio.Task[None]] = {}
-
-    def start(self, ids: str) -> None:
-        for id in ids:
-            node = self._cluster[id]
-            schedule = self.schedules[id] = RepairSchedule(node.files, self._store.engine)
-            node.routes |= MemberRequests(schedule, self._store.engine, node.root / "draining").routes
-            self.tasks[id] = asyncio.create_task(schedule.run())
-
-    async def stop(self, ids: str) -> None:
-        for id in ids:
-            del self.schedules[id]
-            (task := self.tasks.pop(id)).cancel()
-            with contextlib.suppress(asyncio.CancelledError):
-                await task
-
-    async def problems(self) -> dict[str, str]:
-        """The texts by id."""
-        lists = await asyncio.gather(*map(checks.copy_problems, self.schedules.values()))
-        return {problem.id: problem.text for problems in lists for problem in problems}
-
-    async def until(self, *ids: str) -> dict[str, str]:
-        """Wait until exactly these problems exist."""
-        async with asyncio.timeout(60):
-            while (problems := await self.problems()).keys() != set(ids):
-                await asyncio.sleep(0.01)
-        return problems
-
-    async def gauge(self, name: str) -> float:
-        lists = [await schedule.backend.measures() for schedule in self.schedules.values()]
-        return sum(measure.value for measures in lists for measure in measures if measure.name == name)
-
-
-@pytest.fixture
-async def rounds(cluster, store, monkeypatch) -> AsyncIterator[Rounds]:
-    monkeypatch.setattr(repair_schedule, "DELAYS", (0.05, 0.05))
-    monkeypatch.setattr(repair_schedule, "POLL_INTERVAL", 0.05)
-    monkeypatch.setattr(repair_schedule, "REST", 0)
-    monkeypatch.setattr(checks, "ROUND_WAIT", 0)
-    rounds = Rounds(cluster, store)
-    yield rounds
-    await rounds.stop("".join(rounds.tasks))
-
-
-async def eventually(condition: Callable[[], bool]) -> None:
-    async with asyncio.timeout(60):
-        while not condition():
-            await asyncio.sleep(0.01)
-
-
 @contextlib.contextmanager
-def full_disks(cluster: Cluster, ids: str):
+def failing_disks(cluster: Cluster, ids: str):
     async def stage(*_, **__):
-        raise OutOfSpace("the disk is full")
+        raise BackendFailed("the disk is read-only")
 
     with pytest.MonkeyPatch.context() as patch:
         for id in ids:
@@ -91,7 +32,7 @@ async def test_removal_is_a_problem_at_once_and_until_all_copies_exist(cluster, 
     alone = sum("c" in cluster.having(blob) for blob in blobs)
     rounds.start("ab")
     await rounds.until()
-    with full_disks(cluster, "ab"):
+    with failing_disks(cluster, "ab"):
         gone = cluster.remove("c")
         assert await rounds.problems()
         await eventually(lambda: all(one.is_current for one in rounds.schedules.values()))
@@ -109,7 +50,7 @@ async def test_old_nodes_free_all_surplus_files_after_a_slow_node_has_joined(clu
     blobs = await fill(48)
     rounds.start("abc")
     await cluster.add("d")
-    with full_disks(cluster, "d"):
+    with failing_disks(cluster, "d"):
         rounds.start("d")
         await rounds.until("files-moving")
         assert await rounds.gauge("files_with_too_few_copies") == 0
@@ -122,7 +63,7 @@ async def test_disk_that_is_emptied_while_the_node_runs_is_noticed(cluster, fill
     rounds.start("abc")
     await rounds.until()
     blobs = await fill(48)
-    with full_disks(cluster, "b"):
+    with failing_disks(cluster, "b"):
         for path in (cluster["b"].root / "blobs").glob("*/*"):
             path.unlink()
         assert await rounds.problems()
@@ -192,7 +133,7 @@ async def test_drained_node_keeps_its_files_until_others_have_them_and_gets_them
     blobs = await fill()
     names = cluster["c"].names()
     rounds.start("abc")
-    with full_disks(cluster, "ab"):
+    with failing_disks(cluster, "ab"):
         cluster.tell(draining=("c",))
         problems = await rounds.until("node-draining", "files-moving")
         assert f"hands {len(names)} files over" in problems["node-draining"]

@@ -30,6 +30,7 @@ from bleepstore.terminal import (
 
 from bleepstore_metadata_raft.cli.cluster_client import client_of, status_in_service
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
+from bleepstore_metadata_raft.files.own_room import OwnRoom
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.metadata_copy import fetch_copy
 
@@ -68,7 +69,8 @@ async def _export(options: Namespace, directory: Path) -> None:
         addresses, line = [member.address for member in serving], Line()
         if settings.storage.backend == "local":  # the nodes and the new server share all other backends
             async with options.open_store(settings=single, create=True) as services:
-                disk = SpreadBackend(services.storage, client, CopyNotes(incoming), replicas=1, sync=1)
+                room = OwnRoom(services.storage, None)
+                disk = SpreadBackend(services.storage, client, CopyNotes(incoming), room, replicas=1, sync=1)
                 for _ in range(PASSES):
                     copy = await fetch_copy(client, addresses, incoming / "metadata.db")
                     if await _fetch_files(copy, disk, line):

@@ -2,7 +2,8 @@
 
 | request | effect |
 |---|---|
-| `PUT /blobs/NAME?label=` | store a copy, with an optional label in hex. It is durable at the reply |
+| `PUT /blobs/NAME?size=&label=` | store a copy. It is durable at the reply. Size and label are optional |
+| `GET /room` | return the bytes that further files may take |
 | `GET /labels/NAME` | return the label of a copy in hex, or nothing |
 | `GET /blobs/NAME?size=&start=&length=` | return a range, after checking all of its blocks |
 | `DELETE /blobs/NAME` | delete a copy that belongs to no object |
@@ -35,6 +36,7 @@ class BlobRequests:
             ("GET", "/blobs"): self._get,
             ("DELETE", "/blobs"): self._delete,
             ("GET", "/labels"): self._label,
+            ("GET", "/room"): self._room,
             ("POST", "/held"): self._held,
             ("GET", "/in-flight"): self._in_flight,
             ("GET", "/at-work"): self._at_work,
@@ -42,8 +44,12 @@ class BlobRequests:
 
     async def _put(self, incoming: Incoming) -> Answer:
         label = bytes.fromhex(incoming.query.get("label", ""))
-        await self._backend.store_copy(_name(incoming.name), incoming.body, label)
+        size = max(int(incoming.query["size"]), 0) if "size" in incoming.query else None
+        await self._backend.store_copy(_name(incoming.name), incoming.body, label, size)
         return b""
+
+    async def _room(self, incoming: Incoming) -> Answer:
+        return as_json({"bytes": await self._backend.copies.room.spare()})
 
     async def _label(self, incoming: Incoming) -> Answer:
         return as_json((await self._disk.read_label(_name(incoming.name)) or b"").hex())
@@ -72,10 +78,10 @@ class BlobRequests:
         return as_json([name for name in held if name not in leaving])
 
     async def _in_flight(self, incoming: Incoming) -> Answer:
-        return as_json(sorted(await self._disk.in_flight()))
+        return as_json(sorted(await self._backend.in_flight_here()))
 
     async def _at_work(self, incoming: Incoming) -> Answer:
-        return as_json(sorted(set(await self._disk.in_flight()) - set(await self._disk.abandoned())))
+        return as_json(sorted(await self._backend.in_flight_here() - await self._backend.abandoned_here()))
 
 
 def _name(name: str) -> str:

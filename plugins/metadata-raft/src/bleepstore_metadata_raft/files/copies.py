@@ -7,12 +7,17 @@ import contextlib
 import logging
 from collections.abc import Collection, Coroutine, Iterable, Iterator
 from typing import Any, TypeVar
+from urllib.parse import urlencode
 
-from bleepstore.storage import Blob, Buffer, StorageBackend, StorageFault
+from bleepstore.storage import Blob, BlobReader, Buffer, OutOfSpace, StorageBackend, StorageFault, Unavailable
 
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
+from bleepstore_metadata_raft.files.other_rooms import OtherRooms
+from bleepstore_metadata_raft.files.own_room import OwnRoom
 from bleepstore_metadata_raft.files.placement import Placement
+from bleepstore_metadata_raft.files.spread_reader import RemoteReader
 from bleepstore_metadata_raft.files.surplus_copies import SurplusCopies
+from bleepstore_metadata_raft.files.write_marks import WriteMarks
 from bleepstore_metadata_raft.internal_http.client import Call, Client
 from bleepstore_metadata_raft.membership import Member
 
@@ -27,10 +32,11 @@ class Copy:
     A failure is stored in :attr:`fault` and not raised, because the write can still succeed.
     """
 
-    def __init__(self, client: Client, member: Member, name: str, label: bytes | None = None) -> None:
+    def __init__(self, client: Client, member: Member, path: str, rooms: OtherRooms) -> None:
         self.member = member
         self._client = client
-        self._path = f"/blobs/{name}?label={label.hex()}" if label else f"/blobs/{name}"
+        self._path = path
+        self._rooms = rooms
         self._call: Call | None = None
         self.fault: StorageFault | None = None
         self.is_durable = False
@@ -46,6 +52,19 @@ class Copy:
         except StorageFault as fault:
             self.fault = fault
 
+    async def write_from(self, reader: BlobReader) -> None:
+        """Send all pieces of a reader, and close it. If reading fails, the copy has failed."""
+        try:
+            async for piece in reader:
+                await self.write(piece)
+        except BaseException as error:
+            self.fault = Unavailable(f"the copy for {self.member} cannot be read: {error}")
+            self.close()
+            if not isinstance(error, StorageFault):
+                raise
+        finally:
+            await reader.close()
+
     async def finish(self) -> bool:
         """Wait until the copy is durable or has failed. Returns whether it is durable."""
         await self.write(b"")
@@ -57,6 +76,8 @@ class Copy:
                     pass
             except StorageFault as fault:
                 self.fault = fault
+        if isinstance(self.fault, OutOfSpace):
+            self._rooms.note_refusal(self.member)
         self.is_durable = self.fault is None
         return self.is_durable
 
@@ -70,11 +91,21 @@ class Copies:
     """The copies of this node's blobs on the present members."""
 
     def __init__(
-        self, disk: StorageBackend, client: Client, notes: CopyNotes, *, replicas: int, sync: int
+        self,
+        disk: StorageBackend,
+        client: Client,
+        notes: CopyNotes,
+        room: OwnRoom,
+        *,
+        replicas: int,
+        sync: int,
     ) -> None:
         """``replicas``: number of copies of a blob. ``sync``: copies that a write waits for."""
         self.membership = client.membership
-        self._disk = disk
+        self.disk = disk
+        self.room = room
+        self.other_rooms = OtherRooms(client)
+        self.marks = WriteMarks(notes.folder / "writing")
         self._client = client
         self.notes = notes
         self.replicas = replicas
@@ -116,48 +147,64 @@ class Copies:
         return sorted(by_preference, key=lambda member: not self.membership.in_service(member.id))
 
     def in_service(self, name: str) -> Iterator[Member]:
-        """The other members in service: the holders of a blob, then those in zones without a holder."""
-        members = [member for member in self.others(name) if self.membership.in_service(member.id)]
-        if self.membership.sites:
-            holders = [member for member in members if member.id in self.placement.holders(name)]
-            taken = [member.id for member in holders] + [self.membership.me.id] * self.keeps(name)
-            members = holders + self.across_zones(members[len(holders) :], taken)
-        return iter(members)
+        """The other members in service, the holders of a blob first."""
+        return (member for member in self.others(name) if self.membership.in_service(member.id))
 
-    def across_zones(self, members: Iterable[Member], taken: Collection[str]) -> list[Member]:
-        """Sort members: first those whose zones have the fewest of ``taken``, drained ones last."""
-        by_id = {member.id: member for member in members}
-        ids = self.placement.across_zones(by_id, taken)
-        return [by_id[id] for id in sorted(ids, key=lambda id: id in self.membership.draining)]
+    def preferred(self, name: str, members: Collection[str], having: Collection[str] = ()) -> list[str]:
+        """Sort members for further copies of a blob. ``having``: the members with a copy.
+
+        Holders come first, then the members whose zones have the fewest copies, and drained members last.
+        """
+        placement = self.placement
+        ordered = [id for id in placement.order(name) if id in members]
+        if not self.membership.sites:
+            return ordered
+        holders = [id for id in placement.holders(name) if id in members]
+        others = placement.across_zones(ordered[len(holders) :], [*having, *holders])
+        return holders + sorted(others, key=lambda id: id in self.membership.draining)
 
     def keeps(self, name: str) -> bool:
         """Whether this node is a holder of a blob."""
         return self.membership.me.id in self.placement.holders(name)
 
-    def begin(self, name: str, others: list[Member], label: bytes | None = None) -> list[Copy]:
-        """Start copies for a write to the first ones of ``others``."""
-        members = others[: max(self.replicas, self.needed) - (0 if self.passes_on(name) else 1)]
-        return [Copy(self._client, member, name, label) for member in members]
+    def no_room(self) -> OutOfSpace:
+        """The error for a file that does not fit on this node."""
+        return OutOfSpace(f"node {self.membership.me.id} has no room for the file")
 
-    async def label_elsewhere(self, name: str) -> bytes | None:
-        """The label of another node's copy. Nodes of earlier releases have none, and answer with a fault."""
+    def new(self, member: Member, name: str, size: int | None, label: bytes | None) -> Copy:
+        """A copy for another node. Its transfer begins with the first piece."""
+        facts = {"size": size, "label": label and label.hex()}
+        query = urlencode({key: value for key, value in facts.items() if value})
+        return Copy(self._client, member, f"/blobs/{name}?{query}".removesuffix("?"), self.other_rooms)
+
+    async def open_at(self, source: Member | None, blob: Blob) -> BlobReader:
+        """Open the copy of a member, or with ``None`` that of this node. Raises StorageFault."""
+        if source is None:
+            return await self.disk.open(blob)
+        return await RemoteReader.open(self._client, source, blob, 0, blob.size)
+
+    async def read_label(self, name: str) -> bytes | None:
+        """The label of this node's copy, or of another one. Earlier releases answer with a fault."""
+        if own := await self.disk.read_label(name):
+            return own
         for member in self.in_service(name):
             with contextlib.suppress(StorageFault):
                 if label := await self._client.ask(member, "GET", f"/labels/{name}"):
                     return bytes.fromhex(label)
         return None
 
-    async def send(self, blob: Blob, member: Member) -> Copy:
-        """Send this node's copy to another node. After a failure the result has a ``fault``."""
-        copy = Copy(self._client, member, blob.name, await self._disk.read_label(blob.name))
-        reader = await self._disk.open(blob)
+    async def send(self, blob: Blob, member: Member, *, source: Member | None = None) -> Copy:
+        """Send the copy of ``source``, or of this node, to another node.
+
+        Raises StorageFault if that copy cannot be opened. After a later failure the result has a ``fault``.
+        """
+        label = await self.read_label(blob.name) if self.disk.keeps_labels else None
+        copy = self.new(member, blob.name, blob.size, label)
         try:
-            async for piece in reader:
-                await copy.write(piece)
+            await copy.write_from(await self.open_at(source, blob))
             await copy.finish()
         finally:
             copy.close()
-            await reader.close()
         return copy
 
     async def drop(self, name: str, members: Iterable[Member]) -> None:
@@ -183,3 +230,6 @@ class Copies:
             task.cancel()
         if self._background:
             await asyncio.wait(self._background)
+        await self.other_rooms.stop()
+        await self.room.stop()
+        self.marks.close()

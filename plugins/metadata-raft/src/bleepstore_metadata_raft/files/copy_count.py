@@ -12,17 +12,25 @@ class CopyCount:
     kept: int = 0
     """This node is a holder and has a copy."""
     missing: int = 0
-    """This node is a holder and has no copy."""
+    """This node is a holder, has no copy, and has room for one."""
+    passed_over: int = 0
+    """This node is a holder, has no copy, and has no room for one."""
+    smallest: int = 0
+    """The size in bytes of the smallest of ``passed_over``."""
     too_few: int = 0
-    """Those of ``missing`` of which the other nodes have fewer copies than ``storage.replicas``."""
+    """Those of both kinds of which the other nodes have fewer copies than ``storage.replicas``."""
     lost: int = 0
     """Those of ``missing`` of which all nodes have said that they have no intact copy."""
     unreachable: int = 0
     """Those of ``missing`` of which no node that answers has a copy."""
     surplus: int = 0
-    """This node has a copy and is not a holder."""
+    """This node has a copy and is not a holder. After a round, substitutes for full holders are left out."""
     fault: str = ""
     """The last reason why a copy that exists could not be fetched."""
+
+    def add_passed_over(self, size: int) -> None:
+        self.smallest = min(self.smallest, size) if self.passed_over else size
+        self.passed_over += 1
 
 
 class Progress:

@@ -5,6 +5,10 @@
     few copies for this reason. ``repair`` asks the member to count its files again.
 ``told.MEMBER``
     The same file, while the member is asked. Later writes create a new ``owed.MEMBER``.
+``remind.MEMBER``
+    This member may have files to fetch or to delete, and all of them have enough copies.
+``writing/``
+    See ``write_marks``.
 ``measures.json``
     The gauges of the last count.
 """
@@ -30,12 +34,12 @@ class CopyNotes:
     """The notes of one node."""
 
     def __init__(self, folder: Path) -> None:
-        self._folder = folder
+        self.folder = folder
 
     def owe(self, member: str, *, has_too_few: bool) -> None:
         """Note that a holder lacks the copy of a committed write."""
         try:
-            self._folder.mkdir(mode=0o700, exist_ok=True)
+            self.folder.mkdir(mode=0o700, exist_ok=True)
             flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND
             with os.fdopen(os.open(self._path("owed", member), flags, 0o600), "ab") as file:
                 file.write(b"." if has_too_few else b"")
@@ -46,10 +50,23 @@ class CopyNotes:
         """The members that lack copies, each with the number of writes that have too few copies."""
         owed = Counter[str]()
         for kind in "owed", "told":  # in this order, a file that is renamed now is not missed
-            for path in self._folder.glob(f"{kind}.*"):
+            for path in self.folder.glob(f"{kind}.*"):
                 with contextlib.suppress(FileNotFoundError):
                     owed[unquote(path.name.partition(".")[2])] += path.stat().st_size
         return owed
+
+    def remind(self, member: str) -> None:
+        """Note that a member should start a round soon. If this fails, its daily round does the work."""
+        with contextlib.suppress(OSError):
+            self.folder.mkdir(mode=0o700, exist_ok=True)
+            self._path("remind", member).touch(mode=0o600)
+
+    def take_reminders(self) -> list[str]:
+        """Remove the notes of :meth:`remind`, and return their members."""
+        paths = list(self.folder.glob("remind.*"))
+        for path in paths:
+            path.unlink(missing_ok=True)
+        return [unquote(path.name.partition(".")[2]) for path in paths]
 
     def begin_telling(self, member: str) -> None:
         """Separate the notes so far from later ones."""
@@ -62,13 +79,13 @@ class CopyNotes:
         self._path("told", member).unlink(missing_ok=True)
 
     def _path(self, kind: str, member: str) -> Path:
-        return self._folder / f"{kind}.{quote(member, safe='')}"
+        return self.folder / f"{kind}.{quote(member, safe='')}"
 
     def share(self, measures: Sequence[Measure]) -> None:
         """Replace the gauges. On a full disk there are none, because old ones would mislead."""
-        path, new = self._folder / "measures.json", self._folder / "measures.new"
+        path, new = self.folder / "measures.json", self.folder / "measures.new"
         try:
-            self._folder.mkdir(mode=0o700, exist_ok=True)
+            self.folder.mkdir(mode=0o700, exist_ok=True)
             new.touch(mode=0o600)
             new.write_text(json.dumps([asdict(measure) for measure in measures]))
             new.replace(path)
@@ -79,6 +96,6 @@ class CopyNotes:
     def measures(self) -> Sequence[Measure]:
         """The gauges of :meth:`share`."""
         try:
-            return [Measure(**fields) for fields in json.loads((self._folder / "measures.json").read_bytes())]
+            return [Measure(**fields) for fields in json.loads((self.folder / "measures.json").read_bytes())]
         except (OSError, ValueError, TypeError):
             return ()

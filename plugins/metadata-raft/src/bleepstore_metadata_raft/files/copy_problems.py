@@ -6,13 +6,18 @@ from collections.abc import Iterator, Mapping
 from time import monotonic
 
 from bleepstore.problems import Problem
-from bleepstore.terminal import counted
+from bleepstore.terminal import counted, format_bytes
 
 from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
 
 ROUND_WAIT = 3.0
 """Seconds for which the check waits for a round. Short rounds then cause no problem."""
 WAIT = "Keep all nodes running until the files are copied."
+MAKE_ROOM = (
+    "Give the node another disk with `bleepstore disks add`, or a lower `cluster.weight`. "
+    "If most nodes are full, add a node or delete objects."
+)
+DISK_REMEDY = "Mount the disk. If it is dead, run `bleepstore disks forget`: the node then fetches the files."
 
 
 async def copy_problems(schedule: RepairSchedule) -> list[Problem]:
@@ -25,7 +30,20 @@ async def copy_problems(schedule: RepairSchedule) -> list[Problem]:
         text = "The node counts the copies of its files after a start or a change. Some may be missing."
         remedy = "Wait before you stop a node. If this lasts, read the server log of the node."
         problems.append(Problem(kind="copies-uncounted", severity="warning", text=text, remedy=remedy))
-    return [*problems, *_owed(owed | notes.owed())]
+    return [*problems, *await _full(schedule), *_owed(owed | notes.owed())]
+
+
+async def _full(schedule: RepairSchedule) -> list[Problem]:
+    room, passed_over = schedule.backend.copies.room, schedule.repair.count.passed_over
+    if schedule.is_draining or schedule.missing_disks or (not passed_over and await room.fits(None)):
+        return []
+    text = (
+        "The node is full and is passed over: new files go to nodes with room. It has room for "
+        f"{format_bytes(await room.spare())}, and keeps {format_bytes(room.kept)} free for other data."
+    )
+    if passed_over:
+        text += f" It has no room for {counted(passed_over, 'file')} that it should have."
+    return [Problem(kind="node-full", severity="warning", text=text, remedy=MAKE_ROOM)]
 
 
 def _without_copy(schedule: RepairSchedule) -> Iterator[Problem]:
@@ -46,7 +64,7 @@ def _without_copy(schedule: RepairSchedule) -> Iterator[Problem]:
             severity="critical",
             text=f"No node that answers has a copy of {counted(count.unreachable, 'file')} that this node "
             "should have. Their objects cannot be read.",
-            remedy="Start the nodes that are down.",
+            remedy="Start the nodes that are down, and mount the disks that are missing.",
         )
 
 
@@ -63,6 +81,15 @@ def _missing(schedule: RepairSchedule) -> Iterator[Problem]:
         text = f"{lack}, because the cluster has {counted(members, 'node')}."
         remedy = "Add a node, or lower `storage.replicas`."
         yield Problem(kind="too-few-copies", severity="warning", text=text, remedy=remedy)
+    elif disks := ", ".join(schedule.missing_disks):
+        if too_few > 0:
+            text = f"{lack}, because a disk of the node is missing: {disks}."
+            yield Problem(kind="too-few-copies", severity="warning", text=text, remedy=DISK_REMEDY)
+    elif too_few > 0 and count.passed_over and count.missing <= count.lost + count.unreachable:
+        text = f"{lack}, because the node is full. It copies them to other nodes if these have room."
+        if count.fault:
+            text += f" The last attempt failed: {count.fault}."
+        yield Problem(kind="too-few-copies", severity="warning", text=text, remedy=MAKE_ROOM)
     elif too_few > 0:
         text = f"{lack}. The node fetches its files: {progress}"
         yield Problem(kind="too-few-copies", severity="warning", text=text, remedy=remedy)
@@ -96,5 +123,6 @@ def _owed(owed: Mapping[str, int]) -> Iterator[Problem]:
                 text=f"{counted(writes, 'file')} {'was' if writes == 1 else 'were'} written "
                 f"with too few copies, because node {member} did not store "
                 "its copy.",
-                remedy=f"Start node {member}, which then fetches the files, or remove it.",
+                remedy=f"Start node {member}, which then fetches the files, or remove it. "
+                "If it is full, give it room.",
             )

@@ -59,6 +59,14 @@ class CopySearch:
                     counts[name] += 1
         return counts
 
+    async def having(self, blobs: Sequence[Blob]) -> dict[str, list[Member]]:
+        """All other members that have a copy, by name."""
+        members: dict[str, list[Member]] = {blob.name: [] for blob in blobs}
+        for member in self._backend.membership.others:
+            for name in await self.held(member, blobs, is_promise=False):
+                members[name].append(member)
+        return members
+
     async def last_copies(self, metadata: MetadataEngine, member: str) -> int:
         """The number of blobs in the metadata that no node has, except maybe ``member``."""
         absent, batch = dict[str, Blob](), list[Blob]()

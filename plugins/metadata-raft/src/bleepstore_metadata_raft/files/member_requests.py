@@ -56,7 +56,8 @@ class MemberRequests:
         schedule, sizes = self._schedule, await incoming.question()
         reported = [Blob(name=name, size=int(size)) for name, size in sizes if NAME.fullmatch(name)]
         blobs = [blob for blob in reported if await schedule.backend.has(blob)]
-        if await schedule.repair.delete_surplus(blobs, CopySearch(schedule.backend)) < len(blobs):
+        result = await schedule.repair.delete_surplus(blobs, CopySearch(schedule.backend))
+        if result.deleted + result.substitutes < len(blobs):
             schedule.repeat()
         return b""
 

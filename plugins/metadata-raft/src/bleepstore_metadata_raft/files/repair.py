@@ -6,10 +6,12 @@ then mends them. There is no queue that a crash could lose: every round finds ag
 
 *missing*
     This node is a holder and has no copy. It fetches one. Meanwhile no blob in the metadata can be deleted.
+    If it has no room, it has the next nodes store ``substitutes``. While one of its disks is missing, it
+    fetches nothing: the disk may return with the files.
 *surplus*
-    This node has a copy and is not a holder (any more). It deletes the copy after all holders have confirmed
-    that theirs is durable, based on the same list of members. During this time it tells other nodes that it
-    has no copy, so that two nodes never rely on each other.
+    This node has a copy and is not a holder (any more). It deletes the copy after all holders, or better
+    substitutes for full ones, have confirmed that theirs is durable, based on the same list of members.
+    During this time it tells other nodes that it has no copy, so that two nodes never rely on each other.
 *stranger*
     The metadata does not contain the blob. The file is moved to ``trash/`` if no node has the blob in flight
     and the current metadata does not know it either.
@@ -20,15 +22,26 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import AsyncIterator, Callable, Collection, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 
 from bleepstore.metadata import MetadataBusy, MetadataEngine, MetadataUnavailable
-from bleepstore.storage import ENDINGS, Aside, Blob, BlobMissing, Damaged, StorageFault, Unavailable
+from bleepstore.storage import (
+    ENDINGS,
+    Aside,
+    Blob,
+    BlobMissing,
+    Damaged,
+    OutOfSpace,
+    StorageFault,
+    Unavailable,
+)
 
 from bleepstore_metadata_raft.files.blob_requests import NAME
 from bleepstore_metadata_raft.files.copy_count import CopyCount
 from bleepstore_metadata_raft.files.copy_search import CopySearch, batches
+from bleepstore_metadata_raft.files.letting_go import LettingGo
 from bleepstore_metadata_raft.files.spread_backend import SAMPLES, SpreadBackend
+from bleepstore_metadata_raft.files.substitutes import Substitutes
 
 SLICE = 200_000
 """Minimum number of names that are compared together."""
@@ -50,6 +63,7 @@ class Repair:
         self._disk = backend.backend
         self._metadata = metadata
         self._search = CopySearch(backend)
+        self._substitutes = Substitutes(backend, self._search)
         self._layout = backend.membership.layout
         self._logs_faults = True
         self._deleting = asyncio.Lock()
@@ -73,6 +87,7 @@ class Repair:
             return  # this node has not joined yet, or was removed
         await self._disk.abandoned()  # deletes incomplete copies, which would count as complete ones
         self._search, count = CopySearch(self._backend), CopyCount()
+        self._substitutes = Substitutes(self._backend, self._search)
         parts = [
             endings async for endings, names in self._parts() if await self._count(endings, names, count)
         ]
@@ -87,6 +102,8 @@ class Repair:
                 await self._mend(endings, await self._names(endings))
         if not self._is_outdated:
             self.count = self._rest
+        if created := self._substitutes.created:
+            log.info("repair: sent %d blobs to other nodes, because this node has no room for them", created)
         if self.fetched or self.let_go or self.failed != failed_before:
             log.info(
                 "repair: fetched %d blobs, deleted %d that belong on other nodes, could not fetch %d",
@@ -113,7 +130,7 @@ class Repair:
 
     async def _count(self, endings: range, names: set[str], count: CopyCount) -> bool:
         """Add the slices ``endings`` to a count. Returns whether there is something to mend."""
-        backend, before = self._backend, count.missing + count.surplus
+        backend, before = self._backend, count.missing + count.passed_over + count.surplus
         seen, missing = set[str](), list[Blob]()
         async for blob in self._metadata.blobs(endings):
             if blob.name in names and blob.name not in seen:
@@ -131,11 +148,18 @@ class Repair:
                     await self._count_missing(missing, count)
                     missing = []
         await self._count_missing(missing, count)
-        return count.missing + count.surplus > before or not names <= seen
+        return count.missing + count.passed_over + count.surplus > before or not names <= seen
 
     async def _count_missing(self, blobs: Sequence[Blob], count: CopyCount) -> None:
         copies = await self._copies_of_missing(blobs)
-        count.missing += len(copies)
+        has_all_disks = not copies or not await self._backend.missing_disks()
+        for blob in blobs:
+            if blob.name not in copies:
+                continue
+            if has_all_disks and copies[blob.name] and not await self._backend.copies.room.fits(blob.size):
+                count.add_passed_over(blob.size)
+            else:
+                count.missing += 1
         count.too_few += sum(number < self._backend.copies.replicas for number in copies.values())
 
     async def _copies_of_missing(self, blobs: Sequence[Blob]) -> dict[str, int]:
@@ -172,21 +196,64 @@ class Repair:
             return
         with self._metadata.reading():
             copies = await self._copies_of_missing(list(missing.values()))
-            wanted = iter(sorted(copies, key=copies.__getitem__))
+            if await self._backend.missing_disks():
+                self._leave_missing(copies.values())
+                return
+            without_room: list[Blob] = []
 
-            async def work() -> None:
-                for name in wanted:
-                    if not self._is_outdated:
-                        await self._fetch_one(missing[name], copies[name])
+            async def fetch(name: str) -> None:
+                if not await self._fetch_one(missing[name], copies[name]):
+                    without_room.append(missing[name])
 
-            async with asyncio.TaskGroup() as group:
-                for _ in range(AT_ONCE):
-                    group.create_task(work())
+            await self._for_each(sorted(copies, key=copies.__getitem__), fetch)
+            await self._pass_over(without_room, copies)
 
-    async def _fetch_one(self, blob: Blob, copies: int) -> None:
+    async def _for_each(self, names: Iterable[str], work: Callable[[str], Awaitable[None]]) -> None:
+        wanted = iter(names)
+
+        async def worker() -> None:
+            for name in wanted:
+                if not self._is_outdated:
+                    await work(name)
+
+        async with asyncio.TaskGroup() as group:
+            for _ in range(AT_ONCE):
+                group.create_task(worker())
+
+    def _leave_missing(self, copies: Iterable[int]) -> None:
+        """Count blobs that may be on a missing disk. ``copies``: their numbers on other nodes."""
+        for number in copies:
+            self._rest.missing += 1
+            self._rest.too_few += number < self._backend.copies.replicas
+            self._rest.unreachable += not number
+
+    async def _pass_over(self, blobs: Sequence[Blob], copies: Mapping[str, int]) -> None:
+        """Give blobs for which this node has no room their copies on other nodes."""
+        replicas, rest = self._backend.copies.replicas, self._rest
+        may_lose_copy = bool(self._backend.membership.draining)
+        unsure = {blob.name: blob for blob in blobs if may_lose_copy or copies[blob.name] < replicas}
+        having = await self._search.having(list(unsure.values()))
+
+        async def provide(name: str) -> None:
+            if await self._substitutes.provide(unsure[name], having[name]) < replicas:
+                rest.too_few += 1
+            elif copies[name] < replicas:
+                self.count.too_few = max(self.count.too_few - 1, 0)
+
+        await self._for_each(unsure, provide)
+        rest.fault = rest.fault or self._substitutes.fault
+        for blob in blobs:
+            rest.add_passed_over(blob.size)
+
+    async def _fetch_one(self, blob: Blob, copies: int) -> bool:
+        """Returns False if another node has the blob, and this node has no room for it."""
+        if copies and not await self._backend.copies.room.fits(blob.size):
+            return False
         has_too_few, rest = copies < self._backend.copies.replicas, self._rest
         try:
             await self._backend.replace(blob, BlobMissing(blob.name))
+        except OutOfSpace:
+            return False
         except StorageFault as fault:
             if self._logs_faults:
                 log.warning("blob %s is missing on this node and cannot be fetched: %s", blob.name, fault)
@@ -208,41 +275,24 @@ class Repair:
             # Later writes are not in the count, so it must not reach 0 before the round ends.
             self.count.missing = max(self.count.missing - 1, min(self.count.missing, 1))
             self.count.too_few = max(self.count.too_few - has_too_few, 0)
+        return True
 
     async def _let_go(self, blobs: Sequence[Blob]) -> None:
-        """Delete the copies of blobs that all holders have. Ask the holders to fetch the others."""
         if self._is_outdated:
             return
-        deleted = await self.delete_surplus(blobs, self._search)
-        self.let_go += deleted
-        self._rest.surplus += len(blobs) - deleted
-        self.count.surplus = max(self.count.surplus - deleted, self._rest.surplus)
+        result = await self.delete_surplus(blobs, self._search)
+        is_draining = self._backend.membership.me.id in self._backend.membership.draining
+        done = result.deleted + (0 if is_draining else result.substitutes)
+        self.let_go += result.deleted
+        self._rest.surplus += len(blobs) - done
+        self.count.surplus = max(self.count.surplus - done, self._rest.surplus)
 
-    async def delete_surplus(self, blobs: Sequence[Blob], search: CopySearch) -> int:
-        """The same, also outside of a round. Returns the number of deleted copies."""
-        backend, names, deleted = self._backend, {blob.name for blob in blobs}, 0
+    async def delete_surplus(self, blobs: Sequence[Blob], search: CopySearch) -> LettingGo:
+        """Delete the copies that other nodes make unnecessary, also outside of a round."""
         async with self._deleting:
-            backend.being_deleted |= names
-            try:
-                for name in names - await self._unconfirmed(blobs, search):
-                    if search.layout == backend.membership.layout and not backend.copies.keeps(name):
-                        await backend.delete_copy(name)
-                        deleted += 1
-            finally:
-                backend.being_deleted -= names
-        return deleted
-
-    async def _unconfirmed(self, blobs: Sequence[Blob], search: CopySearch) -> set[str]:
-        """The blobs that a holder lacks. It is asked to fetch them."""
-        backend, placement, names = self._backend, self._backend.copies.placement, set[str]()
-        for member in backend.membership.others:
-            its = [blob for blob in blobs if member.id in placement.holders(blob.name)]
-            lacking = {blob.name for blob in its} - await search.held(member, its, is_promise=True)
-            names |= lacking
-            if lacking and member.id not in search.silent:
-                with contextlib.suppress(StorageFault):
-                    await backend.client.ask(member, "POST", "/recount?later=1")
-        return names
+            letting_go = LettingGo(self._backend, search, blobs)
+            await letting_go.run()
+        return letting_go
 
     async def _remove_strangers(self, endings: range, names: Collection[str]) -> None:
         """Move files to ``trash/`` that no object will ever use."""

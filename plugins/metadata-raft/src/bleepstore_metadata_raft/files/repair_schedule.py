@@ -5,10 +5,12 @@ The count is outdated, and a round starts at once or after a short delay,
 - when the node starts, or returns to service,
 - when the holders change, because a member was added, removed, replaced or drained,
 - when another node says that this one lacks the copy of a write,
-- when one of a few sample files has vanished from the disk.
+- when one of a few sample files has vanished from the disk,
+- when one of its disks is missing, returns or is forgotten.
 
 A round also starts after another node has left service or returned, as long as files are missing or wait for
-other nodes, when another node waits for this one, and otherwise once a day.
+other nodes, when another node waits for this one, and otherwise once a day. Rounds are rare while the node
+can only wait for room or for a disk.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ from collections.abc import Sequence
 from time import monotonic
 
 from bleepstore.metadata import MetadataEngine
-from bleepstore.storage import Measure, StorageFault
+from bleepstore.storage import Measure, StorageFault, Unavailable
 from bleepstore.turns import is_set_within
 
 from bleepstore_metadata_raft.files.copy_count import Progress
@@ -32,6 +34,8 @@ DELAYS = (2.0, 10.0)
 """Seconds before a round is repeated. The delay grows while rounds mend nothing."""
 REST, MAX_REST = 4, 60.0
 """A delay is at least this many times as long as the last count, up to these seconds."""
+WAITING_DELAY, WAITING_REST = 60.0, 20
+"""The minimum delay while the node waits for room or a disk: in seconds, and in times of the last count."""
 POLL_INTERVAL = 1.0
 """Seconds between two looks at the notes of the other processes."""
 
@@ -51,6 +55,24 @@ class RepairSchedule:
         self._wake = asyncio.Event()
         self._is_idle = self._is_due = False
         self._shared: Sequence[Measure] | None = None
+        self._disks: dict[str, bool] = {}
+        """Whether each disk that may have files was missing at the last look, by path."""
+        self._has_room = False
+        """Whether there is room again for files that were passed over."""
+
+    @property
+    def missing_disks(self) -> list[str]:
+        return [path for path, is_missing in self._disks.items() if is_missing]
+
+    @property
+    def _is_waiting(self) -> bool:
+        """Whether another round would mend nothing before the node has room, or has its disks."""
+        count = self.repair.count
+        if count.surplus or self.is_draining:
+            return False
+        if self.missing_disks:
+            return bool(count.missing)
+        return bool(count.passed_over) and not (count.missing or count.fault or self._has_room)
 
     @property
     def _causes(self) -> object:
@@ -77,6 +99,7 @@ class RepairSchedule:
 
     async def settle(self, seconds: float) -> None:
         """Look for vanished files, and give a round that is needed or under way some time to end."""
+        await self._look_at_disks()
         if await self.backend.has_lost_sample():
             self.recount()
         with contextlib.suppress(TimeoutError):
@@ -84,6 +107,25 @@ class RepairSchedule:
                 while not (self.is_current and self._is_idle):  # noqa: ASYNC110
                     await asyncio.sleep(0.02)
         self._publish()
+
+    async def _look_at_disks(self) -> None:
+        """Count again if files may have vanished or returned with a disk, and go on if there is room."""
+        try:
+            disks = await self.backend.disks()
+        except StorageFault:
+            return
+        before, missing_before = self._disks, self.missing_disks
+        self._disks = {disk.path: bool(disk.fault) for disk in disks if disk.state != "drained"}
+        is_forgotten = not before.keys() <= {disk.path for disk in disks}
+        if is_forgotten or missing_before != self.missing_disks:
+            self.recount()
+        if is_forgotten:  # the disk may have had substitutes, which only their holders miss
+            for member in self._membership.others:
+                self.backend.copies.notes.owe(member.id, has_too_few=False)
+        count, room = self.repair.count, self.backend.copies.room
+        self._has_room = bool(count.passed_over) and await room.fits(count.smallest + room.kept // 8)
+        if self._has_room:
+            self._wake.set()
 
     async def run(self) -> None:
         """Repeat rounds until cancelled. Raises the errors of the engines."""
@@ -106,22 +148,28 @@ class RepairSchedule:
         repair, delay, layout = self.repair, DELAYS[0], self._membership.layout
         while True:
             # Other processes learn about new holders a moment later. A second round finds their writes.
-            self._is_due, layout = layout != self._membership.layout, self._membership.layout
-            rest = min(REST * await self._round(), MAX_REST)
-            ended = monotonic()
+            self._is_due = is_first = layout != self._membership.layout
+            layout, seconds = self._membership.layout, await self._round()
+            ended, rest = monotonic(), min(REST * seconds, MAX_REST)
             has_mended = self._is_due or repair.fetched or repair.let_go
             delay = DELAYS[0] if has_mended else min(2 * delay, DELAYS[1])
             while layout == self._membership.layout:
                 self._wake.clear()
                 if not self.is_current:
                     wait = max(rest, POLL_INTERVAL)
-                elif self._is_due or repair.count.missing or repair.count.surplus or self.is_draining:
+                elif self._is_waiting and not is_first:
+                    wait = max(WAITING_REST * seconds, WAITING_DELAY)
+                elif self._is_due or self._files_to_move or repair.count.passed_over or self.is_draining:
                     wait = max(rest, delay)
                 else:
                     wait, delay = DAY, DELAYS[0]
                 if (left := ended + wait - monotonic()) <= 0:
                     break
                 await is_set_within(self._wake, left)
+
+    @property
+    def _files_to_move(self) -> int:
+        return self.repair.count.missing + self.repair.count.surplus
 
     async def _round(self) -> float:
         """Returns the seconds that counting has taken."""
@@ -134,7 +182,10 @@ class RepairSchedule:
 
         self._is_idle = False
         await self.repair.round(counted)
-        self._is_idle = True
+        self._is_idle, self._has_room = True, False
+        if self.repair.fetched:  # substitutes do not ask a full holder again
+            for member in self._membership.others:
+                self.backend.copies.notes.remind(member.id)
         self._publish()
         return seconds
 
@@ -143,27 +194,46 @@ class RepairSchedule:
         while True:
             was_in_service = membership.in_service(membership.me.id)
             await membership.changed()
-            if membership.in_service(membership.me.id) and not was_in_service:
+            has_returned = membership.in_service(membership.me.id) and not was_in_service
+            if has_returned or self._is_waiting:
                 self.recount()
             self.repeat()
 
     async def _poll(self) -> None:
         notes = self.backend.copies.notes
         while True:
+            await self._look_at_disks()
             self._publish()
-            members = list(notes.owed())
-            answers = await asyncio.gather(*map(self._tell, members))
+            members = notes.owed()
+            answers = await asyncio.gather(*(self._tell(id, writes) for id, writes in members.items()))
+            await asyncio.gather(*map(self._remind, notes.take_reminders()))
             # The notes stay a moment longer. Otherwise a status could miss them on both nodes.
             await asyncio.sleep(POLL_INTERVAL)
             for member, is_told in zip(members, answers, strict=True):
                 if is_told:
                     notes.end_telling(member)
 
-    async def _tell(self, id: str) -> bool:
+    async def _remind(self, id: str) -> None:
+        """Ask a member for another round. A node that is out of service starts one when it returns."""
+        if id == self._membership.me.id:
+            self.repeat()
+        for member in self._membership.others:
+            if member.id == id and self._membership.in_service(id):
+                try:
+                    await self.backend.client.ask(member, "POST", "/recount?later=1")
+                except Unavailable:
+                    self.backend.copies.notes.remind(id)
+                except StorageFault:
+                    return  # an earlier release, which repeats its rounds without a request
+
+    async def _tell(self, id: str, writes: int) -> bool:
         """Ask a holder to count its files again. Returns whether nothing more needs to be done."""
         self.backend.copies.notes.begin_telling(id)
-        if id == self._membership.me.id and not self.repair.count.kept:
-            self.recount()
+        if id == self._membership.me.id:
+            if writes or not self.repair.count.kept:
+                self.recount()
+            elif len(self._membership.members) >= self.backend.copies.replicas:
+                self.repeat()
         try:
             for member in self._membership.others:
                 if member.id == id:
@@ -194,7 +264,8 @@ class RepairSchedule:
                 count.lost + count.unreachable,
                 "Files that this node should have, and that no node can return.",
             ),
-            "files_to_move": (count.missing + count.surplus, "Files that this node must fetch or hand over."),
+            "files_to_move": (self._files_to_move, "Files that this node must fetch or hand over."),
+            "files_passed_over": (count.passed_over, "Files that this node should have and has no room for."),
             "files_counted": (int(self.is_current), "1 if the counts of files are current, otherwise 0."),
             "repair_left_seconds": (seconds and round(seconds), "Estimated time until the files are moved."),
         }

@@ -20,6 +20,7 @@ from bleepstore.storage import (
     Damaged,
     ForwardingBackend,
     Measure,
+    OutOfSpace,
     StagedBlob,
     StorageBackend,
     StorageFault,
@@ -29,6 +30,7 @@ from bleepstore.storage import (
 
 from bleepstore_metadata_raft.files.copies import Copies
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
+from bleepstore_metadata_raft.files.own_room import Claim, OwnRoom
 from bleepstore_metadata_raft.files.spread_blob import SpreadBlob
 from bleepstore_metadata_raft.files.spread_reader import RemoteReader, SpreadReader
 from bleepstore_metadata_raft.internal_http.client import Client
@@ -43,13 +45,20 @@ class SpreadBackend(ForwardingBackend):
     """A storage backend that spreads blobs over several nodes."""
 
     def __init__(
-        self, disk: StorageBackend, client: Client, notes: CopyNotes, *, replicas: int, sync: int
+        self,
+        disk: StorageBackend,
+        client: Client,
+        notes: CopyNotes,
+        room: OwnRoom,
+        *,
+        replicas: int,
+        sync: int,
     ) -> None:
         """``replicas``: number of copies of a blob. ``sync``: copies that a write waits for."""
         super().__init__(disk)
         self.membership = client.membership
         self.client = client
-        self.copies = Copies(disk, client, notes, replicas=replicas, sync=sync)
+        self.copies = Copies(disk, client, notes, room, replicas=replicas, sync=sync)
         """The copies on other nodes."""
         self._abandoned: set[str] = set()
         self._being_replaced: set[str] = set()
@@ -70,19 +79,22 @@ class SpreadBackend(ForwardingBackend):
         return f"{proposed[:-2]}{own[int(proposed[-6:], 16) % len(own)]:02x}" if own else proposed
 
     async def stage(self, name: str, *, size: int | None = None, target: Target | None = None) -> StagedBlob:
-        """Start a write on this node and on other holders. Raises Unavailable if too few are in service."""
-        others, needed = list(self.copies.in_service(name)), self.copies.needed
-        if len(others) + 1 < needed:
-            raise Unavailable(
-                f"storage.sync: needs {needed} copies, and only {len(others) + 1} nodes are in service"
-            )
-        staged = await self.backend.stage(name, size=size, target=target)
-        begun = self.copies.begin(name, others, None if target is None else target.label)
-        return SpreadBlob(staged, self.copies, begun)
+        """Start a write. Raises Unavailable or OutOfSpace if too few nodes are in service or have room."""
+        membership, needed = self.membership, self.copies.needed
+        serving = 1 + sum(not membership.has_left(member.id) for member in membership.others)
+        if serving < needed:
+            raise Unavailable(f"storage.sync: needs {needed} copies, and only {serving} nodes are in service")
+        staged = SpreadBlob(name, self.copies, size, None if target is None else target.label)
+        try:
+            await staged.begin(target)
+        except BaseException:
+            await staged.discard()
+            raise
+        return staged
 
     async def read_label(self, name: str) -> bytes | None:
         """The label of this node's copy, or else that of another one."""
-        return await self.backend.read_label(name) or await self.copies.label_elsewhere(name)
+        return await self.copies.read_label(name)
 
     async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> BlobReader:
         """Open a range of a blob on this node, or else on another one."""
@@ -119,16 +131,18 @@ class SpreadBackend(ForwardingBackend):
                 return await RemoteReader.open(self.client, member, blob, start, end)
             except StorageFault as other:
                 if not isinstance(other, BlobMissing):
-                    log.warning("blob %s cannot be read from another node: %s", blob.name, other)
+                    # A node that is down or lacks a disk is a problem in the status, and affects many reads.
+                    level = logging.DEBUG if isinstance(other, Unavailable) else logging.WARNING
+                    log.log(level, "blob %s cannot be read from another node: %s", blob.name, other)
                 if isinstance(fault, BlobMissing):
                     fault = other
         raise fault
 
     async def delete(self, name: str, *, token: str | None = None) -> None:
         """Delete this node's copy. If the blob belongs to an interrupted write, delete all copies."""
-        await self.delete_copy(name)
         if name in self._abandoned:
             await self.copies.drop(name, self.copies.others(name))
+        await self.delete_copy(name)
 
     async def measures(self) -> Sequence[Measure]:
         """The measures of the disk, and the counts of ``repair``."""
@@ -138,7 +152,15 @@ class SpreadBackend(ForwardingBackend):
 
     async def in_flight(self) -> Collection[str]:
         """Names that are in flight on any node. Raises Unavailable if a node does not answer."""
-        return {*await self.backend.in_flight(), *await self._elsewhere("/in-flight")}
+        return await self.in_flight_here() | await self._elsewhere("/in-flight")
+
+    async def in_flight_here(self) -> set[str]:
+        """Names that are in flight on this node. A write moves from the journal to the marks, never back."""
+        return {*await self.backend.in_flight(), *self.copies.marks.all()}
+
+    async def abandoned_here(self) -> set[str]:
+        """Those of them whose processes are dead."""
+        return {*await self.backend.abandoned(), *self.copies.marks.dead()}
 
     async def _elsewhere(self, path: str) -> set[str]:
         others = self.membership.others
@@ -151,13 +173,19 @@ class SpreadBackend(ForwardingBackend):
         Copies that a living process of another node has sent to this one are left out. The result is empty
         while a node does not answer.
         """
-        names = set(await self.backend.abandoned())
+        names = await self.abandoned_here()
         try:
             self._abandoned = names - await self._elsewhere("/at-work") if names else names
         except Unavailable as fault:
             log.info("the files of interrupted writes are kept until all nodes answer: %s", fault)
             self._abandoned = set()
         return self._abandoned
+
+    async def resolve(self, names: Iterable[str]) -> None:
+        """Forget these names from :meth:`abandoned`."""
+        decided = set(names)
+        self.copies.marks.forget(decided & self.copies.marks.dead())
+        await self.backend.resolve(decided)
 
     # --- copies -----------------------------------------------------------------------------------------
 
@@ -168,6 +196,10 @@ class SpreadBackend(ForwardingBackend):
         except StorageFault:
             return False
         return True
+
+    async def missing_disks(self) -> list[str]:
+        """The paths of this node's disks that may have files and cannot be read."""
+        return [disk.path for disk in await self.backend.disks() if disk.fault and disk.state != "drained"]
 
     async def delete_copy(self, name: str) -> None:
         """Delete only this node's copy."""
@@ -193,7 +225,8 @@ class SpreadBackend(ForwardingBackend):
         try:
             await self.backend.verify(blob)
         except (Damaged, BlobMissing) as fault:
-            await self.replace(blob, fault)
+            with contextlib.suppress(OutOfSpace):  # another node has a copy, and repair creates a further one
+                await self.replace(blob, fault)
 
     async def replace(self, blob: Blob, fault: StorageFault) -> None:
         """Replace this node's copy by that of another node. Raises StorageFault.
@@ -206,23 +239,49 @@ class SpreadBackend(ForwardingBackend):
             if isinstance(fault, Damaged):
                 await self.backend.set_aside(blob.name, Aside.QUARANTINE)
                 log.warning("%s; it is replaced by a copy from another node", fault)
-            await self.store_copy(blob.name, reader, label)
+            await self.store_copy(blob.name, reader, label, blob.size)
+        except OutOfSpace:
+            if isinstance(fault, Damaged):
+                for holder in self.copies.placement.holders(blob.name):
+                    self.copies.notes.owe(holder, has_too_few=True)
+            raise
         finally:
             await reader.close()
 
-    async def store_copy(self, name: str, pieces: AsyncIterable[bytes], label: bytes | None = None) -> None:
+    async def store_copy(
+        self, name: str, pieces: AsyncIterable[bytes], label: bytes | None = None, size: int | None = None
+    ) -> None:
         """Store a copy of a blob from another node. Only the node that writes the blob has it in flight."""
         target = Target(bucket="", key="", label=label) if label and self.keeps_labels else None
         async with self.locked(name):
-            staged = await self.backend.stage(name, target=target)
+            if (claim := await self.copies.room.claim(size)) is None:
+                raise self.copies.no_room()
             try:
-                async for piece in pieces:
-                    await staged.write(piece)
-                self.add_sample(await staged.publish())
-            except BaseException:
-                await staged.discard()
+                is_stored = await self._store(
+                    await self.backend.stage(name, size=size, target=target), pieces, claim
+                )
+            except OutOfSpace:
+                self.copies.room.note_refusal()
                 raise
-            await staged.settle()
+            finally:
+                claim.release()
+        if not is_stored:
+            raise self.copies.no_room()
+
+    async def _store(self, staged: StagedBlob, pieces: AsyncIterable[bytes], claim: Claim) -> bool:
+        """Returns False if the room is used up before the last piece."""
+        try:
+            async for piece in pieces:
+                if not await claim.use(len(piece)):
+                    await staged.discard()
+                    return False
+                await staged.write(piece)
+            self.add_sample(await staged.publish())
+        except BaseException:
+            await staged.discard()
+            raise
+        await staged.settle()
+        return True
 
     @contextlib.asynccontextmanager
     async def locked(self, name: str) -> AsyncIterator[None]:

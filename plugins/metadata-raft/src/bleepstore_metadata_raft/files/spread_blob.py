@@ -1,8 +1,9 @@
 """A write to several nodes. The copies are sent while the client sends the data.
 
-The slowest node determines the speed, and only one piece is held in memory. If a node fails, the write
-continues without it. When the file is complete on this node, it is sent to the next nodes in order, until
-there are enough copies in enough zones. If a holder has no copy in the end, this is noted for ``repair``.
+The slowest node determines the speed, and only one piece is held in memory. If a node fails or is full, the
+write continues without it, also if it is this node. When the file is complete on one node, it is sent to the
+next nodes in order, until there are enough copies in enough zones. If a holder has no copy in the end, this
+is noted for ``repair``.
 """
 
 from __future__ import annotations
@@ -11,66 +12,196 @@ import asyncio
 import contextlib
 from collections.abc import Iterable
 
-from bleepstore.storage import Blob, Buffer, OutOfSpace, StagedBlob, StorageFault, Unavailable
+from bleepstore.storage import Blob, Buffer, OutOfSpace, StagedBlob, StorageFault, Target, Unavailable
 
 from bleepstore_metadata_raft.files.copies import Copies, Copy
+from bleepstore_metadata_raft.files.own_room import Claim
 from bleepstore_metadata_raft.membership import Member
 from bleepstore_metadata_raft.node_site import zone_of
 
 ZONE_WAIT = 6.0
 """Seconds for which a write without a copy in another zone waits for its nodes to leave service."""
+PASSED_OVER = (OutOfSpace, Unavailable)
+"""After these faults of this node's disk, a write continues on other nodes."""
 
 
 class SpreadBlob(StagedBlob):
-    """A write to this node's disk and to other nodes."""
+    """A write to this node's disk, if it has room, and to other nodes."""
 
-    def __init__(self, staged: StagedBlob, copies: Copies, begun: list[Copy]) -> None:
-        """``begun``: the copies for other nodes."""
-        self.name = staged.name
-        self._staged = staged
+    def __init__(self, name: str, copies: Copies, size: int | None, label: bytes | None) -> None:
+        self.name = name
         self._copies = copies
-        self._begun = begun
+        self._size = size
+        self._label = label
+        self._written = 0
+        self._staged: StagedBlob | None = None
+        """This node's copy, while there is one."""
+        self._claim: Claim | None = None
+        self._own_fault: StorageFault | None = None
+        self._begun: list[Copy] = []
+        self._full: set[str] = set()
+        """The other members that were passed over without an attempt."""
         self._finishing: set[asyncio.Task[bool]] = set()
         self._layout = copies.membership.layout
-        self._spare = int(copies.passes_on(self.name) and len(begun) >= copies.needed)
-        """1 if this node is not a holder: its own copy then counts only if too many other nodes fail."""
+        self._passes_on = copies.passes_on(name)
+        self._spare = 0
+        """1 if this node has a copy for other holders. It counts only if too many other nodes fail."""
         self._blob: Blob | None = None
         self._ending: asyncio.Task[None] | None = None
+
+    async def begin(self, target: Target | None) -> None:
+        """Choose the nodes. Raises OutOfSpace if too few have room, and Unavailable. Then call discard."""
+        copies = self._copies
+        self._claim = await copies.room.claim(self._size)
+        if self._claim is None:
+            await self._pass_over_own(copies.no_room())
+        else:
+            try:
+                self._staged = await copies.disk.stage(self.name, size=self._size, target=target)
+            except PASSED_OVER as fault:
+                await self._own_disk_failed(fault)
+        is_here, members = self._staged is not None, self._candidates()
+        # Without a copy here, the data would be lost if all chosen nodes refused it.
+        if not is_here or len(members) + 1 < copies.needed:
+            members = await self._asked_candidates()
+        if len(members) + is_here < copies.needed:
+            raise self._shortage()
+        if is_here and self._passes_on and self._full:  # this node may be the best substitute
+            me = copies.membership.me.id
+            best = copies.preferred(self.name, {me, *(member.id for member in members)})[: copies.replicas]
+            self._passes_on = copies.is_leaving or me not in best
+        wanted = copies.replicas - (is_here and not self._passes_on)
+        self._begun = [copies.new(member, self.name, self._size, self._label) for member in members[:wanted]]
+        self._spare = int(is_here and self._passes_on and len(self._begun) >= copies.needed)
+
+    def _candidates(self) -> list[Member]:
+        """The members in service that were not tried and have room, the best first."""
+        copies, tried = self._copies, {copy.member.id for copy in self._begun}
+        size = self._size if self._blob is None else self._blob.size
+        untried = [member for member in copies.in_service(self.name) if member.id not in tried]
+        self._full = {member.id for member in untried if not copies.other_rooms.fits(member, size)}
+        usable = {member.id: member for member in untried if member.id not in self._full}
+        having = [copy.member.id for copy in self._begun if copy.fault is None]
+        if self._own_fault is None and not self._passes_on:
+            having.append(copies.membership.me.id)
+        return [usable[id] for id in copies.preferred(self.name, usable, having)]
+
+    async def _asked_candidates(self) -> list[Member]:
+        await self._copies.other_rooms.ask(self._copies.in_service(self.name))
+        return self._candidates()
+
+    @property
+    def _without_room(self) -> set[str]:
+        refused = {copy.member.id for copy in self._begun if isinstance(copy.fault, OutOfSpace)}
+        is_full = isinstance(self._own_fault, OutOfSpace)
+        return self._full | refused | ({self._copies.membership.me.id} if is_full else set())
+
+    def _shortage(self) -> StorageFault:
+        """The error for a write with too few copies."""
+        copies, full = self._copies, sorted(self._without_room)
+        if len(copies.membership.members) - len(full) < copies.needed:
+            cause = f"storage.sync: needs {copies.needed} copies, and these nodes are full: {', '.join(full)}"
+            fault = OutOfSpace(cause)
+            fault.add_note(cause)
+            return fault
+        faults = [self._own_fault, *(copy.fault for copy in self._begun)]
+        causes = [*map(str, filter(None, faults)), *(f"node {id} is full" for id in sorted(self._full))]
+        return Unavailable(f"blob {self.name} has too few durable copies: {'; '.join(causes)}")
+
+    async def _own_disk_failed(self, fault: StorageFault) -> None:
+        if isinstance(fault, OutOfSpace):
+            self._copies.room.note_refusal()
+        await self._pass_over_own(fault)
+
+    async def _pass_over_own(self, fault: StorageFault) -> None:
+        """Continue without a copy on this node. The mark replaces the entry in the journal."""
+        self._own_fault, self._spare = fault, 0
+        self._release()
+        self._copies.marks.enter(self.name)
+        if self._staged is not None:
+            await self._staged.discard()
+            self._staged = None
+
+    def _release(self) -> None:
+        if self._claim is not None:
+            self._claim.release()
 
     async def write(self, data: Buffer) -> None:
         """Append data on all nodes."""
         data = bytes(data)
-        await self._staged.write(data)
+        if self._staged is not None and self._claim is not None:
+            try:
+                if await self._claim.use(len(data)):
+                    await self._staged.write(data)
+                else:
+                    await self._hand_over(self._staged)
+            except PASSED_OVER as fault:
+                await self._own_disk_failed(fault)
+        self._written += len(data)
         for copy in self._begun:
             await copy.write(data)
+        if self._staged is None and all(copy.fault for copy in self._begun):
+            raise self._shortage()
+
+    async def _hand_over(self, staged: StagedBlob) -> None:
+        """The room is used up. Send the bytes so far to another node, which then also gets the rest."""
+        self._own_fault = self._copies.no_room()
+        for member in (await self._asked_candidates())[:1]:
+            reader = await self._copies.disk.open(await staged.publish())
+            self._begun.append(copy := self._copies.new(member, self.name, self._size, self._label))
+            await copy.write_from(reader)
+        await self._pass_over_own(self._own_fault)
 
     async def publish(self, *, expect: str | None = None) -> Blob:
-        """Wait until enough copies are durable. Raises Unavailable if there are too few."""
-        self._finishing = {self._copies.in_background(copy.finish()) for copy in self._begun}
-        self._blob = blob = await self._staged.publish()
-        missing, running = self._copies.needed - 1 + self._spare, set(self._finishing)
+        """Wait until enough copies are durable. Raises OutOfSpace or Unavailable if there are too few."""
+        copies = self._copies
+        self._finishing = {copies.in_background(copy.finish()) for copy in self._begun}
+        self._blob = blob = await self._publish_own()
+        missing, running = copies.needed - (self._staged is not None) + self._spare, set(self._finishing)
         while (missing > 0 or self._lacks_zone()) and running:
             done, running = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
             missing -= sum(task.result() for task in done)
         if missing > 0:
-            missing -= await self._send_on(blob, self._substitutes(), missing)
+            missing -= await self._send_on(blob, self._candidates(), missing)
+        if missing > self._spare and self._full:
+            missing -= await self._send_on(blob, await self._asked_candidates(), missing)
         if missing > self._spare:
-            faults = "; ".join(str(copy.fault) for copy in self._begun if copy.fault is not None)
-            raise Unavailable(f"blob {self.name} has too few durable copies: {faults}")
+            raise self._shortage()
         if self._lacks_zone():
             await self._reach_zones(blob)
         return blob
 
-    def _durable(self, *, with_spare: bool = False) -> list[str]:
-        """The members with a durable copy. ``with_spare``: also this node if it is not a holder."""
-        own = [self._copies.membership.me.id] if with_spare or not self._spare else []
-        return own + [copy.member.id for copy in self._begun if copy.is_durable]
+    async def _publish_own(self) -> Blob:
+        try:
+            if self._staged is not None:
+                return await self._staged.publish()
+        except PASSED_OVER as fault:
+            await self._own_disk_failed(fault)
+        finally:
+            self._release()
+        return Blob(name=self.name, size=self._written)
 
-    def _substitutes(self) -> list[Member]:
-        """The members in service that were not tried, first those in zones without a copy."""
-        tried = {copy.member.id for copy in self._begun}
-        members = (member for member in self._copies.in_service(self.name) if member.id not in tried)
-        return self._copies.across_zones(members, self._durable())
+    async def _send_on(self, blob: Blob, members: Iterable[Member], wanted: int) -> int:
+        """Send the finished file to members that were not tried yet, until ``wanted`` have it. Returns how
+        many do."""
+        tried, sent = {copy.member.id for copy in self._begun}, 0
+        sources = [copy.member for copy in self._begun if copy.is_durable]
+        if self._staged is None and not sources:
+            return 0
+        source = sources[0] if self._staged is None else None
+        for member in members:
+            if sent < wanted and member.id not in tried:
+                reader = await self._copies.open_at(source, blob)
+                self._begun.append(copy := self._copies.new(member, self.name, blob.size, self._label))
+                await copy.write_from(reader)
+                sent += await copy.finish()
+        return sent
+
+    def _durable(self, *, with_spare: bool = False) -> set[str]:
+        """The members with a durable copy. ``with_spare``: also this node if it is not a holder."""
+        counts = self._staged is not None and (with_spare or not self._spare)
+        own = (self._copies.membership.me.id,) if counts else ()
+        return {*own, *(copy.member.id for copy in self._begun if copy.is_durable)}
 
     def _lacks_zone(self, *, with_spare: bool = False) -> bool:
         """Whether the durable copies are in too few zones, although a node in another zone could take one."""
@@ -80,14 +211,13 @@ class SpreadBlob(StagedBlob):
         zones = {zone_of(id, sites) for id in self._durable(with_spare=with_spare)}
         if len(zones) >= self._copies.needed:
             return False
-        full = {copy.member.id for copy in self._begun if isinstance(copy.fault, OutOfSpace)}
-        able = {member.id for member in self._copies.in_service(self.name)} - full
+        able = {member.id for member in self._copies.in_service(self.name)} - self._without_room
         return any(zone_of(id, sites) not in zones for id in able - self._copies.membership.draining)
 
     async def _reach_zones(self, blob: Blob) -> None:
         """Send copies to further zones. Raises Unavailable if their nodes fail and stay in service."""
         membership = self._copies.membership
-        for member in self._substitutes():
+        for member in self._candidates():
             zones = {zone_of(id, membership.sites) for id in self._durable()}
             if self._lacks_zone() and zone_of(member.id, membership.sites) not in zones:
                 await self._send_on(blob, [member], 1)
@@ -99,50 +229,62 @@ class SpreadBlob(StagedBlob):
             faults = "; ".join(str(copy.fault) for copy in self._begun if copy.fault is not None)
             raise Unavailable(f"blob {self.name} has no durable copy in another zone: {faults}") from None
 
-    async def _send_on(self, blob: Blob, members: Iterable[Member], wanted: int) -> int:
-        """Send the finished file to members that were not tried yet, until ``wanted`` have it. Returns how
-        many do."""
-        tried, sent = {copy.member.id for copy in self._begun}, 0
-        for member in members:
-            if sent < wanted and member.id not in tried:
-                copy = await self._copies.send(blob, member)
-                self._begun.append(copy)
-                sent += copy.fault is None
-        return sent
-
     async def settle(self) -> None:
-        """The metadata contains the blob now. If the members have changed, send copies to the new holders."""
-        await self._staged.settle()
+        """The metadata contains the blob now. Send the copies that full nodes or new holders require."""
+        if self._staged is not None:
+            await self._staged.settle()
+        self._copies.marks.leave(self.name)
         if self._blob is None:
             return
-        if self._layout == self._copies.membership.layout and all(task.done() for task in self._finishing):
+        is_finished = all(task.done() for task in self._finishing) and not self._needs_substitutes
+        if is_finished and self._layout == self._copies.membership.layout:
             self._note_missing_copies()
         else:
             # A callback also runs if the process stops before the task has begun.
             completion = self._copies.in_background(self._complete(self._blob))
-            completion.add_done_callback(lambda _: self._note_missing_copies())
+            completion.add_done_callback(self._end_completion)
+
+    @property
+    def _needs_substitutes(self) -> bool:
+        if self._own_fault is None and not self._without_room:
+            return False
+        return len(self._durable(with_spare=True)) < self._copies.replicas
 
     async def _complete(self, blob: Blob) -> None:
+        copies = self._copies
         if self._finishing:
             await asyncio.wait(self._finishing)
-        if self._layout != self._copies.membership.layout:
-            holders = self._copies.placement.holders(self.name)
-            members = [member for member in self._copies.others(self.name) if member.id in holders]
-            with contextlib.suppress(StorageFault):  # the object may be deleted already
+        with contextlib.suppress(StorageFault):  # the object may be deleted already
+            if self._layout != copies.membership.layout:
+                holders = copies.placement.holders(self.name)
+                members = [member for member in copies.others(self.name) if member.id in holders]
                 await self._send_on(blob, members, len(members))
+            if self._needs_substitutes:
+                missing = copies.replicas - len(self._durable(with_spare=True))
+                await self._send_on(blob, self._candidates(), missing)
+
+    def _end_completion(self, _: object) -> None:
+        for copy in self._begun:
+            copy.close()
+        self._note_missing_copies()
 
     def _note_missing_copies(self) -> None:
-        copies = self._copies
+        copies, durable = self._copies, self._durable(with_spare=True)
         me, holders = copies.membership.me.id, copies.placement.holders(self.name)
-        durable = {me, *(copy.member.id for copy in self._begun if copy.is_durable)}
-        has_too_few = len(durable) < copies.replicas
+        has_enough = len(durable) >= copies.replicas
+        has_too_few = not has_enough
         for holder in holders:
-            if holder not in durable:
+            if holder in durable:
+                continue
+            if has_enough and holder in self._without_room:
+                copies.notes.remind(holder)
+            else:
                 copies.notes.owe(holder, has_too_few=has_too_few)
                 has_too_few = False  # the write counts once
         if len(holders) < copies.replicas:  # the cluster is too small: this node counts its own files
             copies.notes.owe(me, has_too_few=False)
-        if self._blob and me not in holders and not copies.placement.is_even and durable.issuperset(holders):
+        is_surplus = me in durable.difference(holders) and len(durable) > len(holders)
+        if self._blob and is_surplus and not copies.placement.is_even:
             copies.in_background(copies.surplus.report(self._blob))
 
     async def discard(self) -> None:
@@ -158,6 +300,9 @@ class SpreadBlob(StagedBlob):
             await asyncio.wait(self._finishing)
         for copy in self._begun:
             copy.close()
-        await self._staged.discard()
-        if self._finishing:  # otherwise no node has received the whole file
+        self._release()
+        if self._staged is not None:
+            await self._staged.discard()
+        if self._finishing or self._blob is not None:  # otherwise no node has received the whole file
             await self._copies.drop(self.name, [copy.member for copy in self._begun])
+        self._copies.marks.leave(self.name)

@@ -18,6 +18,7 @@ from bleepstore_metadata_raft.files.blob_requests import BlobRequests
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
 from bleepstore_metadata_raft.files.copy_problems import copy_problems
 from bleepstore_metadata_raft.files.member_requests import MemberRequests, shared_storage_routes
+from bleepstore_metadata_raft.files.own_room import OwnRoom
 from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.internal_http.server import Answer, Incoming, InternalServer, Routes, as_json
@@ -38,8 +39,11 @@ def wrapper(settings: Settings) -> StorageWrapper:
         replicas, sync = settings.storage.replicas, settings.storage.sync
         if not 1 <= sync <= replicas:
             raise ConfigError("storage.sync: must be 1 to storage.replicas")
-        notes = CopyNotes(Path(f"{settings.sections['metadata.raft'].path}-copies"))
-        return SpreadBackend(storage, metadata.client, notes, replicas=replicas, sync=sync)
+        database = settings.sections["metadata.raft"].path
+        notes = CopyNotes(Path(f"{database}-copies"))
+        cluster: ClusterSettings = settings.sections["cluster"]
+        room = OwnRoom(storage, notes.folder.parent, cluster.log_bytes)
+        return SpreadBackend(storage, metadata.client, notes, room, replicas=replicas, sync=sync)
 
     return wrap
 

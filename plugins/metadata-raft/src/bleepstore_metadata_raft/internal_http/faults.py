@@ -25,7 +25,7 @@ _STATUSES: dict[type[StorageFault], int] = {
 
 
 def status_of(fault: StorageFault) -> int:
-    return _STATUSES.get(type(fault), 500)
+    return next((status for kind, status in _STATUSES.items() if isinstance(fault, kind)), 500)
 
 
 def fault_of(status: int, text: str) -> StorageFault:

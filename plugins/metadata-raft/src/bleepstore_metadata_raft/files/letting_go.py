@@ -1,0 +1,89 @@
+"""Deletes the copies of which this node is not a holder, when enough better nodes have promised theirs."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Collection, Sequence
+
+from bleepstore.storage import Blob, StorageFault, Unavailable
+
+from bleepstore_metadata_raft.files.copy_search import CopySearch
+from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
+from bleepstore_metadata_raft.membership import Member
+
+
+class LettingGo:
+    """One batch of copies."""
+
+    def __init__(self, backend: SpreadBackend, search: CopySearch, blobs: Sequence[Blob]) -> None:
+        self._backend = backend
+        self._copies = backend.copies
+        self._placement = backend.copies.placement
+        self._search = search
+        self._blobs = blobs
+        self._promised: dict[str, set[str]] = {blob.name: set() for blob in blobs}
+        self._awaited: set[str] = set()
+        """Blobs that a holder lacks although it may have room."""
+        self.deleted = 0
+        self.substitutes = 0
+        """The number of copies that stay in place of those of full holders."""
+
+    async def run(self) -> None:
+        """Delete the copies that are not needed. Ask holders with room to fetch those that they lack."""
+        backend = self._backend
+        backend.being_deleted |= self._promised.keys()
+        try:
+            for member in backend.membership.others:
+                await self._ask_holder(member)
+            decided = [blob for blob in self._blobs if blob.name not in self._awaited]
+            for member in backend.membership.others:
+                await self._ask(member, [blob for blob in decided if self._may_substitute(member, blob)])
+            for blob in decided:
+                if self._is_needed(blob.name):
+                    self.substitutes += 1
+                elif self._search.layout == backend.membership.layout and not self._copies.keeps(blob.name):
+                    await self._delete(blob)
+        finally:
+            backend.being_deleted -= self._promised.keys()
+
+    async def _ask(self, member: Member, blobs: Sequence[Blob]) -> Collection[str]:
+        held = await self._search.held(member, blobs, is_promise=True)
+        for name in held:
+            self._promised[name].add(member.id)
+        return held
+
+    async def _ask_holder(self, member: Member) -> None:
+        its = [blob for blob in self._blobs if member.id in self._placement.holders(blob.name)]
+        held = await self._ask(member, its)
+        lacking = [blob for blob in its if blob.name not in held]
+        if lacking and member.id not in self._search.silent:
+            rooms = self._copies.other_rooms
+            await rooms.ask((member,))
+            lacking = [blob for blob in lacking if rooms.fits(member, blob.size)]
+            if lacking or self._copies.is_leaving:
+                with contextlib.suppress(StorageFault):
+                    await self._backend.client.ask(member, "POST", "/recount?later=1")
+        self._awaited.update(blob.name for blob in lacking)
+
+    def _may_substitute(self, member: Member, blob: Blob) -> bool:
+        holders = self._placement.holders(blob.name)
+        return member.id not in holders and not self._promised[blob.name].issuperset(holders)
+
+    def _is_needed(self, name: str) -> bool:
+        """Whether this node is among the best that have a copy. All nodes use the same order for this."""
+        me, promised, holders = (
+            self._backend.membership.me.id,
+            self._promised[name],
+            self._placement.holders(name),
+        )
+        at_home = promised.intersection(holders)
+        others = self._copies.preferred(name, promised - at_home | {me}, at_home)
+        return me in others[: len(holders) - len(at_home)]
+
+    async def _delete(self, blob: Blob) -> None:
+        try:
+            await self._backend.delete_copy(blob.name)
+        except Unavailable:  # a disk is missing: if it has a copy, the round after its return finds that
+            if await self._backend.has(blob):
+                return
+        self.deleted += 1

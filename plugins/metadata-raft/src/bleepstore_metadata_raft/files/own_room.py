@@ -1,0 +1,149 @@
+"""The room for files on this node.
+
+Metadata and log usually share a disk with the files, and they grow with every write in the cluster. So the
+node takes no more files while some space is still free, and stays in service.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from collections.abc import Sequence
+from pathlib import Path
+from time import monotonic
+
+from bleepstore.sqlite.disk_reserve import full_below, nearly_full_below
+from bleepstore.storage import DiskStatus, StorageBackend, StorageFault
+
+MAX_AGE = 0.5
+"""Seconds after which the free space is measured again."""
+SHARE = 8
+"""It is also measured after this process has written one part in this many. Other processes write too."""
+RETRY = 5.0
+"""Seconds for which the node counts as full after its disk has refused a write, for example by a quota."""
+METADATA_GROWTH = 256 * 1024 * 1024
+SMALL_FILE = 1024 * 1024
+"""A node is full if it has no room for this many bytes. It is also the estimate for an unknown size."""
+UNLIMITED = 1 << 62
+
+
+def kept_for_metadata(disk_bytes: int, log_bytes: int) -> int:
+    """The bytes that files leave free on the disk of the metadata. ``disk-nearly-full`` is reported first."""
+    return max(
+        2 * full_below(disk_bytes), min(log_bytes + METADATA_GROWTH, nearly_full_below(disk_bytes) * 3 // 4)
+    )
+
+
+class OwnRoom:
+    """The room as one process knows it. While there is plenty, no write waits for a measurement."""
+
+    def __init__(self, disk: StorageBackend, metadata_folder: Path | None, log_bytes: int = 0) -> None:
+        """Without ``metadata_folder``, the disk is not that of a node, and files may fill it."""
+        self._disk = disk
+        self._metadata_folder = metadata_folder
+        self._log_bytes = log_bytes
+        self.kept = 0
+        """Bytes that files must leave free."""
+        self._measured = self._written = self._claimed = 0
+        self._expires = self._refuses_until = 0.0
+        self._measuring: asyncio.Task[None] | None = None
+
+    async def spare(self, wanted: int = UNLIMITED) -> int:
+        """The bytes that further files may take. The number may be older if it is far above ``wanted``."""
+        if monotonic() < self._refuses_until:
+            return 0
+        await self._update(wanted)
+        return max(self._measured - self._written - self._claimed, 0)
+
+    async def fits(self, size: int | None) -> bool:
+        size = SMALL_FILE if size is None else size
+        return await self.spare(size) > size
+
+    async def claim(self, size: int | None) -> Claim | None:
+        """Reserve room for a file. ``None``: there is too little."""
+        if not await self.fits(size):
+            return None
+        self._claimed += size or 0
+        return Claim(self, size or 0)
+
+    async def use(self, size: int, claimed: int) -> bool:
+        """Whether a piece may be written, of which ``claimed`` bytes were reserved.
+
+        Other processes do not know the claims of this one. So reserved bytes may use a part of :attr:`kept`.
+        """
+        await self._update(size)
+        floor = -self.kept // 4 if claimed >= size else self._claimed - claimed
+        if self._measured - self._written - size < floor:
+            return False
+        self._written += size
+        return True
+
+    def release(self, claimed: int) -> None:
+        self._claimed -= claimed
+
+    def note_refusal(self) -> None:
+        """The disk has refused a write for which there seemed to be room."""
+        self._refuses_until, self._expires = monotonic() + RETRY, 0.0
+
+    async def _update(self, wanted: int) -> None:
+        is_old, is_used = monotonic() >= self._expires, self._written > max(self._measured // SHARE, 0)
+        if not (is_old or is_used):
+            return
+        if self._measuring is None or self._measuring.done():
+            self._measuring = asyncio.create_task(self._measure(), name="measure the room for files")
+        if is_used or wanted + self._claimed >= self._measured // 2:
+            await asyncio.shield(self._measuring)
+
+    async def _measure(self) -> None:
+        written = self._written
+        try:
+            size, free, has_metadata = await self._next_disk()
+        except (StorageFault, OSError):  # a write will report the cause
+            size, free, has_metadata = 0, UNLIMITED, False
+        self.kept = kept_for_metadata(size, self._log_bytes) if has_metadata else full_below(size)
+        self._measured, self._written = free - self.kept, self._written - written
+        self._expires = monotonic() + MAX_AGE
+
+    async def _next_disk(self) -> tuple[int, int, bool]:
+        """Size and free bytes of the disk that gets the next file, and whether it has the metadata."""
+        if self._metadata_folder is None:
+            return 0, UNLIMITED, False
+        if disks := await self._disk.disks():
+            if (disk := _emptiest(disks)) is None:
+                return 0, UNLIMITED, False  # a write will report why no disk takes it
+            return disk.size, disk.free, disk.file_system == self._metadata_folder.stat().st_dev
+        measures = {measure.name: int(measure.value) for measure in await self._disk.measures()}
+        size, free = measures.get("disk_bytes", 0), measures.get("disk_free_bytes", UNLIMITED)
+        return size, free, size == shutil.disk_usage(self._metadata_folder).total  # most probably one disk
+
+    async def stop(self) -> None:
+        if self._measuring is not None:
+            self._measuring.cancel()
+            await asyncio.wait((self._measuring,))
+
+
+def _emptiest(disks: Sequence[DiskStatus]) -> DiskStatus | None:
+    usable = [disk for disk in disks if disk.state == "active" and disk.size and not disk.write_fault]
+    return max(usable, key=lambda disk: disk.free / disk.size, default=None)
+
+
+class Claim:
+    """The room that is reserved for one file."""
+
+    def __init__(self, room: OwnRoom, size: int) -> None:
+        self._room = room
+        self._left = size
+
+    async def use(self, size: int) -> bool:
+        """Whether the next piece may be written."""
+        claimed = min(size, self._left)
+        if not await self._room.use(size, claimed):
+            return False
+        self._left -= claimed
+        self._room.release(claimed)
+        return True
+
+    def release(self) -> None:
+        """Give up the rest. Idempotent."""
+        self._room.release(self._left)
+        self._left = 0

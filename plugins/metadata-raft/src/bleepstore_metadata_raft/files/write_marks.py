@@ -1,0 +1,74 @@
+"""Records the writes of this node that have no copy on it, and so are not in the journal of its disk.
+
+Each has an empty file with the name of the blob, which the writing process locks. Like the journal, the files
+are not synced: after a power failure, ``repair`` finds the copies of an unfinished write as strangers.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import fcntl
+import os
+from collections.abc import Iterable
+from pathlib import Path
+
+from bleepstore.storage import BackendFailed, OutOfSpace
+
+
+class WriteMarks:
+    """The marks of all processes of a node."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._files: dict[str, int] = {}
+
+    def enter(self, name: str) -> None:
+        """Mark a write, before any node has a copy or the journal drops it. Raises StorageFault."""
+        try:
+            self._folder.parent.mkdir(mode=0o700, exist_ok=True)
+            self._folder.mkdir(mode=0o700, exist_ok=True)
+            self._files[name] = os.open(self._folder / name, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+            fcntl.flock(self._files[name], fcntl.LOCK_EX)
+        except OSError as error:
+            self.leave(name)
+            kind = OutOfSpace if error.errno in (errno.ENOSPC, errno.EDQUOT) else BackendFailed
+            raise kind(f"{self._folder}: {error.strerror}") from error
+
+    def leave(self, name: str) -> None:
+        """Remove the mark of this process, if there is one."""
+        if (file := self._files.pop(name, None)) is not None:
+            self.forget((name,))
+            os.close(file)
+
+    def forget(self, names: Iterable[str]) -> None:
+        """Remove marks. A mark that remains does no harm."""
+        for name in names:
+            with contextlib.suppress(OSError):
+                (self._folder / name).unlink()
+
+    def all(self) -> set[str]:
+        """The marks of living and dead processes. Raises StorageFault."""
+        try:
+            return {path.name for path in self._folder.iterdir()}
+        except FileNotFoundError:
+            return set()
+        except OSError as error:
+            raise BackendFailed(f"{self._folder}: {error.strerror}") from error
+
+    def dead(self) -> set[str]:
+        """The marks of dead processes. Raises StorageFault."""
+        return set(filter(self._is_unlocked, self.all()))
+
+    def _is_unlocked(self, name: str) -> bool:
+        try:
+            with (self._folder / name).open("rb") as file:
+                fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+                return os.fstat(file.fileno()).st_nlink > 0
+        except OSError:
+            return False
+
+    def close(self) -> None:
+        """Unlock the marks of this process. They stay for the next one."""
+        while self._files:
+            os.close(self._files.popitem()[1])

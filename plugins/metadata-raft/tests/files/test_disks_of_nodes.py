@@ -1,0 +1,110 @@
+"""Repair and reads while a disk of a node is missing, returns, or is forgotten."""
+
+import asyncio
+import logging
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from bleepstore_backend_local.disks.adding import add_disk
+from bleepstore_backend_local.disks.disk_list import read_list, write_list
+from bleepstore_backend_local.moving.mover import Mover, unpaced
+from bleepstore_metadata_raft.files.copy_search import CopySearch
+from bleepstore_metadata_raft.files.repair import Repair
+
+from .conftest import Node, at_home, eventually, names_in
+
+pytestmark = pytest.mark.anyio
+
+
+def move_to_new_disk(node: Node) -> Path:
+    """Give a node a second disk, which gets all of its files."""
+    (disk := node.root.with_name("second")).mkdir()
+    add_disk(node.root, disk)
+    for path in node.root.glob("blobs/*/*"):
+        path.rename(disk / path.relative_to(node.root))
+    return disk
+
+
+async def test_missing_disk_is_read_around_and_not_refilled(cluster, fill, read, rounds, caplog):
+    blobs = await fill(24)
+    disk = move_to_new_disk(cluster["a"])
+    names = names_in(disk)
+    rounds.start("abc")
+    await rounds.until()
+    away = disk.rename(disk.with_name("away"))
+    text = (await rounds.until("too-few-copies"))["too-few-copies"]
+    assert text.startswith(f"{len(names)} files have fewer than 2 copies, because a disk")
+    assert str(disk) in text
+    caplog.clear()
+    for node in cluster.nodes.values():
+        assert [len(await read(node, blob)) for blob in blobs] == [blob.size for blob in blobs]
+    assert not [record for record in caplog.records if record.levelno >= logging.WARNING]
+    assert not await CopySearch(cluster["b"].files).held(cluster["a"].membership.me, blobs, is_promise=True)
+    assert not cluster["a"].names()
+    away.rename(disk)
+    await rounds.until()
+    assert (cluster["a"].names(), names_in(disk)) == (set(), names)
+
+
+@pytest.mark.parametrize("is_stopped", [False, True])
+async def test_files_of_a_forgotten_disk_are_fetched(cluster, fill, rounds, is_stopped):
+    blobs = await fill(24)
+    disk = move_to_new_disk(cluster["a"])
+    disk.rename(disk.with_name("away"))
+    rounds.start("abc")
+    await rounds.until("too-few-copies")
+    await rounds.stop("a" * is_stopped)
+    write_list(cluster["a"].root, read_list(cluster["a"].root)[:1])
+    rounds.start("a" * is_stopped)
+    await eventually(lambda: at_home(cluster, blobs))
+    await rounds.until()
+
+
+async def test_surplus_copy_stays_while_the_holder_lacks_its_disk(cluster, fill, store):
+    (blob,) = await fill(1)
+    (third,) = set("abc") - cluster.having(blob)
+    await cluster["a"].files.copies.send(blob, cluster[third].membership.me)
+    disk = move_to_new_disk(cluster["a"])
+    disk.rename(disk.with_name("away"))
+    await Repair(cluster[third].files, store.engine).round()
+    assert third in cluster.having(blob)
+
+
+async def test_node_with_a_missing_disk_deletes_its_surplus_copies(cluster, fill, store):
+    (blob,) = await fill(1)
+    (third,) = set("abc") - cluster.having(blob)
+    await cluster["a"].files.copies.send(blob, cluster[third].membership.me)
+    (disk := cluster[third].root.with_name("second")).mkdir()
+    add_disk(cluster[third].root, disk)
+    disk.rename(disk.with_name("away"))
+    await (repair := Repair(cluster[third].files, store.engine)).round()
+    assert (repair.let_go, repair.count.surplus, cluster[third].names()) == (1, 0, set())
+
+
+@pytest.mark.parametrize("drained", [0, 1], ids=["root_dir", "second disk"])
+async def test_files_that_a_disk_drain_moves_are_neither_lost_nor_strangers(cluster, fill, store, drained):
+    node = cluster["a"]
+    await fill(24)
+    disk = move_to_new_disk(node)
+    source, target = (disk, node.root) if drained else (node.root, disk)
+    for path in target.glob("blobs/*/*"):
+        (moved := source / path.relative_to(target)).parent.mkdir(exist_ok=True)
+        path.rename(moved)
+    names, disks = names_in(source), read_list(node.root)
+    disks[drained] = replace(disks[drained], state="draining")
+    write_list(node.root, disks)
+    repair = Repair(node.files, store.engine)
+
+    async def watch_samples():
+        while not moving.done():
+            assert not await node.files.has_lost_sample()
+            await asyncio.sleep(0)
+
+    moving = asyncio.create_task(Mover(node.disk.disk_set(), unpaced()).work())
+    watching = asyncio.create_task(watch_samples())
+    while not moving.done():
+        await repair.round()
+        assert (repair.fetched, repair.failed, repair.count.kept) == (0, 0, len(names))
+    await asyncio.gather(moving, watching)
+    assert (names_in(source), names_in(target)) == (set(), names)
