@@ -27,6 +27,15 @@ async def delete_and_copy(*arguments):
     await copy(*arguments)
 spreading.copy_blob = delete_and_copy
 """
+BAD_SECTOR = """
+import errno, os
+pread = os.pread
+def read_or_fail(file, *span):
+    if os.fstat(file).st_ino == {inode}:
+        raise OSError(errno.EIO, os.strerror(errno.EIO))
+    return pread(file, *span)
+os.pread = read_or_fail
+"""
 
 
 def put_parts(store, key):
@@ -79,6 +88,16 @@ def test_restore_missing_mends_all_parts_of_a_recorded_object_and_other_damage_w
     assert not store.problems()
     assert "1 file restored" in store.run("restore", store.backup, "--missing", "--verify")
     store.scrub(code=0)
+
+
+def test_file_with_a_bad_sector_does_not_block_backups_and_is_restored(store):
+    file, other = store.file("b", store.disks["b"]), store.folder / "other"
+    store.run("backup", store.backup)
+    shutil.copy(file, store.folder / "copy").replace(file)  # the backup has a hard link
+    prelude = BAD_SECTOR.format(inode=file.stat().st_ino)
+    assert "photos/b: " in store.run("backup", other, "--verify", prelude=prelude, code=1)
+    assert "1 file restored" in store.run("restore", store.backup, "--missing", prelude=prelude)
+    assert store.ask("GET", "/photos/b").body == content("b")
 
 
 def test_restore_missing_refuses_a_missing_disk_and_the_backup_of_another_store(store, tmp_path):

@@ -18,7 +18,7 @@ from bleepstore.metadata import Holder
 from bleepstore.sqlite.copying import garbage_kept
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.sqlite.snapshot import why_read_only
-from bleepstore.storage import ENDINGS, Blob, BlobMissing, StorageFault, Unavailable
+from bleepstore.storage import ENDINGS, Blob, BlobMissing, DiskUnavailable, StorageFault, Unavailable
 from bleepstore.terminal import DONE, FOUND, CommandFailed, Line, counted, format_bytes, print_outcome
 
 from bleepstore_backend_local.backend import LocalBackend
@@ -32,6 +32,7 @@ from bleepstore_backend_local.backup.folder import (
     store_id,
 )
 from bleepstore_backend_local.backup.spreading import BAD, copy_from_backup, replace_from_backup
+from bleepstore_backend_local.disks.further_disk import DiskMissing
 
 
 class MissingFiles:
@@ -79,7 +80,9 @@ class MissingFiles:
             if await self._is_left_to_cluster(blob, read=read):
                 return ""
             fault = await copy_from_backup(self._backup, self._store, blob)
-        except BAD:
+        except DiskMissing:
+            raise
+        except (*BAD, DiskUnavailable):  # a further disk that is present raises it for a bad sector
             fault = await replace_from_backup(self._backup, self._store, blob)
             if fault and self._services.metadata.replicated:
                 with contextlib.suppress(StorageFault):
