@@ -15,6 +15,7 @@ from pathlib import Path
 from bleepstore.storage import BackendFailed
 
 from bleepstore_backend_local.disks.disk_list import FIRST, ListedDisk, parse, read_text, write_list
+from bleepstore_backend_local.disks.drain_progress import clear_progress
 from bleepstore_backend_local.root_files import DISK_LIST, ONE_DISK, SEVERAL_DISKS, STORE_ID, id_line
 from bleepstore_backend_local.spare_space import replace_in_root
 from bleepstore_backend_local.staging import sync_folder
@@ -73,6 +74,8 @@ def save_disks(root: Path, disks: Sequence[ListedDisk]) -> None:
     if tuple(intact_list(root) or ()) != tuple(disks):
         write_list(root, disks)
     record_disks(root, dict.fromkeys(known_disks(root), "") | paths)
+    for forgotten in known_disks(root).keys() - paths.keys():
+        clear_progress(root, forgotten)
     if tuple(disks) == ONLY_FIRST:
         if version != ONE_DISK:
             replace_in_root(root / STORE_ID, id_line(store, ONE_DISK))
