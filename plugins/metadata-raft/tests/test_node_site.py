@@ -3,7 +3,6 @@
 import json
 
 import pytest
-from bleepstore.settings import ConfigError
 from bleepstore_metadata_raft.node_site import Site
 from bleepstore_metadata_raft.roster import Roster
 from bleepstore_metadata_raft.settings import ClusterSettings
@@ -17,19 +16,19 @@ def note(kind, site=SITE, disk="disk"):
 
 @pytest.mark.parametrize("weight", [0, -1, 1_000_001, 10**30])
 def test_weight_out_of_range_is_refused(weight):
-    with pytest.raises(ConfigError, match=r"cluster\.weight: is .* from 1 to 1000000"):
-        Site.from_settings(ClusterSettings(weight=weight))
+    with pytest.raises(ValueError, match="weight: expected 1 to 1000000"):
+        ClusterSettings(weight=weight)
 
 
 @pytest.mark.parametrize("zone", ["rack 1", "-a", "a\n", "zöne", "a" * 64, "${ZONE}"])
 def test_zone_with_other_characters_is_refused(zone):
-    with pytest.raises(ConfigError, match=r"cluster\.zone: is .* letters, digits"):
-        Site.from_settings(ClusterSettings(zone=zone))
+    with pytest.raises(ValueError, match="zone: expected at most 63 letters"):
+        ClusterSettings(zone=zone)
 
 
-def test_settings_give_the_site_and_default_is_not_announced():
-    assert Site.from_settings(ClusterSettings(weight=3, zone="rack-1")) == SITE
-    assert Site.from_settings(ClusterSettings()).to_note() == {}
+def test_default_settings_are_not_announced():
+    settings = ClusterSettings()
+    assert Site(settings.weight, settings.zone).to_note() == {}
 
 
 def test_roster_ignores_sites_below_their_level():

@@ -88,7 +88,7 @@ class RaftEngine(SqliteEngine):
         self.inline_limit = cluster.inline_limit
         self.inline = cluster.inline_limit > 0
         self.strong = self._always_strong = cluster.consistency == "strong"
-        self._cluster, self._site = cluster, Site.from_settings(cluster)
+        self._cluster, self._site = cluster, Site(cluster.weight, cluster.zone)
         self._discovery = Discovery(cluster)
         self.membership = Membership.from_peers(cluster.bind_addr, cluster.peers)
         """The configured nodes, until the log says who has joined."""

@@ -2,19 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from bleepstore.settings import ConfigError
-
-from bleepstore_metadata_raft.settings import ClusterSettings
-
 SITE_LEVEL = 16
 """The feature level from which the sites in heartbeats count."""
-MAX_WEIGHT = 1_000_000
-ZONE = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,22 +16,6 @@ class Site:
 
     weight: int = 1
     zone: str = ""
-
-    @classmethod
-    def from_settings(cls, cluster: ClusterSettings) -> Site:
-        """Raises ConfigError."""
-        if not 1 <= cluster.weight <= MAX_WEIGHT:
-            hint = "; to empty a node, run `bleepstore cluster drain`" if cluster.weight == 0 else ""
-            raise ConfigError(
-                f"cluster.weight: is {cluster.weight}, and must be a whole number from 1 to "
-                f"{MAX_WEIGHT}, such as the size of the node's disks in TB{hint}"
-            )
-        if cluster.zone and ZONE.fullmatch(cluster.zone) is None:
-            raise ConfigError(
-                f"cluster.zone: is {cluster.zone!r}, and must be at most 63 letters, digits and ._- that "
-                "begin with a letter or digit, such as rack-1"
-            )
-        return cls(cluster.weight, cluster.zone)
 
     @classmethod
     def from_note(cls, note: Mapping[str, Any]) -> Site:

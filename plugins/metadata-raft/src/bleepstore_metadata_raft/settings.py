@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
 from bleepstore.secret import Secret
 from bleepstore.settings import setting
+
+MAX_WEIGHT = 1_000_000
+ZONE = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -88,3 +92,14 @@ class ClusterSettings:
     inline_limit: int = setting(
         16 * 1024, "Objects up to this size in bytes are stored in the log with their metadata. 0: none."
     )
+
+    def __post_init__(self) -> None:
+        """Raises ValueError."""
+        if not 1 <= self.weight <= MAX_WEIGHT:
+            hint = "; to empty a node, run `bleepstore cluster drain`" if self.weight == 0 else ""
+            raise ValueError(f"weight: expected 1 to {MAX_WEIGHT}, found {self.weight}{hint}")
+        if self.zone and ZONE.fullmatch(self.zone) is None:
+            raise ValueError(
+                "zone: expected at most 63 letters, digits and ._- that begin with a letter or digit, such "
+                f"as rack-1, found {self.zone!r}"
+            )

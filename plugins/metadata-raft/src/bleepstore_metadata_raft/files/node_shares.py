@@ -12,8 +12,9 @@ from bleepstore_metadata_raft.files.placement import Placement
 from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.membership import Member
 from bleepstore_metadata_raft.node_discovery import split_address
-from bleepstore_metadata_raft.node_site import DEFAULT_SITE, MAX_WEIGHT, Site, Sites
+from bleepstore_metadata_raft.node_site import DEFAULT_SITE, Site, Sites
 from bleepstore_metadata_raft.other_nodes import OtherMembers
+from bleepstore_metadata_raft.settings import MAX_WEIGHT
 
 GAIN = 1.25
 """Weights are suggested if the disks differ by this factor, and the cluster could store as much more."""
