@@ -161,7 +161,7 @@ def test_server_refuses_the_directory_of_a_killed_salvage(old: WarmServer, new: 
     program = (
         "import os, sys; from bleepstore.cli.main import main\n"
         "from bleepstore_backend_local.salvage import new_store\n"
-        "new_store._publish = lambda new: os.kill(os.getpid(), 9)\n"
+        "new_store._publish = lambda *_: os.kill(os.getpid(), 9)\n"
         "main(sys.argv[1:])"
     )
     killed = subprocess.run(
