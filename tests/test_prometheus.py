@@ -15,7 +15,7 @@ import boto3
 import httpx
 import pytest
 from bleepstore.problems import Problem, Problems
-from bleepstore_backend_local.disks.adding import add_disk
+from bleepstore_backend_local.disks.changes.adding import add_disk
 from disk_server import root_of
 from server_process import FIRST, PATIENCE, free_port
 from warm_server import WarmServer

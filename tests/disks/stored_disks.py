@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from bleepstore.problems import Problems
-from bleepstore_backend_local.disks.adding import add_disk
+from bleepstore_backend_local.disks.changes.adding import add_disk
 from disk_server import content, files_on, root_of
 from s3_client import S3Client
 from warm_command import run_command

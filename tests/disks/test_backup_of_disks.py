@@ -6,7 +6,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from bleepstore_backend_local.disks.adding import add_disk
+from bleepstore_backend_local.disks.changes.adding import add_disk
 from bleepstore_backend_local.label_attribute import read_label
 from disk_server import content, files_on, root_of
 from release_code import environment_of
@@ -36,7 +36,7 @@ gathering._read_piece = read_and_move
 ADD_DURING_BACKUP = """
 from pathlib import Path
 from bleepstore_backend_local.backup.blobs import BlobCopy
-from bleepstore_backend_local.disks.adding import add_disk
+from bleepstore_backend_local.disks.changes.adding import add_disk
 bring = BlobCopy._bring
 def add_and_bring(self, blob):
     add_disk(Path({root!r}), Path({disk!r}))

@@ -7,7 +7,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from bleepstore_backend_local.disks.adding import add_disk
+from bleepstore_backend_local.disks.changes.adding import add_disk
 from botocore.exceptions import BotoCoreError
 from cluster_commands import PATIENCE, wait_for_kind, wait_until_green
 from cluster_nodes import client, running, until

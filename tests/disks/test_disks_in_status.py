@@ -10,9 +10,9 @@ import pytest
 import yaml
 from admin_clients import minio_admin
 from bleepstore.terminal import CommandFailed
-from bleepstore_backend_local.disks.adding import add_disk
-from bleepstore_backend_local.disks.disk_list import locked_list, write_list
-from bleepstore_backend_local.disks.drain_progress import DrainProgress, write_progress
+from bleepstore_backend_local.disks.changes.adding import add_disk
+from bleepstore_backend_local.disks.records.disk_list import locked_list, write_list
+from bleepstore_backend_local.disks.records.drain_progress import DrainProgress, write_progress
 from bleepstore_backend_local.moving.mover import mover_lock
 from cluster_nodes import running, until
 from disk_server import files_on, root_of

@@ -8,8 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
 import pytest
-from bleepstore_backend_local.disks.adding import add_disk
-from bleepstore_backend_local.disks.disk_list import read_list
+from bleepstore_backend_local.disks.changes.adding import add_disk
+from bleepstore_backend_local.disks.records.disk_list import read_list
 from bleepstore_backend_local.journal import Journal
 from crash_rounds import wait_until
 from disk_server import content, files_on, move_file, root_of

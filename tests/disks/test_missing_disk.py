@@ -5,7 +5,7 @@ import os
 import subprocess
 
 import pytest
-from bleepstore_backend_local.disks.adding import add_disk
+from bleepstore_backend_local.disks.changes.adding import add_disk
 from crash_rounds import wait_until
 from disk_server import content, files_on, root_of
 from loop_disk import MB

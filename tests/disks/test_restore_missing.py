@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 from bleepstore.problems import MAX_RECORDS, MORE
-from bleepstore_backend_local.disks.adding import add_disk
+from bleepstore_backend_local.disks.changes.adding import add_disk
 from bleepstore_backend_local.label_attribute import read_label
 from cluster_nodes import client, running
 from crash_rounds import wait_until

@@ -24,7 +24,7 @@ from pathlib import Path
 TESTS = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(TESTS / name) for name in ("durability", "e2e", "wire")]
 
-from bleepstore_backend_local.disks.disk_list import read_list  # noqa: E402
+from bleepstore_backend_local.disks.records.disk_list import read_list  # noqa: E402
 from blob_files import check_accounted, check_counted, check_whole  # noqa: E402
 from crash_rounds import Crashes, wait_until  # noqa: E402
 from disk_log import DiskLog, Entry, Kind  # noqa: E402

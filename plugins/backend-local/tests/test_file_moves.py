@@ -11,9 +11,9 @@ from dataclasses import replace
 
 import pytest
 from bleepstore.storage import Damaged, Target
-from bleepstore_backend_local.disks.adding import add_disk
-from bleepstore_backend_local.disks.disk_list import read_list, write_list
-from bleepstore_backend_local.disks.drain_progress import read_progress
+from bleepstore_backend_local.disks.changes.adding import add_disk
+from bleepstore_backend_local.disks.records.disk_list import read_list, write_list
+from bleepstore_backend_local.disks.records.drain_progress import read_progress
 from bleepstore_backend_local.file_removal import FileRemover
 from bleepstore_backend_local.moving import drain, open_files
 from bleepstore_backend_local.moving.mover import Mover, mover_lock, unpaced

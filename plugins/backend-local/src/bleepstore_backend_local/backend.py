@@ -138,7 +138,7 @@ class LocalBackend(BlobFolder, StorageBackend):
                 sync_folder(self._root)
             self._open_journal()
         if self._disk_set is not None:
-            from bleepstore_backend_local.disks.moved_root import update_marks_in_background
+            from bleepstore_backend_local.disks.records.moved_root import update_marks_in_background
 
             update_marks_in_background(self._root, store_id, self._disk_set.listed[1:])
 
@@ -292,7 +292,7 @@ class LocalBackend(BlobFolder, StorageBackend):
         label = target.label if target and self.keeps_labels else None
         if (disks := self.disk_set()) is None:
             return LocalStaged(self, name, label)
-        from bleepstore_backend_local.disks.writing import stage
+        from bleepstore_backend_local.disks.writes.writing import stage
 
         return await stage(disks, name, size, label)
 

@@ -6,8 +6,8 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from bleepstore_backend_local.disks.adding import add_disk
-from bleepstore_backend_local.disks.disk_list import read_list, write_list
+from bleepstore_backend_local.disks.changes.adding import add_disk
+from bleepstore_backend_local.disks.records.disk_list import read_list, write_list
 from bleepstore_backend_local.moving.mover import Mover, unpaced
 from bleepstore_metadata_raft.files.copy_search import CopySearch
 from bleepstore_metadata_raft.files.repair import Repair

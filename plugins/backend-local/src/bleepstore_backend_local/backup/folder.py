@@ -20,7 +20,7 @@ from bleepstore.storage import Aside, StorageFault
 from bleepstore.terminal import CommandFailed, counted, format_bytes
 
 from bleepstore_backend_local.blob_folder import DISK_TIMEOUT
-from bleepstore_backend_local.disks.disk_mark import MARK
+from bleepstore_backend_local.disks.records.disk_mark import MARK
 from bleepstore_backend_local.label_attribute import copy_label
 from bleepstore_backend_local.root_files import STORE_ID
 from bleepstore_backend_local.staging import sync_file

@@ -24,7 +24,7 @@ from bleepstore_backend_local.backup.folder import store_id
 from bleepstore_backend_local.blob_folder import BlobFolder
 from bleepstore_backend_local.disks.disk_set import DiskSet
 from bleepstore_backend_local.disks.file_copies import fault_of_copy, find_copies
-from bleepstore_backend_local.disks.further_disk import DiskMissing
+from bleepstore_backend_local.disks.further.further_disk import DiskMissing
 from bleepstore_backend_local.format import trailer_size
 from bleepstore_backend_local.label_attribute import read_label, write_label
 from bleepstore_backend_local.root_files import DISK_LIST

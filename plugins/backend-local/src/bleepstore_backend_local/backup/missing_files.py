@@ -32,7 +32,7 @@ from bleepstore_backend_local.backup.folder import (
     store_id,
 )
 from bleepstore_backend_local.backup.spreading import BAD, copy_from_backup, replace_from_backup
-from bleepstore_backend_local.disks.further_disk import DiskMissing
+from bleepstore_backend_local.disks.further.further_disk import DiskMissing
 
 
 class MissingFiles:

@@ -20,11 +20,11 @@ from bleepstore_backend_local.disk_commands.store_disks import (
     owner_of,
     root_of,
 )
-from bleepstore_backend_local.disks.adding import carry_out_addition
-from bleepstore_backend_local.disks.addition import Addition, plan_addition
-from bleepstore_backend_local.disks.disk_mark import MARK
-from bleepstore_backend_local.disks.list_changes import identity
-from bleepstore_backend_local.disks.timed_calls import in_time
+from bleepstore_backend_local.disks.changes.adding import carry_out_addition
+from bleepstore_backend_local.disks.changes.addition import Addition, plan_addition
+from bleepstore_backend_local.disks.records.disk_mark import MARK
+from bleepstore_backend_local.disks.records.list_changes import identity
+from bleepstore_backend_local.disks.records.timed_calls import in_time
 from bleepstore_backend_local.root_files import DISK_LIST
 
 RESULTS = {

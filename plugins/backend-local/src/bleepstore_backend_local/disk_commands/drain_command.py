@@ -30,8 +30,14 @@ from bleepstore_backend_local.disk_commands.store_disks import (
     find_disk,
     opened_root,
 )
-from bleepstore_backend_local.disks.disk_list import FIRST, ListedDisk, locked_list, read_list, write_list
-from bleepstore_backend_local.disks.drain_progress import DrainProgress, clear_progress, read_progress
+from bleepstore_backend_local.disks.records.disk_list import (
+    FIRST,
+    ListedDisk,
+    locked_list,
+    read_list,
+    write_list,
+)
+from bleepstore_backend_local.disks.records.drain_progress import DrainProgress, clear_progress, read_progress
 
 
 def configure(parser: ArgumentParser) -> None:

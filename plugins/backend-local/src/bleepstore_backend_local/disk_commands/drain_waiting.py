@@ -10,8 +10,8 @@ from pathlib import Path
 from bleepstore.terminal import CommandFailed, Line, format_bar, format_bytes, print_error
 
 from bleepstore_backend_local.disk_commands.store_disks import attached
-from bleepstore_backend_local.disks.disk_list import ListedDisk, read_list
-from bleepstore_backend_local.disks.drain_progress import DrainProgress, read_progress
+from bleepstore_backend_local.disks.records.disk_list import ListedDisk, read_list
+from bleepstore_backend_local.disks.records.drain_progress import DrainProgress, read_progress
 from bleepstore_backend_local.journal import living_processes
 from bleepstore_backend_local.moving.mover import Mover, mover_lock, unpaced
 

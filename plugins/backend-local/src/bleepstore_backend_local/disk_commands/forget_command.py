@@ -35,9 +35,9 @@ from bleepstore_backend_local.disk_commands.store_disks import (
     is_node,
     opened_root,
 )
-from bleepstore_backend_local.disks.disk_list import FIRST, ListedDisk, read_list
-from bleepstore_backend_local.disks.forgetting import forget_if_empty, forget_missing, missing_disks
-from bleepstore_backend_local.disks.list_changes import ONLY_FIRST, intact_list
+from bleepstore_backend_local.disks.changes.forgetting import forget_if_empty, forget_missing, missing_disks
+from bleepstore_backend_local.disks.records.disk_list import FIRST, ListedDisk, read_list
+from bleepstore_backend_local.disks.records.list_changes import ONLY_FIRST, intact_list
 from bleepstore_backend_local.root_files import DISK_LIST
 
 

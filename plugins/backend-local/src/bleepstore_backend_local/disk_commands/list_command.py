@@ -13,8 +13,8 @@ from bleepstore.storage import DiskStatus
 from bleepstore.terminal import DONE, FOUND, add_json_option, format_bytes, print_json, print_result, table
 
 from bleepstore_backend_local.disk_commands.store_disks import attached, opened_root
-from bleepstore_backend_local.disks.disk_list import read_list
-from bleepstore_backend_local.disks.drain_progress import read_progress
+from bleepstore_backend_local.disks.records.disk_list import read_list
+from bleepstore_backend_local.disks.records.drain_progress import read_progress
 from bleepstore_backend_local.disks.total_space import space_measures
 
 

@@ -14,7 +14,7 @@ from bleepstore.metadata import Holder
 from bleepstore.storage import Blob, StorageFault, Unavailable
 from bleepstore.terminal import CommandFailed
 
-from bleepstore_backend_local.disks.timed_calls import in_time
+from bleepstore_backend_local.disks.records.timed_calls import in_time
 
 LOOKUPS = 200
 """Files that a disk must look up within one timeout."""

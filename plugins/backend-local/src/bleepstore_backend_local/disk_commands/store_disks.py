@@ -14,9 +14,9 @@ from bleepstore.terminal import NO_STORE, CommandFailed, add_json_option
 
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.backup.folder import GATEWAYS
-from bleepstore_backend_local.disks.disk_list import ListedDisk
-from bleepstore_backend_local.disks.disk_mark import read_mark
-from bleepstore_backend_local.disks.timed_calls import TIMEOUT, absolute, in_time, resolved
+from bleepstore_backend_local.disks.records.disk_list import ListedDisk
+from bleepstore_backend_local.disks.records.disk_mark import read_mark
+from bleepstore_backend_local.disks.records.timed_calls import TIMEOUT, absolute, in_time, resolved
 from bleepstore_backend_local.root_files import STORE_ID
 
 

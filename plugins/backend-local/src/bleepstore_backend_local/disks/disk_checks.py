@@ -14,7 +14,7 @@ from bleepstore.sqlite.disk_reserve import full_below
 from bleepstore.storage import DiskStatus
 from bleepstore.terminal import printable
 
-from bleepstore_backend_local.disks.list_changes import intact_list
+from bleepstore_backend_local.disks.records.list_changes import intact_list
 from bleepstore_backend_local.disks.write_probe import WriteProbe
 from bleepstore_backend_local.root_files import DISK_LIST
 

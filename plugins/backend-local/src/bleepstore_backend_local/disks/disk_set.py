@@ -26,12 +26,12 @@ from bleepstore.storage import (
 )
 
 from bleepstore_backend_local.blob_folder import BlobFolder
-from bleepstore_backend_local.disks.disk_list import ListedDisk, parse, read_text
-from bleepstore_backend_local.disks.disk_probe import DiskProbe, measure
-from bleepstore_backend_local.disks.disk_readers import ResumingReader
-from bleepstore_backend_local.disks.drain_progress import read_progress
 from bleepstore_backend_local.disks.free_space import DiskSpaces
-from bleepstore_backend_local.disks.further_disk import FurtherDisk, abandon
+from bleepstore_backend_local.disks.further.disk_probe import DiskProbe, measure
+from bleepstore_backend_local.disks.further.disk_readers import ResumingReader
+from bleepstore_backend_local.disks.further.further_disk import FurtherDisk, abandon
+from bleepstore_backend_local.disks.records.disk_list import ListedDisk, parse, read_text
+from bleepstore_backend_local.disks.records.drain_progress import read_progress
 from bleepstore_backend_local.faults import faults
 from bleepstore_backend_local.reading import LocalReader
 from bleepstore_backend_local.root_files import has_several_disks

@@ -13,7 +13,7 @@ from time import monotonic
 from bleepstore.storage import DiskStatus, StorageFault
 
 from bleepstore_backend_local.blob_folder import BlobFolder
-from bleepstore_backend_local.disks.further_disk import FurtherDisk
+from bleepstore_backend_local.disks.further.further_disk import FurtherDisk
 from bleepstore_backend_local.format import trailer_size
 
 MAX_AGE = 1.0

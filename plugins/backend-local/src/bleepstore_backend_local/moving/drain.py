@@ -17,9 +17,9 @@ from bleepstore.storage import BackendFailed, StorageFault
 from bleepstore.terminal import counted
 
 from bleepstore_backend_local.blob_folder import BlobFolder
-from bleepstore_backend_local.disks.disk_list import locked_list, write_list
-from bleepstore_backend_local.disks.drain_progress import MAX_PATHS, read_progress, write_progress
-from bleepstore_backend_local.disks.further_disk import DiskMissing, DiskRetired, FurtherDisk
+from bleepstore_backend_local.disks.further.further_disk import DiskMissing, DiskRetired, FurtherDisk
+from bleepstore_backend_local.disks.records.disk_list import locked_list, write_list
+from bleepstore_backend_local.disks.records.drain_progress import MAX_PATHS, read_progress, write_progress
 from bleepstore_backend_local.moving.disk_content import (
     FOLDERS,
     StoredFile,

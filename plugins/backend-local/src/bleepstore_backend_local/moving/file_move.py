@@ -12,7 +12,7 @@ from bleepstore.pacer import Pacer
 from bleepstore.storage import Aside, StorageFault
 
 from bleepstore_backend_local import inventory
-from bleepstore_backend_local.disks.further_disk import DiskMissing, DiskRetired
+from bleepstore_backend_local.disks.further.further_disk import DiskMissing, DiskRetired
 from bleepstore_backend_local.faults import TOO_MANY_FILES
 from bleepstore_backend_local.format import BLOCK
 from bleepstore_backend_local.moving.open_files import Copy, FileChanged, NewCopy, OpenFile, TargetFailed

@@ -12,8 +12,8 @@ from pathlib import Path
 
 from bleepstore.pacer import Pacer
 
-from bleepstore_backend_local.disks.disk_list import FIRST
 from bleepstore_backend_local.disks.disk_set import DiskSet
+from bleepstore_backend_local.disks.records.disk_list import FIRST
 from bleepstore_backend_local.moving.drain import Drain
 from bleepstore_backend_local.moving.relief import needs_relief, relieve
 from bleepstore_backend_local.moving.route import Route

@@ -15,7 +15,7 @@ from typing import ParamSpec, TypeVar
 from bleepstore.storage import Damaged
 
 from bleepstore_backend_local.blob_folder import BlobFolder
-from bleepstore_backend_local.disks.further_disk import FurtherDisk
+from bleepstore_backend_local.disks.further.further_disk import FurtherDisk
 from bleepstore_backend_local.format import BLOCK, FOOTER, check_blocks, crc32c, read_trailer, trailer_size
 from bleepstore_backend_local.label_attribute import read_label
 from bleepstore_backend_local.reading import uncache

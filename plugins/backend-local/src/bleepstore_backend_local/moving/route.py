@@ -9,10 +9,10 @@ from bleepstore.storage import OutOfSpace
 from bleepstore.terminal import format_bytes
 
 from bleepstore_backend_local.blob_folder import BlobFolder
-from bleepstore_backend_local.disks.choosing import choose_target
-from bleepstore_backend_local.disks.disk_list import FIRST
 from bleepstore_backend_local.disks.disk_set import DiskSet
-from bleepstore_backend_local.disks.further_disk import DiskMissing
+from bleepstore_backend_local.disks.further.further_disk import DiskMissing
+from bleepstore_backend_local.disks.records.disk_list import FIRST
+from bleepstore_backend_local.disks.writes.choosing import choose_target
 
 
 class NoRoom(Exception):

@@ -11,7 +11,7 @@ from bleepstore.pacer import Pacer
 from bleepstore.problems import Problem
 
 from bleepstore_backend_local.disks.disk_set import DiskSet
-from bleepstore_backend_local.disks.drain_progress import read_progress
+from bleepstore_backend_local.disks.records.drain_progress import read_progress
 from bleepstore_backend_local.moving.mover import POLL_INTERVAL, Mover, mover_lock
 
 

@@ -9,9 +9,9 @@ from typing import NamedTuple
 from bleepstore.storage import BackendFailed
 from bleepstore.terminal import CommandFailed
 
-from bleepstore_backend_local.disks.disk_list import ListedDisk, parse, read_text
-from bleepstore_backend_local.disks.disk_mark import MARK, Mark, read_mark
-from bleepstore_backend_local.disks.timed_calls import in_time
+from bleepstore_backend_local.disks.records.disk_list import ListedDisk, parse, read_text
+from bleepstore_backend_local.disks.records.disk_mark import MARK, Mark, read_mark
+from bleepstore_backend_local.disks.records.timed_calls import in_time
 from bleepstore_backend_local.root_files import DISK_LIST, SEVERAL_DISKS, STORE_ID
 
 

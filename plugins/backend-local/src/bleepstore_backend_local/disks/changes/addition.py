@@ -10,17 +10,17 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Literal, TypeAlias
 
-from bleepstore_backend_local.disks.disk_list import FIRST, ListedDisk
-from bleepstore_backend_local.disks.disk_mark import MARK, Mark, has_other_owner, read_mark
-from bleepstore_backend_local.disks.folder_checks import (
+from bleepstore_backend_local.disks.changes.folder_checks import (
     FolderRefused,
     check_empty,
     check_separate,
     check_usable,
     has_files,
 )
-from bleepstore_backend_local.disks.list_changes import ONLY_FIRST, identity, intact_list, known_disks
-from bleepstore_backend_local.disks.timed_calls import in_time, resolved
+from bleepstore_backend_local.disks.records.disk_list import FIRST, ListedDisk
+from bleepstore_backend_local.disks.records.disk_mark import MARK, Mark, has_other_owner, read_mark
+from bleepstore_backend_local.disks.records.list_changes import ONLY_FIRST, identity, intact_list, known_disks
+from bleepstore_backend_local.disks.records.timed_calls import in_time, resolved
 from bleepstore_backend_local.root_files import DISK_LIST
 
 Change: TypeAlias = Literal["added", "returned", "moved", "marked", "activated", "unchanged"]

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from bleepstore.storage import DiskState, DiskStatus, Unavailable
 
-from bleepstore_backend_local.disks.further_disk import HANGS, DiskMissing, FurtherDisk
+from bleepstore_backend_local.disks.further.further_disk import HANGS, DiskMissing, FurtherDisk
 
 PATIENCE = 0.25
 """Seconds after the start of a measurement from which callers get the previous one."""

@@ -20,11 +20,11 @@ from typing import ParamSpec, TypeVar
 from bleepstore.storage import BackendFailed, Blob, BlobMissing, DiskState, DiskUnavailable, Unavailable
 
 from bleepstore_backend_local.blob_folder import WRITERS, BlobFolder
-from bleepstore_backend_local.disks.disk_activity import READS, WRITES, completed_requests
-from bleepstore_backend_local.disks.disk_list import ListedDisk, read_list
-from bleepstore_backend_local.disks.disk_mark import Mark, why_missing
-from bleepstore_backend_local.disks.disk_readers import FurtherReader, read_errors
-from bleepstore_backend_local.disks.watched_threads import WatchedThreads
+from bleepstore_backend_local.disks.further.disk_activity import READS, WRITES, completed_requests
+from bleepstore_backend_local.disks.further.disk_readers import FurtherReader, read_errors
+from bleepstore_backend_local.disks.further.watched_threads import WatchedThreads
+from bleepstore_backend_local.disks.records.disk_list import ListedDisk, read_list
+from bleepstore_backend_local.disks.records.disk_mark import Mark, why_missing
 from bleepstore_backend_local.faults import TOO_MANY_FILES, faults
 from bleepstore_backend_local.reading import LocalReader
 

@@ -10,10 +10,10 @@ from contextlib import contextmanager, suppress
 
 from bleepstore.storage import BackendFailed, OutOfSpace, StorageFault
 
-from bleepstore_backend_local.disks.choosing import Choice
-from bleepstore_backend_local.disks.disk_list import read_list
 from bleepstore_backend_local.disks.free_space import space_for, usage_of
-from bleepstore_backend_local.disks.further_disk import DiskMissing, DiskRetired, FurtherDisk
+from bleepstore_backend_local.disks.further.further_disk import DiskMissing, DiskRetired, FurtherDisk
+from bleepstore_backend_local.disks.records.disk_list import read_list
+from bleepstore_backend_local.disks.writes.choosing import Choice
 from bleepstore_backend_local.faults import faults
 from bleepstore_backend_local.staging import LocalStaged
 from bleepstore_backend_local.system_calls import allocate

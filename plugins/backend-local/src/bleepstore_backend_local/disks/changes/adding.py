@@ -16,13 +16,18 @@ from pathlib import Path
 
 from bleepstore.storage import ENDINGS
 
-from bleepstore_backend_local.disks.addition import Addition, plan_addition
-from bleepstore_backend_local.disks.disk_list import ListedDisk, list_lock
-from bleepstore_backend_local.disks.disk_mark import MARK, Mark, read_mark, write_mark
-from bleepstore_backend_local.disks.folder_checks import FolderRefused
-from bleepstore_backend_local.disks.list_changes import identity, known_disks, record_disks, save_disks
-from bleepstore_backend_local.disks.moved_root import update_mark
-from bleepstore_backend_local.disks.timed_calls import absolute, in_time
+from bleepstore_backend_local.disks.changes.addition import Addition, plan_addition
+from bleepstore_backend_local.disks.changes.folder_checks import FolderRefused
+from bleepstore_backend_local.disks.records.disk_list import ListedDisk, list_lock
+from bleepstore_backend_local.disks.records.disk_mark import MARK, Mark, read_mark, write_mark
+from bleepstore_backend_local.disks.records.list_changes import (
+    identity,
+    known_disks,
+    record_disks,
+    save_disks,
+)
+from bleepstore_backend_local.disks.records.moved_root import update_mark
+from bleepstore_backend_local.disks.records.timed_calls import absolute, in_time
 from bleepstore_backend_local.staging import sync_folder
 
 

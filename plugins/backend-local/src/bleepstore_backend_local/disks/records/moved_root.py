@@ -10,9 +10,9 @@ import threading
 from collections.abc import Iterable
 from pathlib import Path
 
-from bleepstore_backend_local.disks.disk_list import ListedDisk
-from bleepstore_backend_local.disks.disk_mark import Mark, read_mark, why_missing, write_mark
-from bleepstore_backend_local.disks.timed_calls import absolute
+from bleepstore_backend_local.disks.records.disk_list import ListedDisk
+from bleepstore_backend_local.disks.records.disk_mark import Mark, read_mark, why_missing, write_mark
+from bleepstore_backend_local.disks.records.timed_calls import absolute
 
 
 def update_mark(root: Path, store: str, disk: ListedDisk) -> None:

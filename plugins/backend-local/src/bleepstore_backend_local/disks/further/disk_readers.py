@@ -16,7 +16,7 @@ from bleepstore.storage import (
     Unavailable,
 )
 
-from bleepstore_backend_local.disks.watched_threads import WatchedThreads
+from bleepstore_backend_local.disks.further.watched_threads import WatchedThreads
 from bleepstore_backend_local.reading import LocalReader
 
 

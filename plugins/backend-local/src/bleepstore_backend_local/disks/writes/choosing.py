@@ -14,7 +14,7 @@ from bleepstore_backend_local.blob_folder import BlobFolder
 from bleepstore_backend_local.disks.database_room import kept_for_database, needed_by_database
 from bleepstore_backend_local.disks.disk_set import DiskSet
 from bleepstore_backend_local.disks.free_space import DiskSpace, Usage, space_for
-from bleepstore_backend_local.disks.further_disk import HANGS, DiskMissing
+from bleepstore_backend_local.disks.further.further_disk import HANGS, DiskMissing
 
 FIRST_ANSWER = 0.25
 """Seconds for which a choice waits for a disk that was not measured yet."""

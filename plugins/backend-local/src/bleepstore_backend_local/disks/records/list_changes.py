@@ -14,8 +14,8 @@ from pathlib import Path
 
 from bleepstore.storage import BackendFailed
 
-from bleepstore_backend_local.disks.disk_list import FIRST, ListedDisk, parse, read_text, write_list
-from bleepstore_backend_local.disks.drain_progress import clear_progress
+from bleepstore_backend_local.disks.records.disk_list import FIRST, ListedDisk, parse, read_text, write_list
+from bleepstore_backend_local.disks.records.drain_progress import clear_progress
 from bleepstore_backend_local.root_files import DISK_LIST, ONE_DISK, SEVERAL_DISKS, STORE_ID, id_line
 from bleepstore_backend_local.spare_space import replace_in_root
 from bleepstore_backend_local.staging import sync_folder

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from bleepstore.storage import BackendFailed
 
-from bleepstore_backend_local.disks.disk_list import read_list
+from bleepstore_backend_local.disks.records.disk_list import read_list
 from bleepstore_backend_local.root_files import replace_file
 
 MARK = "disk-id"

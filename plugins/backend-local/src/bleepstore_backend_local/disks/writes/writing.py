@@ -15,9 +15,9 @@ from functools import cache
 from bleepstore.storage import BackendFailed, Blob, Buffer, OutOfSpace, StagedBlob, StorageFault, Unavailable
 
 from bleepstore_backend_local.blob_folder import BlobFolder
-from bleepstore_backend_local.disks.choosing import Chooser, least_for_database
-from bleepstore_backend_local.disks.disk_file import DiskFile, DiskRefused, SpaceKept
 from bleepstore_backend_local.disks.disk_set import DiskSet
+from bleepstore_backend_local.disks.writes.choosing import Chooser, least_for_database
+from bleepstore_backend_local.disks.writes.disk_file import DiskFile, DiskRefused, SpaceKept
 
 MAX_ATTEMPTS = 2
 """Number of times that a write tries one disk. The first time, it may have lost a race for the last space."""

@@ -17,7 +17,7 @@ from typing import Any, TypeVar
 
 from bleepstore.storage import Unavailable
 
-from bleepstore_backend_local.disks.daemon_threads import DaemonThreads
+from bleepstore_backend_local.disks.further.daemon_threads import DaemonThreads
 
 TICKS = 5
 """The watchdog looks this often within the timeout. It counts ticks, because the time in which the whole

@@ -1,0 +1,1 @@
+"""Adds disks to a store, and removes them from it."""

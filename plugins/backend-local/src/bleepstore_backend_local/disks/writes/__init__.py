@@ -1,0 +1,1 @@
+"""Chooses the disk for a new file, and writes the file."""
