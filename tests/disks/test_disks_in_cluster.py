@@ -83,6 +83,7 @@ def kill_during_writes(node):
 
 def test_small_node_takes_three_times_its_size_and_later_gets_its_files(loop_disk, tmp_path):
     loop_disk("node-1/data", 64 * MB)
+    added = loop_disk("added", 800 * MB).folder
     with running(tmp_path, None, workers=2) as nodes:
         small, second, _ = nodes
         roots = [root_of(node) for node in nodes]
@@ -106,7 +107,6 @@ def test_small_node_takes_three_times_its_size_and_later_gets_its_files(loop_dis
             del sizes[key]
         read_all(small, sizes)
 
-        (added := tmp_path / "added").mkdir()
         add_disk(roots[0], added)
         until(lambda: files_on(added) and "node-full" not in kinds(small), "files on the new disk", PATIENCE)
         s3 = client(small)
