@@ -13,7 +13,7 @@ from bleepstore.terminal import CommandFailed
 from bleepstore_backend_local.disks.changes.adding import add_disk
 from bleepstore_backend_local.disks.records.disk_list import locked_list, write_list
 from bleepstore_backend_local.disks.records.drain_progress import DrainProgress, write_progress
-from bleepstore_backend_local.moving.mover import mover_lock
+from bleepstore_backend_local.moving.mover_lock import mover_lock
 from cluster_nodes import running, until
 from disk_server import files_on, root_of
 from jsonschema import Draft202012Validator

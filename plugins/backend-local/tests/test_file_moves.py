@@ -10,14 +10,17 @@ import shutil
 from dataclasses import replace
 
 import pytest
-from bleepstore.storage import Damaged, Target
+from bleepstore.storage import Aside, Damaged, Target
 from bleepstore_backend_local.disks.changes.adding import add_disk
 from bleepstore_backend_local.disks.records.disk_list import read_list, write_list
 from bleepstore_backend_local.disks.records.drain_progress import read_progress
 from bleepstore_backend_local.file_removal import FileRemover
 from bleepstore_backend_local.moving import drain, open_files
-from bleepstore_backend_local.moving.mover import Mover, mover_lock, unpaced
+from bleepstore_backend_local.moving.file_move import FileInUse, FileMove
+from bleepstore_backend_local.moving.mover import Mover, unpaced
+from bleepstore_backend_local.moving.mover_lock import mover_lock
 from bleepstore_backend_local.moving.open_files import NewCopy, OpenFile
+from bleepstore_backend_local.moving.route import Route
 from bleepstore_backend_local.moving.server_task import waiting_drains
 
 pytestmark = pytest.mark.anyio
@@ -64,7 +67,12 @@ class Store:
         write_list(self.root, [replace(disk, state=state) for disk, state in disks])
 
     def start(self, pacer=None):
-        self.task = asyncio.create_task(Mover(self.storage.disk_set(), pacer or unpaced()).work())
+        async def work():
+            with mover_lock(self.root) as is_mover:
+                assert is_mover
+                await Mover(self.storage.disk_set(), pacer or unpaced()).work()
+
+        self.task = asyncio.create_task(work())
         return self.task
 
     def files(self):
@@ -300,3 +308,60 @@ def test_lock_admits_one_mover(tmp_path):
         assert [stack.enter_context(mover_lock(tmp_path)) for _ in range(2)] == [True, False]
     with mover_lock(tmp_path) as is_mover:
         assert is_mover
+
+
+# --- two removers -------------------------------------------------------------------------------------
+
+
+def is_lock_free(root):
+    with mover_lock(root) as is_mover:
+        return is_mover
+
+
+@pytest.mark.parametrize("remover", ["move", "scrub"])
+async def test_removal_that_ends_late_keeps_other_movers_out(store, storage, gate, read, remover):
+    shutil.copy(store.source, store.copy)
+    removing = gate(storage.disk_set().further[0].remover, "remove")
+    task = store.start() if remover == "move" else asyncio.create_task(storage.verify(store.blob))
+    await removing.wait()
+    task.cancel()
+    await asyncio.wait([task])
+    store.set_states("draining", "active")
+    assert not is_lock_free(store.root)
+    await storage.verify(store.blob)  # it would keep the copy that is being removed
+    removing.opened.set()
+    await until(lambda: is_lock_free(store.root))
+    assert (store.files(), await read(store.blob)) == ([store.copy], DATA)
+
+
+async def test_move_back_waits_for_a_move_that_has_no_journal_entry(store, storage, gate, read, monkeypatch):
+    def refuse(_):
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+    monkeypatch.setattr(storage.journal, "enter", refuse)
+    removing = gate(storage.disk_set().further[0].remover, "remove")
+    store.start()
+    await removing.wait()
+    store.set_states("draining", "active")
+    with pytest.raises(FileInUse):
+        await FileMove(Route(storage.disk_set(), "first"), store.blob.name, unpaced(), lambda _: None).run()
+    removing.opened.set()
+    await store.task
+    assert await read(store.blob) == DATA
+
+
+async def test_scrub_does_not_rely_on_the_file_of_an_unfinished_write(store, storage, read):
+    staged = await storage.stage(store.blob.name)
+    await staged.write(DATA)
+    await staged.publish()
+    await storage.verify(store.blob)
+    await staged.discard()
+    assert await read(store.blob) == DATA
+
+
+async def test_two_scrubs_quarantine_only_the_damaged_copy(store, storage, read):
+    shutil.copy(store.source, store.copy)
+    damage(store.source)
+    places = [await storage.set_aside(store.blob.name, Aside.QUARANTINE) for _ in range(2)]
+    assert places == [f"{store.second}/quarantine/{store.blob.name}", None]
+    assert await read(store.blob) == DATA

@@ -9,6 +9,7 @@ import pytest
 from bleepstore_backend_local.disks.changes.adding import add_disk
 from bleepstore_backend_local.disks.records.disk_list import read_list, write_list
 from bleepstore_backend_local.moving.mover import Mover, unpaced
+from bleepstore_backend_local.moving.mover_lock import mover_lock
 from bleepstore_metadata_raft.files.copy_search import CopySearch
 from bleepstore_metadata_raft.files.repair import Repair
 
@@ -101,7 +102,11 @@ async def test_files_that_a_disk_drain_moves_are_neither_lost_nor_strangers(clus
             assert not await node.files.has_lost_sample()
             await asyncio.sleep(0)
 
-    moving = asyncio.create_task(Mover(node.disk.disk_set(), unpaced()).work())
+    async def move():
+        with mover_lock(node.root):
+            await Mover(node.disk.disk_set(), unpaced()).work()
+
+    moving = asyncio.create_task(move())
     watching = asyncio.create_task(watch_samples())
     while not moving.done():
         await repair.round()

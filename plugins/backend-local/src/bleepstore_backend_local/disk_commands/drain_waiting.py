@@ -13,7 +13,8 @@ from bleepstore_backend_local.disk_commands.store_disks import attached
 from bleepstore_backend_local.disks.records.disk_list import ListedDisk, read_list
 from bleepstore_backend_local.disks.records.drain_progress import DrainProgress, read_progress
 from bleepstore_backend_local.journal import living_processes
-from bleepstore_backend_local.moving.mover import Mover, mover_lock, unpaced
+from bleepstore_backend_local.moving.mover import Mover, unpaced
+from bleepstore_backend_local.moving.mover_lock import mover_lock
 
 POLL_INTERVAL = 0.1
 PATIENCE = 15.0

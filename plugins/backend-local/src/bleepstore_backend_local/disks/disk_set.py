@@ -52,6 +52,8 @@ class DiskSet:
         self.version = 0
         """Increases when the list changes."""
         self.spaces = DiskSpaces()
+        self.moving: set[str] = set()
+        """The blobs that this process is moving. On a full ``root_dir``, the journal may lack them."""
         self._store_id = store_id
         self._known: dict[tuple[str, str], FurtherDisk] = {}
         self._probes: dict[FurtherDisk, DiskProbe] = {}

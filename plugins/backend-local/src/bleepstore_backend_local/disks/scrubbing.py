@@ -5,7 +5,6 @@ Files that are not blobs, and files that were set aside, are named by absolute p
 
 from __future__ import annotations
 
-import contextlib
 import os
 from collections.abc import Collection, Sequence
 from functools import partial
@@ -17,6 +16,7 @@ from bleepstore_backend_local import inventory
 from bleepstore_backend_local.blob_folder import BlobFolder
 from bleepstore_backend_local.disks.disk_set import DiskSet
 from bleepstore_backend_local.disks.file_copies import fault_of_copy, find_copies
+from bleepstore_backend_local.disks.further.further_disk import DiskMissing
 from bleepstore_backend_local.faults import faults
 from bleepstore_backend_local.format import data_size
 from bleepstore_backend_local.journal import is_name
@@ -65,16 +65,17 @@ async def verify(disks: DiskSet, blob: Blob) -> Sequence[BlobFolder]:
 
 
 async def set_aside(disks: DiskSet, name: str, where: Aside) -> str | None:
-    """Move a file to ``quarantine/`` or ``trash/`` of its disk. An intact second copy is not quarantined."""
-    chosen: Sequence[BlobFolder] = ()
+    """Move a file to ``quarantine/`` or ``trash/`` of its disk.
+
+    A copy is read again before it is quarantined: another process may have removed the damaged one.
+    """
+    chosen: Sequence[BlobFolder] | None = None
     if where is Aside.QUARANTINE and is_name(name.encode()):
-        chosen = (await find_copies(disks, name)).disks
-        if len(chosen) > 1:
-            chosen = [disk for disk in chosen if await _is_bad(disk, name)] or chosen
+        chosen = [disk for disk in (await find_copies(disks, name)).disks if await _is_bad(disk, name)]
 
     def move(disk: BlobFolder) -> str | None:
         folder = _absolute(disk)
-        if chosen and disk not in chosen:
+        if chosen is not None and disk not in chosen:
             return None
         moved = inventory.set_aside(
             Path(folder), name.removeprefix(f"{folder}/"), where, durable=disk.durable
@@ -87,7 +88,12 @@ async def set_aside(disks: DiskSet, name: str, where: Aside) -> str | None:
 
 
 async def _is_bad(disk: BlobFolder, name: str) -> bool:
-    with contextlib.suppress(StorageFault), faults(name):
-        length = (await disk.call(os.lstat, disk.path(name))).st_size
-        return await fault_of_copy(disk, Blob(name=name, size=data_size(length))) is not None
-    return True
+    """False if the copy is gone, or its disk is missing."""
+    fault: StorageFault | None
+    try:
+        with faults(name, absent=BlobMissing):
+            length = (await disk.call(os.lstat, disk.path(name))).st_size
+        fault = await fault_of_copy(disk, Blob(name=name, size=data_size(length)))
+    except StorageFault as error:
+        fault = error
+    return fault is not None and not isinstance(fault, BlobMissing | DiskMissing)

@@ -8,7 +8,6 @@ import logging
 import math
 import time
 from dataclasses import dataclass, field, replace
-from functools import partial
 from pathlib import Path
 
 from bleepstore.backoff import Backoff
@@ -28,7 +27,7 @@ from bleepstore_backend_local.moving.disk_content import (
     stored_files,
 )
 from bleepstore_backend_local.moving.file_move import MOVE_ERRORS, FileInUse, FileMove
-from bleepstore_backend_local.moving.open_files import FileChanged, TargetFailed, change
+from bleepstore_backend_local.moving.open_files import FileChanged, TargetFailed
 from bleepstore_backend_local.moving.route import NoRoom, Route
 from bleepstore_backend_local.root_files import DISK_LIST
 from bleepstore_backend_local.staging import sync_folder
@@ -108,7 +107,7 @@ class Drain:
     async def _move_files(self) -> None:
         """Try each file once. A file that cannot move does not stop the others."""
         self._round = _Round()
-        await self._route.disks.visit(BlobFolder.remove_unfinished)
+        await self._route.disks.visit(BlobFolder.remove_unfinished, changes=True)
         running: set[asyncio.Task[None]] = set()
         try:
             async for files in stored_files(self._disk):
@@ -198,7 +197,7 @@ class Drain:
                 self._wait(f"{counted(len(listing.blobs), 'upload')} to the disk in progress")
                 return False
             others += (f"{folder}/{name}" for name in listing.others)
-            await change(self._disk, partial(_sync_if_present, f"{self._disk.root}/{folder}"))
+            await self._disk.change(_sync_if_present, f"{self._disk.root}/{folder}")
             self._advanced(0)
             if self._pacer.is_due:
                 await self._pacer.pace()

@@ -46,6 +46,10 @@ class FileMove:
 
     async def run(self) -> int:
         """Return the size of the file. Raises the errors in :data:`MOVE_ERRORS`."""
+        moving = self._route.disks.moving
+        if self._name in moving:  # two moves in opposite directions could each remove their source
+            raise FileInUse(self._name)
+        moving.add(self._name)
         try:
             if not await self._source.run(self._source.open):
                 return 0
@@ -60,6 +64,7 @@ class FileMove:
             self._avoid(failure)
             raise
         finally:
+            moving.remove(self._name)
             for file in self._files:
                 file.release()
 
@@ -174,13 +179,13 @@ class FileMove:
         source = self._source
         if not await source.run(source.is_published):
             if isinstance(copy, NewCopy):
-                await copy.change(copy.remove)
+                await copy.discard()
             raise FileChanged(self._name)
         if not self._route.leads_to(copy.disk):  # deletes have another direction now
             if isinstance(copy, NewCopy) and self._route.has_source():
-                await copy.change(copy.remove)
+                await copy.discard()
             raise FileChanged(self._name)
-        await source.change(source.remove)
+        await source.discard()
         await copy.run(copy.close)
 
 
@@ -190,5 +195,5 @@ async def _removed_on_failure(copy: NewCopy) -> AsyncIterator[None]:
         yield
     except Exception:
         with contextlib.suppress(TargetFailed, StorageFault):
-            await copy.change(copy.remove)
+            await copy.discard()
         raise

@@ -3,12 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import fcntl
-import os
 import time
-from collections.abc import Iterator
-from pathlib import Path
 
 from bleepstore.pacer import Pacer
 
@@ -22,25 +17,6 @@ POLL_INTERVAL = 0.25
 """Seconds between two looks at the list of disks and at the free space."""
 RETRY_RELIEF = 2.0
 """Seconds after which a relief that found too few files or too little room is tried again."""
-
-
-@contextlib.contextmanager
-def mover_lock(root: Path | str) -> Iterator[bool]:
-    """Whether this process is the mover in the block. Raises OSError.
-
-    The lock is on the folder ``journal``, because a full disk may have no room for a new file.
-    """
-    folder = os.open(f"{root}/journal", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
-        try:
-            fcntl.flock(folder, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            is_mover = False
-        else:
-            is_mover = True
-        yield is_mover
-    finally:
-        os.close(folder)
 
 
 def unpaced() -> Pacer:

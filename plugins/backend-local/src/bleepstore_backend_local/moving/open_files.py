@@ -15,9 +15,9 @@ from typing import ParamSpec, TypeVar
 from bleepstore.storage import Damaged
 
 from bleepstore_backend_local.blob_folder import BlobFolder
-from bleepstore_backend_local.disks.further.further_disk import FurtherDisk
 from bleepstore_backend_local.format import BLOCK, FOOTER, check_blocks, crc32c, read_trailer, trailer_size
 from bleepstore_backend_local.label_attribute import read_label
+from bleepstore_backend_local.moving.mover_lock import keeping_lock
 from bleepstore_backend_local.reading import uncache
 from bleepstore_backend_local.staging import sync_file, sync_folder, write_all
 from bleepstore_backend_local.system_calls import begin_writing
@@ -40,11 +40,6 @@ class TargetFailed(Exception):
         super().__init__(f"the disk {disk.root} cannot take a file ({error.strerror})")
         self.disk = disk
         self.error = error
-
-
-async def change(disk: BlobFolder, work: Callable[[], T]) -> T:
-    """A further disk has other threads for writes: if they hang, it can still be read."""
-    return await (disk.change(work) if isinstance(disk, FurtherDisk) else disk.call(work))
 
 
 class OpenFile:
@@ -72,7 +67,11 @@ class OpenFile:
 
     async def change(self, step: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
         """As :meth:`run`, for a method that writes."""
-        return await change(self.disk, partial(self._locked, partial(step, *args, **kwargs)))
+        return await self.disk.change(self._locked, partial(step, *args, **kwargs))
+
+    async def discard(self) -> None:
+        """Call :meth:`remove` in a thread. Call it under the lock of the mover."""
+        await self.change(keeping_lock(self.remove))
 
     def _locked(self, step: Callable[[], T]) -> T:
         with self._lock:

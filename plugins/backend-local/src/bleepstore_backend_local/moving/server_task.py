@@ -12,7 +12,8 @@ from bleepstore.problems import Problem
 
 from bleepstore_backend_local.disks.disk_set import DiskSet
 from bleepstore_backend_local.disks.records.drain_progress import read_progress
-from bleepstore_backend_local.moving.mover import POLL_INTERVAL, Mover, mover_lock
+from bleepstore_backend_local.moving.mover import POLL_INTERVAL, Mover
+from bleepstore_backend_local.moving.mover_lock import mover_lock
 
 
 async def move_files(services: Services, disks: DiskSet) -> None:

@@ -6,13 +6,14 @@ import contextlib
 import logging
 import os
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
 from bleepstore.storage import StorageFault
 
 from bleepstore_backend_local.blob_folder import BlobFolder
 from bleepstore_backend_local.disks.disk_set import DiskSet
-from bleepstore_backend_local.moving.mover import mover_lock
+from bleepstore_backend_local.moving.mover_lock import keeping_lock, mover_lock
 from bleepstore_backend_local.staging import sync_file, sync_folder
 
 log = logging.getLogger("bleepstore.local")
@@ -31,10 +32,12 @@ async def remove_surplus(disks: DiskSet, name: str, intact: Sequence[BlobFolder]
         kept = next((disk for disk in intact if disk.root in active), None)
         if not is_mover or kept is None:
             return
+        if name in await disks.first.call(disks.first.journal.living):
+            return  # a write that fails removes its file, which may be the one that is kept
         await kept.change(_sync, kept.path(name))
         for disk in intact:
             if disk is not kept:
-                await disk.change(disk.remover.remove, disk.path(name))
+                await disk.change(keeping_lock(partial(disk.remover.remove, disk.path(name))))
                 log.info("blob %s: its copy on %s was removed, because %s has it", name, disk.root, kept.root)
 
 

@@ -1,0 +1,67 @@
+"""The lock that admits one process to remove a copy of a file because another copy exists."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import fcntl
+import os
+import threading
+from collections.abc import Callable, Iterator
+from contextvars import ContextVar
+from pathlib import Path
+
+
+class _Lock:
+    """It is on the folder ``journal``, because a full disk may have no room for a new file."""
+
+    def __init__(self, root: Path | str) -> None:
+        self._folder = os.open(f"{root}/journal", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        self._closing = threading.Lock()
+
+    def take(self) -> bool:
+        try:
+            fcntl.flock(self._folder, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return False
+        return True
+
+    def keep_during(self, work: Callable[[], None]) -> None:
+        """The lock lasts until all duplicates of its descriptor are closed (flock(2))."""
+        with self._closing:
+            if self._folder < 0:
+                raise OSError(errno.ECANCELED, "this process no longer moves files")
+            duplicate = os.dup(self._folder)
+        try:
+            work()
+        finally:
+            os.close(duplicate)
+
+    def close(self) -> None:
+        with self._closing:
+            folder, self._folder = self._folder, -1
+        os.close(folder)
+
+
+_CURRENT = ContextVar[_Lock]("mover_lock")
+
+
+@contextlib.contextmanager
+def mover_lock(root: Path | str) -> Iterator[bool]:
+    """Whether the block, and the tasks that it creates, are the mover. Never waits. Raises OSError."""
+    with contextlib.closing(_Lock(root)) as lock:
+        token = _CURRENT.set(lock)
+        try:
+            yield lock.take()
+        finally:
+            _CURRENT.reset(token)
+
+
+def keeping_lock(removal: Callable[[], None]) -> Callable[[], None]:
+    """Wrap a removal for a thread. It begins only during the block of :func:`mover_lock`, and keeps the lock.
+
+    A removal that hangs can end long after its caller gave up. Until then, another mover would see the file,
+    and might remove the other copy.
+    """
+    lock = _CURRENT.get()
+    return lambda: lock.keep_during(removal)
