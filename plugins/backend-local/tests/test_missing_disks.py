@@ -17,8 +17,9 @@ from bleepstore.testing.storage import STORE
 from bleepstore_backend_local import staging
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.blob_folder import BlobFolder
+from bleepstore_backend_local.disks import disk_set
 from bleepstore_backend_local.disks.changes.adding import add_disk
-from bleepstore_backend_local.disks.further import disk_probe, further_disk
+from bleepstore_backend_local.disks.further import disk_probe, file_search, further_disk
 from bleepstore_backend_local.disks.further.watched_threads import WatchedThreads
 from bleepstore_backend_local.disks.records.disk_list import read_list, write_list
 from bleepstore_backend_local.reading import PIECE, LocalReader
@@ -196,7 +197,7 @@ async def test_reader_that_is_opened_too_late_is_closed(second, read, gate):
 
 async def test_disk_that_hangs_delays_no_read_of_another(second, third, read, gate):
     blob = await put_on(third)
-    gate(second, "check_mark")
+    gate(second, "_open_reader")
     assert await asyncio.gather(*(read(blob, 5, 10) for _ in range(30))) == [DATA[5:15]] * 30
     assert not second.fault
 
@@ -292,6 +293,53 @@ async def test_file_on_further_disk_needs_no_thread_for_root_dir(second, read, m
     assert await read(blob) == DATA
 
 
+@pytest.fixture
+def asked(monkeypatch):
+    """The disks on which a file is opened. The look at ``root_dir`` works as with a warm cache."""
+    disks, real = [], further_disk.FurtherDisk._open_reader
+
+    def open_reader(disk, *args, **kwargs):
+        disks.append(disk)
+        return real(disk, *args, **kwargs)
+
+    monkeypatch.setattr(further_disk.FurtherDisk, "_open_reader", open_reader)
+    monkeypatch.setattr("bleepstore_backend_local.backend.NOTICEABLE", 60)
+    monkeypatch.setattr(LocalReader, "open_cached", lambda path, *_: os.open(path, os.O_RDONLY))
+    return disks
+
+
+async def test_second_read_of_small_file_is_one_call_of_one_disk(storage, second, third, asked, monkeypatch):
+    monkeypatch.setattr(file_search, "HEAD_START", 60)
+    monkeypatch.setattr(further_disk, "MARK_AGE", 600)
+    blob = await put_on(third, b"data")
+    await (await storage.open(blob)).close()
+    for disk in (second, third):
+        monkeypatch.setattr(disk, "check_mark", None)
+    monkeypatch.setattr(second, "begin_quick_open", None)
+    reader = await storage.open(blob)
+    assert (asked.count(third), open_files(third.root)) == (2, [])
+    assert [piece async for piece in reader] == [b"data"]
+
+
+@pytest.mark.parametrize("hangs", [False, True])
+async def test_remembered_disk_does_not_hide_a_file_that_has_moved(second, third, read, asked, gate, hangs):
+    blob = await put_on(second)
+    await read(blob)
+    move(blob, second, third)
+    if hangs:
+        gate(second, "_open_reader")
+    assert await read(blob) == DATA
+    assert not second.fault
+
+
+async def test_memory_of_places_is_bounded(storage, second, read, asked, monkeypatch):
+    monkeypatch.setattr(disk_set, "MAX_PLACES", 2)
+    blobs = [await put_on(second, b"data") for _ in range(3)]
+    for blob in blobs:
+        await read(blob)
+    assert list(storage.disk_set()._places) == [blob.name for blob in blobs[1:]]
+
+
 def move(blob, source, target):
     """The steps of a drain. If the source was deleted in between, the new file is removed."""
     target.path(blob.name).parent.mkdir(exist_ok=True)
@@ -332,6 +380,10 @@ async def test_deletes_leave_no_file_that_moves(storage, second, third, root, re
 
 
 async def test_read_finds_file_that_moves_to_a_disk_that_was_already_asked(storage, second, root, read, gate):
+    async def miss(*_):
+        raise BlobMissing("the first search has failed")
+
+    storage.disk_set()._open_quickly = miss
     blob = await put_on(second)
     set_draining(root, second)
     storage.disk_set()

@@ -98,6 +98,11 @@ class LocalReader(BlobReader):
         reader.release()
         return None
 
+    @property
+    def has_whole_span(self) -> bool:
+        """Whether the first piece is all, so that the file is not read again. Ask before the iteration."""
+        return self._start + len(self._first) >= self._end
+
     def _bounds(self, at: int, piece: int) -> int:
         """Number of bytes to read for the piece at ``at``."""
         # Only whole blocks can be checked, so the last one is read beyond the end of the span.

@@ -10,8 +10,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Sequence
-from concurrent.futures import Future
 from dataclasses import replace
 from typing import TypeVar
 
@@ -22,19 +22,22 @@ from bleepstore.storage import (
     BlobReader,
     DiskStatus,
     StorageFault,
-    Unavailable,
 )
 
 from bleepstore_backend_local.blob_folder import BlobFolder
 from bleepstore_backend_local.disks.free_space import DiskSpaces
 from bleepstore_backend_local.disks.further.disk_probe import DiskProbe, measure
 from bleepstore_backend_local.disks.further.disk_readers import ResumingReader
-from bleepstore_backend_local.disks.further.further_disk import FurtherDisk, abandon
+from bleepstore_backend_local.disks.further.file_search import FileSearch
+from bleepstore_backend_local.disks.further.further_disk import FurtherDisk
 from bleepstore_backend_local.disks.records.disk_list import ListedDisk, parse, read_text
 from bleepstore_backend_local.disks.records.drain_progress import read_progress
 from bleepstore_backend_local.faults import faults
 from bleepstore_backend_local.reading import LocalReader
 from bleepstore_backend_local.root_files import has_several_disks
+
+MAX_PLACES = 8192
+"""Number of files whose last disk a process remembers. They take about 1.5 MB."""
 
 T = TypeVar("T")
 
@@ -57,6 +60,7 @@ class DiskSet:
         self._store_id = store_id
         self._known: dict[tuple[str, str], FurtherDisk] = {}
         self._probes: dict[FurtherDisk, DiskProbe] = {}
+        self._places = OrderedDict[str, FurtherDisk]()
         self._text: bytes | None = None
         self._load(read_text(first.root))
 
@@ -94,17 +98,17 @@ class DiskSet:
 
         ``skip_first``: the caller has just seen that ``root_dir`` lacks it.
         """
+        if not from_disk:
+            if not skip_first:
+                with contextlib.suppress(StorageFault):
+                    return await self.first.open_file(blob, start, length)
+            with contextlib.suppress(StorageFault):
+                return await self._open_quickly(blob, start, length)
         searched = -1
         while True:
             version = self.version
-            fault: StorageFault = BlobMissing(blob.name)
             try:
-                if not skip_first:
-                    return await self.first.open_file(blob, start, length, from_disk=from_disk)
-            except StorageFault as error:
-                fault = error
-            try:
-                return await self._open_further(blob, start, length, fault, from_disk=from_disk)
+                return await self._open_with_checks(blob, start, length, from_disk=from_disk)
             except StorageFault:
                 self.refresh()
                 may_have_moved = searched != version and any(
@@ -112,38 +116,33 @@ class DiskSet:
                 )
                 if version == self.version and not may_have_moved:
                     raise
-                searched, skip_first = version, False
+                searched = version
 
-    async def _open_further(
-        self, blob: Blob, start: int, length: int | None, fault: StorageFault, *, from_disk: bool
+    async def _open_with_checks(
+        self, blob: Blob, start: int, length: int | None, *, from_disk: bool
     ) -> LocalReader:
-        """The first reader that a further disk opens. Otherwise raises their worst fault, or ``fault``."""
-        openings: dict[asyncio.Future[LocalReader], Future[LocalReader]] = {}
-        for disk in self.further:
-            try:
-                opening = disk.begin_open(blob, start, length, from_disk=from_disk)
-                openings[asyncio.wrap_future(opening)] = opening
-            except Unavailable as error:
-                fault = max(fault, error, key=_importance)
         try:
-            while openings:
-                answered, _ = await asyncio.wait(openings, return_when=asyncio.FIRST_COMPLETED)
-                for answer in answered:
-                    del openings[answer]
-                    try:
-                        return answer.result()
-                    except StorageFault as error:
-                        fault = max(fault, error, key=_importance)
-        finally:
-            for answer, opening in openings.items():
-                answer.cancel()
-                abandon(opening)
-        raise fault
+            return await self.first.open_file(blob, start, length, from_disk=from_disk)
+        except StorageFault as fault:
+            search = FileSearch(lambda disk: disk.begin_open(blob, start, length, from_disk=from_disk), fault)
+        return (await search.run(self.further))[1]
+
+    async def _open_quickly(self, blob: Blob, start: int, length: int | None) -> LocalReader:
+        """Ask the further disks, the likely one first. Its StorageFault proves nothing."""
+        search = FileSearch(lambda disk: disk.begin_quick_open(blob, start, length), BlobMissing(blob.name))
+        disk, reader = await search.run(self.further, self._places.get(blob.name))
+        self._places[blob.name] = disk
+        self._places.move_to_end(blob.name)
+        if len(self._places) > MAX_PLACES:
+            self._places.popitem(last=False)
+        return reader
 
     def resuming(
         self, reader: LocalReader, blob: Blob, start: int, length: int | None, *, from_disk: bool = False
     ) -> BlobReader:
         """Wrap the reader of this span, so that it continues with another copy after a fault."""
+        if reader.has_whole_span:
+            return reader
 
         def reopen(done: int) -> Awaitable[LocalReader]:
             return self.open(
@@ -203,8 +202,3 @@ class DiskSet:
         if listed.state != "draining":
             return status
         return replace(status, progress=read_progress(self.first.root, listed.id).share)
-
-
-def _importance(fault: StorageFault) -> int:
-    """An error of the file comes first, then a disk that may have the file."""
-    return 0 if isinstance(fault, BlobMissing) else 1 if isinstance(fault, Unavailable) else 2

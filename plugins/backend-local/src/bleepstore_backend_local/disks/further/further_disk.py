@@ -1,6 +1,6 @@
 """A disk other than ``root_dir``. It may be unmounted, replaced or hang at any time.
 
-So the event loop never touches it, it has threads of its own, and each operation checks its mark. No file of
+So the event loop never touches it, it has threads of its own, and operations check its mark. No file of
 it stays open between operations, so that it can be unmounted.
 """
 
@@ -9,12 +9,14 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+import math
 import os
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 from functools import partial
 from pathlib import Path
+from time import monotonic
 from typing import ParamSpec, TypeVar
 
 from bleepstore.storage import BackendFailed, Blob, BlobMissing, DiskState, DiskUnavailable, Unavailable
@@ -32,6 +34,8 @@ READERS = 8
 """Number of threads for everything except writes."""
 CLOSE_PATIENCE = 1.0
 """Seconds that a stop waits for reads, and for the freeing of large files."""
+MARK_AGE = 1.0
+"""Seconds for which a check of the mark is enough for reads that find their file."""
 HANGS, HANGS_FOR_WRITES = "does not answer", "does not answer writes"
 
 log = logging.getLogger("bleepstore.local")
@@ -62,6 +66,7 @@ class FurtherDisk(BlobFolder):
         self._mark = Mark(store=store_id, disk=listed.id, root=os.path.abspath(first.root))  # noqa: PTH100
         self._first = first
         self._mark_fault = ""
+        self._checked_at = -math.inf
         self._device: int | None = None
         self._logged = ""
         self._log_lock = threading.Lock()
@@ -105,6 +110,7 @@ class FurtherDisk(BlobFolder):
         reason = why_missing(self.root, self._mark) or self._why_without_blobs()
         if any(os.strerror(number) in reason for number in TOO_MANY_FILES):
             raise Unavailable(f"{self.root}: {reason}")
+        self._checked_at = monotonic()
         if reason != self._mark_fault:
             self._mark_fault = reason
             self._log_change()
@@ -208,18 +214,36 @@ class FurtherDisk(BlobFolder):
         self, blob: Blob, start: int, length: int | None, *, from_disk: bool
     ) -> Future[LocalReader]:
         """As :meth:`open_file`. The caller must close the reader, or :func:`abandon` the future."""
-        path = f"{self.root}/blobs/{blob.name[-2:]}/{blob.name}"
 
         def open_reader() -> LocalReader:
             self.check_mark()
             with read_errors(self.root):
-                reader = self._explained(
-                    partial(FurtherReader.open, path, blob, start, length, from_disk=from_disk)
-                )
-            reader.disk, reader.threads = self.root, self._reads
-            return reader
+                return self._explained(partial(self._open_reader, blob, start, length, from_disk=from_disk))
 
         return self._start(self._reads, open_reader, LocalReader.release)
+
+    def begin_quick_open(self, blob: Blob, start: int, length: int | None) -> Future[LocalReader]:
+        """As :meth:`begin_open`, but it relies on a recent check of the mark, so its faults prove nothing.
+
+        A reader is right on any disk, because the trailer of the file has the name of the blob.
+        """
+
+        def open_reader() -> LocalReader:
+            if self._mark_fault or monotonic() >= self._checked_at + MARK_AGE:
+                self.check_mark()
+            return self._open_reader(blob, start, length)
+
+        return self._start(self._reads, open_reader, LocalReader.release)
+
+    def _open_reader(
+        self, blob: Blob, start: int, length: int | None, *, from_disk: bool = False
+    ) -> LocalReader:
+        path = f"{self.root}/blobs/{blob.name[-2:]}/{blob.name}"
+        reader = FurtherReader.open(path, blob, start, length, from_disk=from_disk)
+        if reader.has_whole_span:
+            reader.release()  # saves a second switch to a thread
+        reader.disk, reader.threads = self.root, self._reads
+        return reader
 
     def create(self, path: str) -> int:
         """Create a file in ``tmp/``. Raises OSError, DiskMissing, DiskRetired.

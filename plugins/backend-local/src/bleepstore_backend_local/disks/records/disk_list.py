@@ -12,6 +12,7 @@ import json
 import os
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
+from functools import lru_cache
 from pathlib import Path
 from typing import get_args
 
@@ -48,14 +49,19 @@ def parse(root: Path | str, text: bytes | None) -> list[ListedDisk]:
     if text is None:
         return [ListedDisk(id=FIRST)]
     try:
-        disks = [ListedDisk(**entry) for entry in json.loads(text)["disks"]]
-        if disks[0].id != FIRST or not all(map(_is_valid, disks)):
-            raise ValueError("an entry is not valid")
+        return list(_entries(text))
     except (ValueError, TypeError, LookupError) as error:
         raise BackendFailed(
             f"{root}/{DISK_LIST}: is damaged ({error}): "
             "rebuild it with `bleepstore disks add` for one of the further disks"
         ) from error
+
+
+@lru_cache(maxsize=1)  # each write reads the list
+def _entries(text: bytes) -> Sequence[ListedDisk]:
+    disks = [ListedDisk(**entry) for entry in json.loads(text)["disks"]]
+    if disks[0].id != FIRST or not all(map(_is_valid, disks)):
+        raise ValueError("an entry is not valid")
     return disks
 
 
