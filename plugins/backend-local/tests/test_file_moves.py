@@ -362,6 +362,8 @@ async def test_scrub_does_not_rely_on_the_file_of_an_unfinished_write(store, sto
 async def test_two_scrubs_quarantine_only_the_damaged_copy(store, storage, read):
     shutil.copy(store.source, store.copy)
     damage(store.source)
-    places = [await storage.set_aside(store.blob.name, Aside.QUARANTINE) for _ in range(2)]
-    assert places == [f"{store.second}/quarantine/{store.blob.name}", None]
+    with pytest.raises(Damaged):
+        await storage.verify(store.blob)
+    store.source.unlink()  # by the other scrub
+    assert await storage.set_aside(store.blob.name, Aside.QUARANTINE) is None
     assert await read(store.blob) == DATA

@@ -57,6 +57,8 @@ class DiskSet:
         self.spaces = DiskSpaces()
         self.moving: set[str] = set()
         """The blobs that this process is moving. On a full ``root_dir``, the journal may lack them."""
+        self.damaged: set[str] = set()
+        """The blobs of which this process has found a bad copy, and not set it aside yet."""
         self._store_id = store_id
         self._known: dict[tuple[str, str], FurtherDisk] = {}
         self._probes: dict[FurtherDisk, DiskProbe] = {}

@@ -55,6 +55,8 @@ async def verify(disks: DiskSet, blob: Blob) -> Sequence[BlobFolder]:
             raise failures[0] if failures else BlobMissing(blob.name)
         results = [await fault_of_copy(disk, blob) for disk in holding]
         bad = [fault for fault in results if fault is not None and not isinstance(fault, BlobMissing)]
+        if bad:
+            disks.damaged.add(blob.name)
         _raise_errors(bad)
         if None in results:
             return [disk for disk, fault in zip(holding, results, strict=True) if fault is None]
@@ -67,11 +69,13 @@ async def verify(disks: DiskSet, blob: Blob) -> Sequence[BlobFolder]:
 async def set_aside(disks: DiskSet, name: str, where: Aside) -> str | None:
     """Move a file to ``quarantine/`` or ``trash/`` of its disk.
 
-    A copy is read again before it is quarantined: another process may have removed the damaged one.
+    Intact copies stay if there is a damaged one, or if :func:`verify` found one that is gone by now.
     """
     chosen: Sequence[BlobFolder] | None = None
     if where is Aside.QUARANTINE and is_name(name.encode()):
-        chosen = [disk for disk in (await find_copies(disks, name)).disks if await _is_bad(disk, name)]
+        bad = [disk for disk in (await find_copies(disks, name)).disks if await _is_bad(disk, name)]
+        chosen = bad if bad or name in disks.damaged else None
+        disks.damaged.discard(name)
 
     def move(disk: BlobFolder) -> str | None:
         folder = _absolute(disk)
