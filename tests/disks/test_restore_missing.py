@@ -100,6 +100,14 @@ def test_file_with_a_bad_sector_does_not_block_backups_and_is_restored(store):
     assert store.ask("GET", "/photos/b").body == content("b")
 
 
+def test_scrub_records_the_object_of_a_file_with_a_bad_sector(store):
+    prelude = BAD_SECTOR.format(inode=store.file("b", store.disks["b"]).stat().st_ino)
+    assert "photos/b" in store.run("scrub", prelude=prelude, code=1)
+    assert store.problems() == {"photos/b"}
+    store.scrub(code=0)
+    assert not store.problems()
+
+
 def test_restore_missing_refuses_a_missing_disk_and_the_backup_of_another_store(store, tmp_path):
     store.run("backup", store.backup)
     assert "--missing" in store.run("restore", store.backup, code=2)

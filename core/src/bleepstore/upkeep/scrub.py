@@ -31,7 +31,16 @@ from bleepstore.metadata import Holder, Refused
 from bleepstore.metadata.commands import CountUsage
 from bleepstore.pacer import Pacer
 from bleepstore.sqlite.integrity import DAMAGED_METADATA, damaged_metadata
-from bleepstore.storage import ENDINGS, Aside, Blob, BlobMissing, Damaged, StorageFault, Unavailable
+from bleepstore.storage import (
+    ENDINGS,
+    Aside,
+    Blob,
+    BlobMissing,
+    Damaged,
+    DiskUnavailable,
+    StorageFault,
+    Unavailable,
+)
 from bleepstore.upkeep.damaged_objects import (
     has_ending,
     record_damaged_replica,
@@ -299,7 +308,8 @@ class Scrub:
         if is_mended:
             return
         self._damaged.add(name)
-        if not isinstance(fault, Unavailable):
+        # No disk is missing here, so DiskUnavailable is an error of this file, such as a bad sector.
+        if isinstance(fault, DiskUnavailable) or not isinstance(fault, Unavailable):
             await record_holders(self._services, holders, detail)
 
     async def _find_strangers(self, endings: range, names: set[str]) -> None:
