@@ -266,7 +266,7 @@ def test_upload_to_a_full_disk_says_what_was_stored(browser, tmp_path):
             status = report(browser)
     finally:
         server.kill()
-    reason = "There is not enough space on the server to complete the request."
+    reason = "There is not enough space on the server. Delete objects, or ask its operator to add space."
     assert status == f"{reason} 1 file stored, 1 not stored."
     details = browser.run("return document.querySelector('#transfers pre').textContent")
     assert details == f"Not stored:\nb-large: {reason}\n\nStored:\na-small"

@@ -58,7 +58,10 @@ CODES: dict[str, tuple[int, str]] = {
         "You did not provide the number of bytes specified by the Content-Length HTTP header",
     ),
     # AWS has no code for a full disk. The status 507 is from WebDAV (RFC 4918 section 11.5).
-    "InsufficientStorage": (507, "There is not enough space on the server to complete the request."),
+    "InsufficientStorage": (
+        507,
+        "There is not enough space on the server. Delete objects, or ask its operator to add space.",
+    ),
     "InternalError": (500, "We encountered an internal error. Please try again."),
     "InvalidAccessKeyId": (403, "The AWS Access Key Id you provided does not exist in our records."),
     "InvalidAnnotationName": (400, "The annotation name you provided is invalid."),

@@ -63,7 +63,7 @@ def test_options_are_read_in_all_forms_and_positions(arguments: str) -> None:
     ("arguments", "message"),
     [
         ("/data{1...4}", "several drives .* docs/minio-server.md"),
-        ("one --quiet two", "several drives .* docs/minio-server.md"),
+        ("one --quiet two", "several drives .*bleepstore disks add.* docs/minio-server.md"),
         ("http://node{1...4}/data", "drives on hosts .* docs/minio-server.md"),
         ("--ftp address=:8021", "name the data directory"),
         ("data --address", "--address: needs a value"),

@@ -79,7 +79,8 @@ def only_drive(drives: Sequence[str], source: str) -> str:
         )
     if len(drives) > 1 or any(re.search(r"\{\w+\.\.\.?\w+\}", drive) for drive in drives):
         raise CommandFailed(
-            f"{source}: several drives are not supported: give one directory; "
+            f"{source}: several drives are not supported: give one directory, and add the others with "
+            "`bleepstore disks add DIR DISK`, which adds space but no redundancy; "
             f"see {PAGE}#several-drives-or-hosts"
         )
     if not drives or not drives[0]:
