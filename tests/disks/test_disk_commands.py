@@ -71,6 +71,13 @@ def test_list_shows_one_disk_then_both_then_the_missing_one(server, tmp_path):
     assert (done.returncode, done.stdout.splitlines()[2].endswith("missing: is not mounted")) == (1, True)
 
 
+def test_add_of_swapped_disk_names_its_own_path(server):
+    second, third = added(server, "second"), added(server, "third")
+    second.rename(second.with_name("away"))
+    third.rename(second)
+    assert f"mount this one at {third}" in disks(server, "add", second, code=2).stderr
+
+
 def test_list_and_forget_end_while_a_disk_hangs(server):
     second = added(server, "second")
     assert server.stop() == 0
@@ -78,8 +85,8 @@ def test_list_and_forget_end_while_a_disk_hangs(server):
     os.mkfifo(second / "disk-id")
     quick = {**environment(), "BLEEPSTORE_STORAGE_LOCAL_DISK_TIMEOUT": "1s"}
     assert "missing: does not answer" in disks(server, env=quick, code=1).stdout
-    prelude = "from bleepstore_backend_local.disks import timed_calls; timed_calls.TIMEOUT = 1\n"
-    assert "No object is lost" in disks(server, "forget", second, "--yes", env=quick, prelude=prelude).stdout
+    assert "does not answer within 1 s" in disks(server, "add", second, env=quick, code=2).stderr
+    assert "No object is lost" in disks(server, "forget", second, "--yes", env=quick).stdout
 
 
 def test_add_with_one_path_uses_the_configured_or_the_default_store(server, tmp_path):

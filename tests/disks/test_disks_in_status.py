@@ -1,6 +1,8 @@
 """Problems, metrics, the admin API, the commands and the console show each disk."""
 
+import asyncio
 import json
+import os
 import subprocess
 from dataclasses import replace
 from pathlib import Path
@@ -10,9 +12,11 @@ import pytest
 import yaml
 from admin_clients import minio_admin
 from bleepstore.terminal import CommandFailed
+from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.disks.changes.adding import add_disk
 from bleepstore_backend_local.disks.records.disk_list import locked_list, write_list
 from bleepstore_backend_local.disks.records.drain_progress import DrainProgress, write_progress
+from bleepstore_backend_local.disks.records.list_changes import identity
 from bleepstore_backend_local.moving.mover_lock import mover_lock
 from cluster_nodes import running, until
 from disk_server import files_on, root_of
@@ -92,6 +96,21 @@ def test_store_with_one_disk_has_no_list_of_disks(server):
     assert not {"disks", "storage_bytes"} & {*status(server)["nodes"][0], *call(server, "GET", "server")}
     assert "DISK" not in status_command(server).stdout + admin_server(server)
     assert metrics(server) == {}
+
+
+def test_relative_root_dir_is_shown_with_its_absolute_path(server, tmp_path):
+    added(server, tmp_path / "second")
+    assert server.stop() == 0
+
+    async def first_path():
+        backend = LocalBackend(Path(os.path.relpath(root_of(server))))
+        await backend.attach(identity(root_of(server))[0])
+        try:
+            return (await backend.disks())[0].path
+        finally:
+            await backend.stop()
+
+    assert asyncio.run(first_path()) == str(root_of(server))
 
 
 def test_missing_disk_is_shown_everywhere_until_it_is_back(server, tmp_path):

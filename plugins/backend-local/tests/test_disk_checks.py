@@ -9,6 +9,7 @@ import pytest
 from bleepstore.storage import DiskStatus
 from bleepstore_backend_local.disks import write_probe
 from bleepstore_backend_local.disks.disk_checks import disk_problems
+from bleepstore_backend_local.disks.records.disk_mark import COPY
 from bleepstore_backend_local.disks.write_probe import WriteProbe
 
 pytestmark = pytest.mark.anyio
@@ -65,3 +66,9 @@ def test_remedy_for_missing_disk_quotes_its_path():
     (problem,) = disk_problems([ROOMY, DiskStatus(path="/my disk", fault="is not mounted")])
     assert "`bleepstore disks forget '/my disk'`" in problem.remedy
     assert not problem.fails_requests
+
+
+def test_remedy_for_disk_of_the_original_store_is_not_to_forget_it():
+    (problem,) = disk_problems([ROOMY, DiskStatus(path="/disk", fault=f"belongs to the store in /a, {COPY}")])
+    assert "rename or remove the original" in problem.remedy
+    assert "forget" not in problem.remedy

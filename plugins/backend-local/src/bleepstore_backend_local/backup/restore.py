@@ -36,6 +36,7 @@ from bleepstore_backend_local.backup.folder import (
     OBJECTS,
     check_names,
     copy_file,
+    disk_timeout,
     failures,
     key_reminders,
     locked,
@@ -47,6 +48,7 @@ from bleepstore_backend_local.backup.missing_files import restore_missing
 from bleepstore_backend_local.backup.notes import read_notes
 from bleepstore_backend_local.backup.restored_disks import attach_disks, check_disks
 from bleepstore_backend_local.backup.spreading import SpreadingCopy
+from bleepstore_backend_local.disks.records.timed_calls import TIMEOUT
 from bleepstore_backend_local.root_files import DISK_LIST
 from bleepstore_backend_local.staging import sync_folder
 
@@ -76,6 +78,7 @@ def run(options: Namespace) -> int:
     database, objects = places_of(options.settings)
     if objects is None and (options.missing or options.disk):
         raise CommandFailed("--missing and --disk need storage.backend: local. A gateway has no files")
+    TIMEOUT.set(disk_timeout(options.settings))
     with failures(database.parent):
         if options.missing and objects is not None:
             return asyncio.run(restore_missing(options, database, objects))

@@ -11,6 +11,7 @@ from pathlib import Path
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.terminal import DONE, CommandFailed, format_bytes, print_error, print_outcome
 
+from bleepstore_backend_local.backup.folder import disk_timeout
 from bleepstore_backend_local.disk_commands.store_disks import (
     add_disk_argument,
     as_owner,
@@ -24,7 +25,7 @@ from bleepstore_backend_local.disks.changes.adding import carry_out_addition
 from bleepstore_backend_local.disks.changes.addition import Addition, plan_addition
 from bleepstore_backend_local.disks.records.disk_mark import MARK
 from bleepstore_backend_local.disks.records.list_changes import identity
-from bleepstore_backend_local.disks.records.timed_calls import in_time
+from bleepstore_backend_local.disks.records.timed_calls import TIMEOUT, in_time
 from bleepstore_backend_local.root_files import DISK_LIST
 
 RESULTS = {
@@ -50,6 +51,7 @@ def configure(parser: ArgumentParser) -> None:
 def run(options: Namespace) -> int:
     """Raises CommandFailed."""
     root, folder = root_of(options), options.disk
+    TIMEOUT.set(disk_timeout(options.settings))
     if (root.parent / BACKUP_MARKER).exists():
         raise CommandFailed(f"{root.parent}: is a backup, which has one folder: name the data directory")
     with failures(folder):

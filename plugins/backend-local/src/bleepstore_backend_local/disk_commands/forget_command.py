@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import shlex
 import sqlite3
 from argparse import ArgumentParser, Namespace
 from collections.abc import Collection, Sequence
@@ -91,7 +92,7 @@ async def _give_up(options: Namespace, root: Path, dead: Sequence[ListedDisk], l
     if others and _losses(lost):
         paths, also = (
             ", ".join(disk.path for disk in others),
-            " ".join(f"--also {disk.path}" for disk in others),
+            " ".join(f"--also {shlex.quote(disk.path)}" for disk in others),
         )
         raise CommandFailed(
             f"{paths}: is missing too, so it is not known which objects are lost: mount it, or give it up at "

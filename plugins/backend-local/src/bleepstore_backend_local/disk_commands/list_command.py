@@ -26,7 +26,7 @@ def configure(parser: ArgumentParser) -> None:
 def run(options: Namespace) -> int:
     """Raises CommandFailed."""
     with opened_root(options) as root:
-        disks = asyncio.run(statuses(root, options.settings.sections["storage.local"].disk_timeout / 1000))
+        disks = asyncio.run(statuses(root))
     total = {measure.name: int(measure.value) for measure in space_measures(disks)}
     size, free = total["disk_bytes"], total["disk_free_bytes"]
     waiting = _waiting_drains(root)
@@ -41,9 +41,9 @@ def run(options: Namespace) -> int:
     return FOUND if any(map(is_missing, disks)) else DONE
 
 
-async def statuses(root: Path, disk_timeout: float) -> Sequence[DiskStatus]:
+async def statuses(root: Path) -> Sequence[DiskStatus]:
     """All disks, also of a store that has only one. Raises BackendFailed, StorageFault, OSError."""
-    async with attached(root, disk_timeout) as backend:
+    async with attached(root) as backend:
         if disks := await backend.disks():
             return disks
     space = os.statvfs(root)

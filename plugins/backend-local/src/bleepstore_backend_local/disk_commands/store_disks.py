@@ -13,7 +13,7 @@ from bleepstore.storage import BackendFailed, StorageFault
 from bleepstore.terminal import NO_STORE, CommandFailed, add_json_option
 
 from bleepstore_backend_local.backend import LocalBackend
-from bleepstore_backend_local.backup.folder import GATEWAYS
+from bleepstore_backend_local.backup.folder import GATEWAYS, disk_timeout
 from bleepstore_backend_local.disks.records.disk_list import ListedDisk
 from bleepstore_backend_local.disks.records.disk_mark import read_mark
 from bleepstore_backend_local.disks.records.timed_calls import TIMEOUT, absolute, in_time, resolved
@@ -55,6 +55,7 @@ def root_of(options: Namespace) -> Path:
 def opened_root(options: Namespace) -> Iterator[Path]:
     """:func:`root_of`. The block runs as the owner of the store, and its faults become CommandFailed."""
     root = root_of(options)
+    TIMEOUT.set(disk_timeout(options.settings))
     with as_owner(root), failures(root):
         yield root
 
@@ -116,9 +117,9 @@ def _groups_of(user: int, group: int) -> list[int]:
 
 
 @contextlib.asynccontextmanager
-async def attached(root: Path, disk_timeout: float = TIMEOUT) -> AsyncIterator[LocalBackend]:
+async def attached(root: Path) -> AsyncIterator[LocalBackend]:
     """The backend without the metadata, so a node needs no quorum. Raises BackendFailed, OSError."""
-    backend = LocalBackend(root, disk_timeout=disk_timeout)
+    backend = LocalBackend(root, disk_timeout=TIMEOUT.get())
     await backend.attach((root / STORE_ID).read_text().partition(" ")[0])
     try:
         yield backend

@@ -14,9 +14,15 @@ from bleepstore.sqlite.disk_reserve import full_below
 from bleepstore.storage import DiskStatus
 from bleepstore.terminal import printable
 
+from bleepstore_backend_local.disks.records.disk_mark import COPY
 from bleepstore_backend_local.disks.records.list_changes import intact_list
 from bleepstore_backend_local.disks.write_probe import WriteProbe
 from bleepstore_backend_local.root_files import DISK_LIST
+
+REMEDY_FOR_COPY = (
+    "If this copy replaces the original, stop both servers, rename or remove the original, and start this "
+    "server again. For a second, separate store, use `bleepstore backup` and `bleepstore restore`."
+)
 
 
 class DiskChecks:
@@ -65,14 +71,17 @@ def disk_problems(disks: Sequence[DiskStatus]) -> Iterator[Problem]:
 
 def _missing(disk: DiskStatus, *, has_target: bool) -> Problem:
     path = printable(disk.path)
+    remedy = (
+        f"Mount it at {path}, or repair it; the server then uses it again. If it is dead, run "
+        f"`bleepstore disks forget {shlex.quote(path)}`, which lists the lost objects."
+    )
     return Problem(
         kind="disk-missing",
         subject=path,
         severity="critical",
         text=f"The disk {path} {disk.fault}. Reads of files that are only there fail with 503. "
         + _writes(has_target),
-        remedy=f"Mount it at {path}, or repair it; the server then uses it again. If it is dead, run "
-        f"`bleepstore disks forget {shlex.quote(path)}`, which lists the lost objects.",
+        remedy=REMEDY_FOR_COPY if disk.fault.endswith(COPY) else remedy,
     )
 
 

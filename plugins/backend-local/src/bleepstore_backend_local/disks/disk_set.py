@@ -32,6 +32,7 @@ from bleepstore_backend_local.disks.further.file_search import FileSearch
 from bleepstore_backend_local.disks.further.further_disk import FurtherDisk
 from bleepstore_backend_local.disks.records.disk_list import ListedDisk, parse, read_text
 from bleepstore_backend_local.disks.records.drain_progress import read_progress
+from bleepstore_backend_local.disks.records.timed_calls import absolute
 from bleepstore_backend_local.faults import faults
 from bleepstore_backend_local.reading import LocalReader
 from bleepstore_backend_local.root_files import has_several_disks
@@ -194,7 +195,7 @@ class DiskSet:
     async def statuses(self) -> list[DiskStatus]:
         """The state of all listed disks, ``root_dir`` first. It does not wait long for a further disk."""
         self.refresh()
-        first = self.first.call(measure, self.first.root, self.listed[0].state)
+        first = self.first.call(measure, str(absolute(self.first.root)), self.listed[0].state)
         further = (self._probes[self._disk(listed)].status() for listed in self.listed[1:])
         listed = self.listed
         statuses = map(self.spaces.with_write_fault, await asyncio.gather(first, *further))

@@ -12,6 +12,7 @@ from bleepstore.problems import Problem
 
 from bleepstore_backend_local.disks.disk_set import DiskSet
 from bleepstore_backend_local.disks.records.drain_progress import read_progress
+from bleepstore_backend_local.disks.records.timed_calls import absolute
 from bleepstore_backend_local.moving.mover import POLL_INTERVAL, Mover
 from bleepstore_backend_local.moving.mover_lock import mover_lock
 
@@ -34,7 +35,7 @@ def waiting_drains(disks: DiskSet) -> Iterator[Problem]:
     """The drains that need the operator."""
     for disk in disks.listed:
         if disk.state == "draining" and (progress := read_progress(disks.first.root, disk.id)).remedy:
-            path = disk.path or disks.first.root
+            path = disk.path or str(absolute(disks.first.root))
             text = f"The drain of {path} waits: {progress.waiting}."
             yield Problem(
                 kind="drain-waiting", subject=path, severity="warning", text=text, remedy=progress.remedy

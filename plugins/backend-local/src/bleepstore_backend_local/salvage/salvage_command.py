@@ -10,7 +10,15 @@ from bleepstore.backups.needed_files import KEY_FILE_INSIDE
 from bleepstore.sqlite.stored_keys import active_keys
 from bleepstore.terminal import DONE, FOUND, CommandFailed, print_error, print_json, print_result
 
-from bleepstore_backend_local.backup.folder import DATABASE, check_outside, failures, places_of, summary
+from bleepstore_backend_local.backup.folder import (
+    DATABASE,
+    check_outside,
+    disk_timeout,
+    failures,
+    places_of,
+    summary,
+)
+from bleepstore_backend_local.disks.records.timed_calls import TIMEOUT
 from bleepstore_backend_local.salvage.new_disks import check_folders
 from bleepstore_backend_local.salvage.new_store import Outcome, build
 from bleepstore_backend_local.salvage.old_store import opened
@@ -43,6 +51,7 @@ def run(options: Namespace) -> int:
     database, objects = places_of(options.settings)
     assert objects is not None
     new: Path = options.new
+    TIMEOUT.set(disk_timeout(options.settings))
     with failures(new):
         for folder in (new, *options.new_disk):
             _check_apart(folder, [objects, *options.node, *filter(None, (options.backup, options.directory))])

@@ -82,9 +82,8 @@ def _plan_further(
     if mark is not None:
         _check_owner(root, folder, mark, listed, is_node=is_node)
         if at_path is not None and at_path.id != mark.disk:
-            raise FolderRefused(
-                folder, "is the path of another disk of this store: mount each disk at a path of its own"
-            )
+            own = next((disk.path for disk in listed if disk.id == mark.disk), "a path of its own")
+            raise FolderRefused(folder, f"is the path of another disk of this store: mount this one at {own}")
         return _plan_marked(folder, mark, listed)
     if at_path is not None:
         return "marked", replace(at_path, state="active")

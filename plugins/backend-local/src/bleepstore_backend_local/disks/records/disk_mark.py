@@ -17,6 +17,8 @@ from bleepstore_backend_local.root_files import replace_file
 
 MARK = "disk-id"
 MAX_SIZE = 16 * 1024
+COPY = "of which this one is a copy"
+"""Ends the reason why a copy of ``root_dir`` does not use the disks of the original."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -59,7 +61,7 @@ def why_missing(folder: Path | str, expected: Mark) -> str:
     if mark.disk != expected.disk:
         return "has another disk mounted"
     if mark.root != expected.root and has_other_owner(mark, expected.root):
-        return f"belongs to the store in {mark.root}, of which this one is a copy"
+        return f"belongs to the store in {mark.root}, {COPY}"
     return ""
 
 

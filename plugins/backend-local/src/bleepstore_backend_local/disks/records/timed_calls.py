@@ -7,11 +7,12 @@ import os
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future, wait
+from contextvars import ContextVar
 from pathlib import Path
 from typing import TypeVar
 
-TIMEOUT = 10.0
-"""Seconds. A disk may have to spin up."""
+TIMEOUT = ContextVar("disk_timeout", default=10.0)
+"""Seconds. A command sets it to ``storage.local.disk_timeout``."""
 
 T = TypeVar("T")
 
@@ -27,8 +28,9 @@ def in_time(work: Callable[[Path], T], folder: Path | str) -> T:
             result.set_exception(error)
 
     threading.Thread(target=call, name="bleepstore-disk", daemon=True).start()
-    if not wait([result], TIMEOUT).done:
-        raise TimeoutError(errno.ETIMEDOUT, f"does not answer within {TIMEOUT:.0f} s", str(folder))
+    if not wait([result], timeout := TIMEOUT.get()).done:
+        reason = f"does not answer within {timeout:g} s (storage.local.disk_timeout)"
+        raise TimeoutError(errno.ETIMEDOUT, reason, str(folder))
     return result.result()
 
 
