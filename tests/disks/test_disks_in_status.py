@@ -211,7 +211,7 @@ def test_read_only_disk_is_a_problem_until_it_is_writable(loop_disk, server):
     disk = loop_disk("second", 20 * MB).folder
     added(server, disk)
 
-    def remount(mode):  # it is refused while the probe has its file open
+    def remount(mode):  # it is refused while a trial write has its file open
         until(
             lambda: not subprocess.run(["mount", "-o", f"remount,{mode}", disk], check=False).returncode, mode
         )

@@ -114,6 +114,13 @@ def moved_bytes(root: Path) -> int:
     return int(json.loads(progress.read_text())["moved_bytes"]) if progress.exists() else 0
 
 
+def wait_for_moves(root: Path, load: Callable[[], Load]) -> None:
+    """A drain first counts its files, which costs the clients little."""
+    moved = moved_bytes(root)
+    while moved_bytes(root) <= moved and further_disk(root)["state"] == "draining":
+        load()
+
+
 def measure_drain(bench: Bench, server: BleepStore, second: Path, round_: int) -> dict[str, float]:
     """Move all files to ``second`` without clients, and back with clients. Returns both speeds in MB/s."""
     root = server.directory / "data" / "objects"
@@ -131,6 +138,7 @@ def measure_drain(bench: Bench, server: BleepStore, second: Path, round_: int) -
         while not beginning.done():
             warm_up()
         beginning.result()
+    wait_for_moves(root, warm_up)
     began, moved = time.monotonic(), moved_bytes(root)
     bench.runs += [Run(case, DURING, round_, load(), None, 0) for case, load in during.items()]
     paced = (moved_bytes(root) - moved) / (time.monotonic() - began)

@@ -1,16 +1,17 @@
-"""The probe for writes, and the severity and text of the problems of disks."""
+"""Trial writes, and the severity and text of the problems of disks."""
 
+import asyncio
 import errno
 import os
-import threading
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 from bleepstore.storage import DiskStatus
-from bleepstore_backend_local.disks import write_probe
+from bleepstore_backend_local.disks import free_space
+from bleepstore_backend_local.disks.changes.adding import add_disk
 from bleepstore_backend_local.disks.disk_checks import disk_problems
 from bleepstore_backend_local.disks.records.disk_mark import COPY
-from bleepstore_backend_local.disks.write_probe import WriteProbe
 
 pytestmark = pytest.mark.anyio
 
@@ -19,32 +20,47 @@ READ_ONLY = replace(ROOMY, path="/stuck", write_fault="is read-only")
 
 
 @pytest.fixture
-def anyio_backend():
-    return "asyncio"
+def root(tmp_path, monkeypatch):
+    """Relative, as by default. The status has the absolute path."""
+    monkeypatch.chdir(tmp_path)
+    return Path("objects")
 
 
-@pytest.mark.parametrize(("number", "reason"), [(errno.EIO, "Input/output error"), (errno.ENOSPC, "")])
-async def test_probe_reports_errors_except_lack_of_space(tmp_path, monkeypatch, number, reason):
-    def fail(**_):
+@pytest.fixture
+def disks(storage, root):
+    root.with_name("second").mkdir()
+    add_disk(root, root.with_name("second"))
+    return storage.disk_set()
+
+
+async def try_writing(disks):
+    disks.begin_trial_writes([DiskStatus(path=str(Path(disk.root).absolute())) for disk in disks.active()])
+    await asyncio.gather(*(task for task in asyncio.all_tasks() if task.get_name().startswith("try ")))
+
+
+@pytest.mark.parametrize(
+    ("number", "fault"), [(errno.EIO, f"cannot be written ({os.strerror(errno.EIO)})"), (errno.ENOSPC, "")]
+)
+async def test_trial_write_reports_errors_except_lack_of_space(disks, monkeypatch, number, fault):
+    def fail(_):
         raise OSError(number, os.strerror(number))
 
-    monkeypatch.setattr(write_probe.tempfile, "TemporaryFile", fail)
-    monkeypatch.setattr(write_probe, "WAIT", 60)
-    assert await WriteProbe(str(tmp_path)).why_unwritable() == reason
+    monkeypatch.setattr(free_space, "_write_unnamed_file", fail)
+    await try_writing(disks)
+    assert (await disks.statuses())[0].write_fault == fault
 
 
-async def test_hanging_probe_is_not_awaited_or_repeated_and_is_reported_later(tmp_path, monkeypatch):
-    thawed, calls = threading.Event(), []
-    monkeypatch.setattr(WriteProbe, "_write", lambda _: (calls.append(1), thawed.wait()))
-    monkeypatch.setattr(write_probe, "WAIT", 0)
-    probe = WriteProbe(str(tmp_path))
-    try:
-        assert await probe.why_unwritable() == ""
-        monkeypatch.setattr(write_probe, "TIMEOUT", -1)
-        assert "has not ended" in await probe.why_unwritable()
-        assert len(calls) <= 1
-    finally:
-        thawed.set()
+async def test_disks_are_tried_only_after_a_write(disks, root, monkeypatch):
+    tried = []
+    monkeypatch.setattr(free_space, "_write_unnamed_file", tried.append)
+    for journal in (root / "journal").iterdir():
+        os.utime(journal, (1, 1))
+    for _ in range(3):
+        await try_writing(disks)
+    assert len(tried) == 2
+    disks.first.journal.enter("0" * 32)
+    await try_writing(disks)
+    assert len(tried) == 4
 
 
 @pytest.mark.parametrize(

@@ -95,6 +95,14 @@ class Journal:
                     found.update(_names(file.read()))
         return found
 
+    def last_change(self) -> int:
+        """When any process last began or ended a write, in nanoseconds since 1970. Raises OSError."""
+        times = [0]
+        for path in self._folder.iterdir():
+            with contextlib.suppress(FileNotFoundError):
+                times.append(path.stat().st_mtime_ns)
+        return max(times)
+
     def forget(self, names: Collection[str]) -> None:
         """Remove journals of dead processes that contain no other names than ``names``."""
         self._look(frozenset(names))

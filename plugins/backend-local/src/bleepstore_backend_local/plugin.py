@@ -75,10 +75,11 @@ async def _waiting_drains(services: Services) -> Iterable[Problem]:
 async def _failing_disks(services: Services) -> Iterable[Problem]:
     if not (disks := await services.storage.disks()):
         return ()
-    from bleepstore_backend_local.disks.disk_checks import DiskChecks
+    from bleepstore_backend_local.disks.disk_checks import all_problems
 
-    checks = services.shared[DiskChecks] = services.shared.get(DiskChecks) or DiskChecks()
-    return await checks.problems(services, disks)
+    if (disk_set := _disk_set(services)) is not None:
+        disk_set.begin_trial_writes(disks)
+    return all_problems(disks, is_read_only=services.metadata.read_only)
 
 
 DISKS = CommandSpec(

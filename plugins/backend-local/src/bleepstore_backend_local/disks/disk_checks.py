@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from bleepstore.exchange import Services
 from bleepstore.problems import Problem
 from bleepstore.sqlite.disk_reserve import full_below
 from bleepstore.storage import DiskStatus
@@ -16,7 +14,6 @@ from bleepstore.terminal import printable
 
 from bleepstore_backend_local.disks.records.disk_mark import COPY
 from bleepstore_backend_local.disks.records.list_changes import intact_list
-from bleepstore_backend_local.disks.write_probe import WriteProbe
 from bleepstore_backend_local.root_files import DISK_LIST
 
 REMEDY_FOR_COPY = (
@@ -25,29 +22,11 @@ REMEDY_FOR_COPY = (
 )
 
 
-class DiskChecks:
-    """Keeps the probes of one server between the rounds."""
-
-    def __init__(self) -> None:
-        self._probes: dict[str, WriteProbe] = {}
-
-    async def problems(self, services: Services, disks: Sequence[DiskStatus]) -> Sequence[Problem]:
-        """``disks``: their state now, ``root_dir`` first. Raises StorageFault."""
-        if services.metadata.read_only:
-            disks = [replace(disk, write_fault="") for disk in disks]
-        elif faults := await self._write_faults(disks):
-            disks = await services.storage.disks()  # a disk may have been unmounted before its probe
-            disks = [
-                replace(disk, write_fault=disk.write_fault or faults.get(disk.path, "")) for disk in disks
-            ]
-        return [*disk_problems(disks), *_list_problems(disks)] if disks else ()
-
-    async def _write_faults(self, disks: Sequence[DiskStatus]) -> Mapping[str, str]:
-        """``DiskStatus.write_fault`` lacks the errors that only other workers have had."""
-        paths = [disk.path for disk in _written(disks) if not disk.write_fault]
-        self._probes = {path: self._probes.get(path) or WriteProbe(path) for path in paths}
-        reasons = await asyncio.gather(*(probe.why_unwritable() for probe in self._probes.values()))
-        return {path: f"cannot be written ({why})" for path, why in zip(paths, reasons, strict=True) if why}
+def all_problems(disks: Sequence[DiskStatus], *, is_read_only: bool) -> Sequence[Problem]:
+    """``disks``: their state now, ``root_dir`` first."""
+    if is_read_only:
+        disks = [replace(disk, write_fault="") for disk in disks]
+    return [*disk_problems(disks), *_list_problems(disks)]
 
 
 def _written(disks: Sequence[DiskStatus]) -> Sequence[DiskStatus]:

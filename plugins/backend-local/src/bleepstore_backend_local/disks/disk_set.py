@@ -64,6 +64,7 @@ class DiskSet:
         self._known: dict[tuple[str, str], FurtherDisk] = {}
         self._probes: dict[FurtherDisk, DiskProbe] = {}
         self._places = OrderedDict[str, FurtherDisk]()
+        self._written_at = 0
         self._text: bytes | None = None
         self._load(read_text(first.root))
 
@@ -191,6 +192,23 @@ class DiskSet:
             if version == self.version:
                 return results, failures
             failures.clear()
+
+    def active(self) -> list[BlobFolder]:
+        """The disks that get new files, also missing ones."""
+        first = [self.first] if self.listed[0].state == "active" else []
+        return first + [disk for disk in self.further if disk.state == "active"]
+
+    def begin_trial_writes(self, statuses: Sequence[DiskStatus]) -> None:
+        """Let later ``statuses`` show the errors that only other workers have had. Raises StorageFault.
+
+        It does nothing if no file was written since the last call, so that idle disks can spin down.
+        """
+        with faults(self.first.root):
+            before, self._written_at = self._written_at, self.first.journal.last_change()
+        writable = {status.path for status in statuses if not (status.fault or status.write_fault)}
+        for disk in self.active():
+            if str(absolute(disk.root)) in writable and self._written_at != before:
+                self.spaces[disk].begin_trial_write()
 
     async def statuses(self) -> list[DiskStatus]:
         """The state of all listed disks, ``root_dir`` first. It does not wait long for a further disk."""

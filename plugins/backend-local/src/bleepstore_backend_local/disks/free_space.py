@@ -7,13 +7,16 @@ import contextlib
 import logging
 import math
 import os
+import tempfile
 from dataclasses import dataclass, replace
 from time import monotonic
 
-from bleepstore.storage import DiskStatus, StorageFault
+from bleepstore.storage import BackendFailed, DiskStatus, StorageFault
 
 from bleepstore_backend_local.blob_folder import BlobFolder
 from bleepstore_backend_local.disks.further.further_disk import FurtherDisk
+from bleepstore_backend_local.disks.records.timed_calls import absolute
+from bleepstore_backend_local.faults import faults
 from bleepstore_backend_local.format import trailer_size
 
 MAX_AGE = 1.0
@@ -60,8 +63,6 @@ def usage_of(file: int | str) -> Usage:
 
 
 def _write_unnamed_file(folder: str) -> None:
-    import tempfile  # only after a failure
-
     with tempfile.TemporaryFile(dir=f"{folder}/tmp", buffering=0) as file:
         file.write(bytes(BLOCK))
         os.fsync(file.fileno())
@@ -84,6 +85,7 @@ class DiskSpace:
         """Whether the database lacked space here, so that files were moved off."""
         self.avoided_until = self._asked = -math.inf
         self._measuring: set[asyncio.Task[None]] = set()
+        self._trial: asyncio.Task[None] | None = None
 
     @property
     def is_missing(self) -> bool:
@@ -115,14 +117,27 @@ class DiskSpace:
         with contextlib.suppress(OSError, StorageFault, RuntimeError):  # the last: the server is stopping
             usage = await self.disk.call(usage_of, self.disk.root)
         self.usage = usage
-        if usage and self.write_fault and monotonic() >= self.avoided_until:
-            await self._try_writing()
+        if usage and self.write_fault and (trial := self.begin_trial_write()):
+            await trial  # so the disk leaves the list of problems, even if no write chooses it
+
+    def begin_trial_write(self) -> asyncio.Task[None] | None:
+        """Update ``write_fault`` in the background, unless the disk has just failed or is known to fail."""
+        is_running = self._trial is not None and not self._trial.done()
+        if is_running or self.obstacle or monotonic() < self.avoided_until:
+            return None
+        self._trial = asyncio.create_task(self._try_writing(), name=f"try {self.disk.root}")
+        return self._trial
 
     async def _try_writing(self) -> None:
-        """So a disk that works again leaves the list of problems, even if no write chooses it."""
-        self.avoided_until = monotonic() + AVOIDED_WHEN_FAILING
-        with contextlib.suppress(OSError, StorageFault):
-            await self.disk.in_thread(_write_unnamed_file, self.disk.root)
+        try:
+            with faults(self.disk.root):
+                await self.disk.change(_write_unnamed_file, self.disk.root)
+        except BackendFailed as fault:
+            self.note_failure(fault.__notes__[0])
+        except (StorageFault, RuntimeError):  # the disk is full or missing, or the server is stopping
+            if self.write_fault:
+                self.avoided_until = monotonic() + AVOIDED_WHEN_FAILING
+        else:
             self.note_success()
 
     async def wait_for_first_usage(self, seconds: float) -> None:
@@ -155,7 +170,11 @@ class DiskSpaces(dict[BlobFolder, DiskSpace]):
     def with_write_fault(self, status: DiskStatus) -> DiskStatus:
         """Add the error of the last write, which a measurement cannot show."""
         for space in self.values():
-            if space.write_fault and space.disk.root == status.path and status.state == "active":
+            if (
+                space.write_fault
+                and absolute(space.disk.root) == absolute(status.path)
+                and status.state == "active"
+            ):
                 space.measure_if_old()
                 if not (status.fault or status.write_fault):
                     return replace(status, write_fault=space.write_fault)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import logging
-import os
 import sys
 
 from bleepstore.pacer import Pacer
@@ -12,6 +11,7 @@ from bleepstore.storage import StorageFault
 from bleepstore.terminal import counted
 
 from bleepstore_backend_local.disks.database_room import kept_for_database, needed_by_database
+from bleepstore_backend_local.disks.free_space import usage_of
 from bleepstore_backend_local.moving.disk_content import stored_files
 from bleepstore_backend_local.moving.file_move import MOVE_ERRORS, FileMove
 from bleepstore_backend_local.moving.route import NoRoom, Route
@@ -24,8 +24,8 @@ log = logging.getLogger("bleepstore.local")
 
 def needs_relief(root: str, database: int | None) -> bool:
     """``database``: the file system of ``metadata.db``. Raises OSError."""
-    size, free = _space(root)
-    return free < needed_by_database(size) and os.stat(root).st_dev == database  # noqa: PTH116
+    usage = usage_of(root)
+    return usage.free < needed_by_database(usage.size) and usage.file_system == database
 
 
 async def relieve(route: Route, pacer: Pacer) -> bool:
@@ -38,15 +38,10 @@ async def relieve(route: Route, pacer: Pacer) -> bool:
                 for name in (file.name for file in files if file.size <= largest):
                     with contextlib.suppress(*MOVE_ERRORS):
                         moved += bool(await FileMove(route, name, pacer, lambda _: None).run())
-                    size, free = _space(root)
-                    if free >= kept_for_database(size):
+                    usage = usage_of(root)
+                    if usage.free >= kept_for_database(usage.size):
                         log.info(
                             "moved %s off %s to make room for the database", counted(moved, "file"), root
                         )
                         return True
     return False
-
-
-def _space(root: str) -> tuple[int, int]:
-    disk = os.statvfs(root)
-    return disk.f_blocks * disk.f_frsize, disk.f_bavail * disk.f_frsize

@@ -32,9 +32,7 @@ class Route:
 
     def targets(self) -> Sequence[BlobFolder]:
         """The other active disks, also missing ones."""
-        first = (self.disks.first,) if self.disks.listed[0].state == "active" else ()
-        further = (disk for disk in self.disks.further if disk.state == "active")
-        return [disk for disk in (*first, *further) if disk is not self.source]
+        return [disk for disk in self.disks.active() if disk is not self.source]
 
     def has_source(self) -> bool:
         """Whether reads search the source."""

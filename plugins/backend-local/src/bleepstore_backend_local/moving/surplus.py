@@ -28,8 +28,7 @@ async def remove_surplus(disks: DiskSet, name: str, intact: Sequence[BlobFolder]
         return
     with contextlib.suppress(OSError, StorageFault), mover_lock(disks.first.root) as is_mover:
         disks.refresh()
-        active = {disk.path or disks.first.root for disk in disks.listed if disk.state == "active"}
-        kept = next((disk for disk in intact if disk.root in active), None)
+        kept = next((disk for disk in intact if disk in disks.active()), None)
         if not is_mover or kept is None:
             return
         if name in await disks.first.call(disks.first.journal.living):

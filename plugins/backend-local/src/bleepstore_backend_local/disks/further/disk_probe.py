@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import os
 import time
 from dataclasses import replace
@@ -69,8 +70,19 @@ def measure(folder: str, state: DiskState) -> DiskStatus:
     return DiskStatus(
         path=folder,
         state=state,
-        write_fault="is read-only" if disk.f_flag & os.ST_RDONLY else "",
+        write_fault="is read-only" if disk.f_flag & os.ST_RDONLY else _why_closed(Path(folder, "tmp")),
         size=disk.f_blocks * disk.f_frsize,
         free=disk.f_bavail * disk.f_frsize,
         file_system=device,
     )
+
+
+def _why_closed(folder: Path) -> str:
+    """Why a folder takes no new files. The cache of the system answers, so a disk can stay spun down."""
+    if os.access(folder, os.W_OK | os.X_OK):
+        return ""
+    try:
+        folder.stat()
+    except OSError as error:
+        return f"cannot be written ({error.strerror})"
+    return f"cannot be written ({os.strerror(errno.EACCES)})"

@@ -50,10 +50,8 @@ class Chooser:
     def __init__(
         self, disks: DiskSet, size: int, excluded: Collection[BlobFolder] = (), *, is_move: bool = False
     ) -> None:
-        active = [disks.first] if disks.listed[0].state == "active" else []
-        active += [disk for disk in disks.further if disk.state == "active"]
         self._first = disks.spaces[disks.first]
-        self._active = [disks.spaces[disk] for disk in active]
+        self._active = [disks.spaces[disk] for disk in disks.active()]
         self._allowed = [space for space in self._active if space.disk not in excluded]
         self._size, self._needed = size, space_for(size)
         self._is_move = is_move
