@@ -46,8 +46,8 @@ checkpoints.Checkpoints._fold = quick
 """
 """The log begins anew before the database has its pages on the disk."""
 ROOT_UNSYNCED = """
-from bleepstore_backend_local.backend import LocalBackend
-LocalBackend._make_root = lambda self: self._root.mkdir(parents=True, exist_ok=True)
+import bleepstore_backend_local.backend as backend
+backend.make_root = lambda root, durable: root.mkdir(parents=True, exist_ok=True)
 """
 MOVED_BYTES_UNSYNCED = """
 import bleepstore_backend_local.moving.open_files as open_files

@@ -7,6 +7,7 @@ import pytest
 from bleepstore.storage import BackendFailed, Blob, StoreMismatch
 from bleepstore.testing.storage import STORE, open_files
 from bleepstore_backend_local import backend as backend_module
+from bleepstore_backend_local import root_opening
 from bleepstore_backend_local.backend import TOKEN, LocalBackend
 
 pytestmark = pytest.mark.anyio
@@ -153,7 +154,8 @@ async def test_name_of_a_folder_is_synced_before_there_is_anything_under_it(tmp_
     def note(folder: Path) -> None:
         syncs.append((folder, [path.name for path in folder.iterdir()]))
 
-    monkeypatch.setattr(backend_module, "sync_folder", note)
+    for module in (backend_module, root_opening):
+        monkeypatch.setattr(module, "sync_folder", note)
     (tmp_path / "a").mkdir()
     storage = LocalBackend(tmp_path / "a" / "b" / "objects")
     await storage.start(STORE, fresh=True)

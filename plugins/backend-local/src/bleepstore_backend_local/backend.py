@@ -22,7 +22,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import fcntl
 import os
 import resource
 import secrets
@@ -43,7 +42,6 @@ from bleepstore.storage import (
     StagedBlob,
     StorageBackend,
     StorageFault,
-    StoreMismatch,
     Target,
     disk_measures,
 )
@@ -55,13 +53,8 @@ from bleepstore_backend_local.journal import Journal
 from bleepstore_backend_local.reading import LocalReader
 from bleepstore_backend_local.root_files import (
     DISK_LIST,
-    ONE_DISK,
-    SEVERAL_DISKS,
-    STORE_ID,
-    id_line,
-    replace_file,
 )
-from bleepstore_backend_local.spare_space import pad_lock
+from bleepstore_backend_local.root_opening import identify_root, lock_root, make_root
 from bleepstore_backend_local.staging import LocalStaged, sync_folder
 
 if TYPE_CHECKING:
@@ -122,9 +115,9 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     def _start(self, store_id: str, fresh: bool) -> None:
         with self._closed_on_failure():
-            self._make_root()
-            self._lock = self._admit()
-            self._identify(store_id, fresh=fresh)
+            make_root(self._root, durable=self.durable)
+            self._lock = lock_root(self._root, self._token)
+            identify_root(self._root, store_id, fresh=fresh, durable=self.durable)
             for folder in ("journal", "tmp", "blobs"):
                 (self._root / folder).mkdir(mode=0o700, exist_ok=True)
             # A durable store creates all folders now, so that their names are synced only once. Otherwise
@@ -136,7 +129,7 @@ class LocalBackend(BlobFolder, StorageBackend):
                     (self._root / "blobs" / f"{number:02x}").mkdir(mode=0o700, exist_ok=True)
                 sync_folder(self._root / "blobs")
                 sync_folder(self._root)
-            self._open_journal()
+            self._open_journal(store_id)
         if self._disk_set is not None:
             from bleepstore_backend_local.disks.records.moved_root import update_marks_in_background
 
@@ -144,13 +137,14 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     def _attach(self, store_id: str) -> None:
         with self._closed_on_failure():
-            self._identify(store_id, fresh=False)
+            identify_root(self._root, store_id, fresh=False, durable=self.durable)
             writable = os.access(self._root / "journal", os.W_OK)
             # Backups, and stores that do not sync, have only the folders that they need.
             self.sparse = len(list((self._root / "blobs").iterdir())) < FOLDERS
-            self._open_journal(writable=writable)
+            self._open_journal(store_id, writable=writable)
 
-    def _open_journal(self, *, writable: bool = True) -> None:
+    def _open_journal(self, store_id: str, *, writable: bool = True) -> None:
+        self._store_id = store_id
         name = f"{os.getpid()}-{secrets.token_hex(4)}"
         self.journal = Journal(self._root / "journal", name, writable=writable)
         self.disk_set()
@@ -197,80 +191,6 @@ class LocalBackend(BlobFolder, StorageBackend):
         except BaseException:
             self._close()
             raise
-
-    def _make_root(self) -> None:
-        """Create the folder and its missing parents. Each name is synced before the next folder is created.
-
-        The deepest existing folder is also synced, because an interrupted start may have created it.
-        """
-        missing, present = [], self._root
-        while not present.exists():
-            missing.append(present)
-            present = present.parent
-        self._sync_name(present)
-        for folder in reversed(missing):
-            folder.mkdir(mode=0o700, exist_ok=True)
-            self._sync_name(folder)
-
-    def _sync_name(self, folder: Path) -> None:
-        if self.durable:
-            with contextlib.suppress(PermissionError):  # the parent belongs to another user
-                sync_folder(folder.parent)
-
-    def _admit(self) -> IO[bytes]:
-        descriptor = os.open(self._root / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-        file = os.fdopen(descriptor, "r+b", buffering=0)
-        try:
-            with contextlib.suppress(BlockingIOError):
-                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                file.truncate(0)
-                file.write(f"{self._token} {_first_process(self._token)}\n".encode())
-                pad_lock(descriptor)
-            # Changing the lock from exclusive to shared is not atomic. If another server got the lock in
-            # between, the file contains its token.
-            fcntl.flock(file, fcntl.LOCK_SH)
-            file.seek(0)
-            owner, _, pid = file.read().decode(errors="replace").partition(" ")
-            if owner != self._token:
-                raise BackendFailed(
-                    f"{self._root}: is already in use by another BleepStore server (pid {pid.strip()})"
-                )
-        except BaseException:
-            file.close()
-            raise
-        return file
-
-    def _identify(self, store_id: str, *, fresh: bool) -> None:
-        """Compare the store id with that of the folder, or write it to a new folder. Raises StoreMismatch."""
-        self._store_id = store_id
-        path = self._root / STORE_ID
-        try:
-            stored = path.read_text()
-        except FileNotFoundError:
-            blobs = self._root / "blobs"
-            if blobs.is_dir() and any(next(folder.iterdir(), None) for folder in blobs.iterdir()):
-                raise StoreMismatch(f"{self._root}: contains blobs, but no file {STORE_ID}") from None
-            if not fresh:
-                raise StoreMismatch(
-                    f"{self._root}: does not hold the store {store_id} of the metadata; is its disk mounted?"
-                ) from None
-            replace_file(path, id_line(store_id, ONE_DISK), durable=self.durable)
-            return
-        if stored == id_line(store_id, SEVERAL_DISKS) and not (self._root / DISK_LIST).exists():
-            raise StoreMismatch(
-                f"{self._root}: has format {SEVERAL_DISKS} (several disks), but no file {DISK_LIST}: "
-                "run `bleepstore disks add` for each further disk"
-            )
-        if stored in (id_line(store_id, ONE_DISK), id_line(store_id, SEVERAL_DISKS)):
-            return
-        name, _, version = stored.partition(" ")
-        if name == store_id:
-            raise StoreMismatch(
-                f"{self._root}: has format {version.strip()}, "
-                f"but this release needs {ONE_DISK} or {SEVERAL_DISKS}"
-            )
-        made = "the metadata is new" if fresh else "the metadata is another store's"
-        raise StoreMismatch(f"{self._root}: belongs to store {name}, not to {store_id}: {made}")
 
     async def stop(self) -> None:
         """Wait for running writes, and release the journal and the lock."""
@@ -452,9 +372,3 @@ class LocalBackend(BlobFolder, StorageBackend):
             return await scrubbing.set_aside(disks, name, where)
         with faults(self.root):
             return await self.call(inventory.set_aside, self._root, name, where, durable=self.durable)
-
-
-def _first_process(token: str) -> str:
-    """The pid in the token of a server. It identifies the server longer than the pid of a worker."""
-    parts = token.split("-")
-    return parts[1] if len(parts) == 3 else str(os.getpid())
