@@ -182,6 +182,9 @@ def main() -> None:
         bench.notes.append(
             "The disks are folders on one file system, so a drain reads and writes the device of the clients."
         )
+        bench.notes.append(
+            f"GETs repeat {STORED} objects, so each worker remembers the disks of their files."
+        )
         text = f"## One disk and three\n\n{report.table(rates, names)}\n\n## Latency during a drain\n\n"
         text += "Milliseconds at p50 / p95 / p99 / p99.9 (mean of the rounds), and the ratio of the p99.\n\n"
         text += report.table(latencies, [BEFORE, DURING], report.latency_cell)

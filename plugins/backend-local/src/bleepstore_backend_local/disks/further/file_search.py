@@ -35,7 +35,7 @@ class FileSearch:
         """The first disk that opens the file, and its reader. Raises StorageFault."""
         self._disks, timer = disks, None
         try:
-            if likely in disks and self._ask(likely):
+            if likely is not None and likely in disks and self._ask(likely):
                 timer = self._loop.call_later(HEAD_START, self._ask_all)
             else:
                 self._ask_all()
