@@ -12,7 +12,7 @@ from bleepstore.client import ClientError
 from bleepstore.client.transport import REPLY_ABORTED, UNREACHABLE
 from bleepstore.errors import S3Error
 from bleepstore.features.replication import UNUSABLE
-from bleepstore.storage import StorageFault, Unavailable
+from bleepstore.storage import DiskUnavailable, StorageFault, Unavailable
 
 NO_CREDENTIALS = "NoCredentials"
 """Code of the error if AWS's credential chain has no keys."""
@@ -100,6 +100,8 @@ def is_expected(error: Exception) -> bool:
 def message(error: Exception) -> str:
     """One line for operators, with the code and the text of the target."""
     text = str(error) or type(error).__name__
+    if isinstance(error, DiskUnavailable):  # users of the bucket must not learn its path
+        text = "a disk of the server is missing or fails; see `bleepstore status`"
     if not isinstance(error, ClientError):
         text = f"The version cannot be read: {text}"
     return " ".join("".join(c if c.isprintable() else " " for c in text[:MAX_MESSAGE]).split())
