@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from bleepstore.storage import DiskStatus
+from bleepstore_backend_local.disk_commands import list_command
 from bleepstore_backend_local.disks import free_space
 from bleepstore_backend_local.disks.changes.adding import add_disk
 from bleepstore_backend_local.disks.disk_checks import disk_problems
@@ -88,3 +89,8 @@ def test_remedy_for_disk_of_the_original_store_is_not_to_forget_it():
     (problem,) = disk_problems([ROOMY, DiskStatus(path="/disk", fault=f"belongs to the store in /a, {COPY}")])
     assert "rename or remove the original" in problem.remedy
     assert "forget" not in problem.remedy
+
+
+def test_list_of_disks_shows_a_read_only_disk_as_status_does():
+    assert list_command._state(READ_ONLY, [READ_ONLY]) == "active, but is read-only"
+    assert list_command._as_json(READ_ONLY)["write_fault"] == "is read-only"

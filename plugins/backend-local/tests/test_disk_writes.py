@@ -332,6 +332,13 @@ async def test_file_never_takes_last_space_of_database(storage, disks, size):
     assert disks.files() == {}
 
 
+async def test_files_leave_space_of_database_on_a_further_disk(storage, disks):
+    storage.disk_set().database_file_system = 1
+    disks.free = {"first": 0, "second": kept_for_database(SIZE) + MIB, "third": 0}
+    with pytest.raises(OutOfSpace):
+        await send(await stage(storage, len(DATA)))
+
+
 async def test_files_do_not_fill_space_that_was_freed_for_database(storage, disks, put):
     disks.changes["first"], disks.free["first"] = {"used": 0}, MIB
     await put(b"data")

@@ -40,6 +40,8 @@ class BlobFolder:
     """The folder of the blobs, and the threads that write them."""
 
     journal: Journal
+    database: Path | None = None
+    """The path of ``metadata.db``, if it is known. Only ``root_dir`` has it."""
 
     def __init__(self, root: Path, *, durable: bool, disk_timeout: float = DISK_TIMEOUT) -> None:
         """``durable``: sync published blobs."""

@@ -43,6 +43,8 @@ def build(context: Context) -> StorageBackend:
     durable = context.settings.metadata.durability == "full"
     timeout = section.disk_timeout / 1000
     backend = LocalBackend(section.root_dir, durable=durable, labels=section.labels, disk_timeout=timeout)
+    engine = context.settings.sections.get(f"metadata.{context.settings.metadata.engine}")
+    backend.database = getattr(engine, "path", None)
     context.shared[LocalBackend] = backend  # ``Services.storage`` may be a wrapper
     return backend
 

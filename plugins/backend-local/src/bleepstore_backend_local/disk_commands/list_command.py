@@ -69,6 +69,7 @@ def _space(size: int, free: int) -> dict[str, int]:
 
 def _as_json(disk: DiskStatus) -> dict[str, Any]:
     state = {"state": disk.state, "missing": is_missing(disk), "fault": disk.fault or None}
+    state["write_fault"] = disk.write_fault or None
     return {"path": disk.path, **state, **_space(disk.size, disk.free), "progress": disk.progress}
 
 
@@ -84,5 +85,7 @@ def _state(disk: DiskStatus, disks: Sequence[DiskStatus]) -> str:
     text: str = disk.state
     if disk.state == "draining" and disk.progress is not None:
         text += f", {int(disk.progress * 100)}% done"
+    if disk.write_fault:
+        text += f", but {disk.write_fault}"
     first = next((one for one in disks if one.size and one.file_system == disk.file_system), disk)
     return text if first is disk or not disk.size else f"{text} (same file system as {first.path})"

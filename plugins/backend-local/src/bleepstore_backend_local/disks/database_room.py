@@ -6,6 +6,8 @@ until it has :func:`kept_for_database`. New and moved files must leave that much
 
 from __future__ import annotations
 
+from pathlib import Path
+
 from bleepstore.sqlite.disk_reserve import full_below
 
 MARGIN = 4 * 1024 * 1024
@@ -22,3 +24,11 @@ def needed_by_database(disk_bytes: int) -> int:
 def kept_for_database(disk_bytes: int) -> int:
     """The free bytes at which they stop moving."""
     return 2 * needed_by_database(disk_bytes)
+
+
+def file_system_of(database: Path | None) -> int | None:
+    """``None`` if it is not known."""
+    try:
+        return None if database is None else database.stat().st_dev
+    except OSError:
+        return None

@@ -25,6 +25,7 @@ from bleepstore.storage import (
 )
 
 from bleepstore_backend_local.blob_folder import BlobFolder
+from bleepstore_backend_local.disks.database_room import file_system_of
 from bleepstore_backend_local.disks.free_space import DiskSpaces
 from bleepstore_backend_local.disks.further.disk_probe import DiskProbe, measure
 from bleepstore_backend_local.disks.further.disk_readers import ResumingReader
@@ -56,6 +57,7 @@ class DiskSet:
         self.version = 0
         """Increases when the list changes."""
         self.spaces = DiskSpaces()
+        self.database_file_system = file_system_of(first.database)
         self.moving: set[str] = set()
         """The blobs that this process is moving. On a full ``root_dir``, the journal may lack them."""
         self.damaged: set[str] = set()

@@ -55,6 +55,7 @@ class Chooser:
         self._allowed = [space for space in self._active if space.disk not in excluded]
         self._size, self._needed = size, space_for(size)
         self._is_move = is_move
+        self._database = disks.database_file_system
 
     async def choose(self) -> Choice:
         """Raises OutOfSpace, or Unavailable if a missing or failing disk may have room."""
@@ -107,10 +108,10 @@ class Chooser:
         return [(choice, usage) for choice, usage in choices if usage.free - choice.keep_free >= self._needed]
 
     def _keep_free(self, usage: Usage, *, is_last: bool) -> int:
-        """``metadata.db`` is taken to be on the file system of ``root_dir``."""
+        """``root_dir`` has the journal, and usually ``metadata.db``. Only its files move to make room."""
         first = self._first
         if first.usage is None or first.usage.file_system != usage.file_system:
-            return 0
+            return kept_for_database(usage.size) if usage.file_system == self._database else 0
         if is_last:
             return least_for_database(usage.size)
         needed, kept = needed_by_database(usage.size), kept_for_database(usage.size)
