@@ -1,6 +1,8 @@
 """Real nodes, of which one is small or loses a disk."""
 
 import itertools
+import os
+import shutil
 import subprocess
 import threading
 from collections import Counter
@@ -59,6 +61,11 @@ def kinds(node):
     return {problem["kind"] for problem in problems(node)}
 
 
+def occupy(disk, leave):
+    with (disk / "other data").open("wb") as file:
+        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(disk).free - leave)
+
+
 def kill_during_writes(node):
     """Returns the sizes of the objects that were acknowledged."""
     s3, sizes, has_written = impatient_client(node), {}, threading.Event()
@@ -82,8 +89,11 @@ def kill_during_writes(node):
 
 
 def test_small_node_takes_three_times_its_size_and_later_gets_its_files(loop_disk, tmp_path):
+    """The added disk has more free bytes than the first, and a smaller free share."""
     loop_disk("node-1/data", 64 * MB)
-    added = loop_disk("added", 800 * MB).folder
+    mount = loop_disk("added", 2000 * MB).folder
+    occupy(mount, leave=400 * MB)
+    (added := mount / "objects").mkdir()
     with running(tmp_path, None, workers=2) as nodes:
         small, second, _ = nodes
         roots = [root_of(node) for node in nodes]
@@ -107,11 +117,13 @@ def test_small_node_takes_three_times_its_size_and_later_gets_its_files(loop_dis
             del sizes[key]
         read_all(small, sizes)
 
-        add_disk(roots[0], added)
+        run(small, "disks add", added)
         until(lambda: files_on(added) and "node-full" not in kinds(small), "files on the new disk", PATIENCE)
         s3 = client(small)
+        sizes |= write(small, {f"later-{number}": 4 * MB for number in range(6)})
         until(lambda: copies(added, *roots) == {2: len(listed(s3))}, "two copies of each object", PATIENCE)
         read_all(second, sizes)
+        assert "disk-full" not in kinds(small)
         assert [node.tracebacks for node in nodes] == [[]] * 3
 
 

@@ -348,6 +348,16 @@ async def test_files_do_not_fill_space_that_was_freed_for_database(storage, disk
     assert disks.files() == {"second": 2}
 
 
+async def test_space_that_is_left_free_is_used_only_if_no_other_disk_has_room(storage, disks):
+    disks.changes["first"] = {"used": 0}
+    disk_set = storage.disk_set()
+    assert await choose_target(disk_set, MIB) is storage
+    usage = disk_set.spaces[storage].usage
+    storage.leave_free(usage.file_system, usage.free)
+    assert await choose_target(disk_set, MIB) is not storage
+    assert await choose_target(disk_set, MIB, disk_set.further) is storage
+
+
 async def test_target_of_move_is_not_excluded_and_leaves_space_of_database(storage, disks):
     disk_set = storage.disk_set()
     second, third = disk_set.further

@@ -378,6 +378,13 @@ class StorageBackend(ABC):
         """
         return ()
 
+    def leave_free(self, file_system: int, size: int) -> None:
+        """Leave ``size`` bytes free on a file system of :meth:`disks` while another disk has room.
+
+        It applies to the files of this process. Since API 2.5.
+        """
+        return
+
     # scrub
 
     def keeps(self, name: str) -> bool:

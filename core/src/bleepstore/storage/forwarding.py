@@ -85,6 +85,10 @@ class ForwardingBackend(StorageBackend):
         """The disks of the backend."""
         return await self.backend.disks()
 
+    def leave_free(self, file_system: int, size: int) -> None:
+        """Have the backend leave space on a file system."""
+        self.backend.leave_free(file_system, size)
+
     def keeps(self, name: str) -> bool:
         """Whether this node stores the blob."""
         return self.backend.keeps(name)

@@ -281,6 +281,11 @@ class LocalBackend(BlobFolder, StorageBackend):
         disks = self.disk_set()
         return () if disks is None or len(disks.listed) == 1 else await disks.statuses()
 
+    def leave_free(self, file_system: int, size: int) -> None:
+        """New files take these bytes only if no other disk has room."""
+        if self._disk_set is not None:
+            self._disk_set.left_free[file_system] = size
+
     async def measures(self) -> Sequence[Measure]:
         """Disk space, whether files get labels, and the times of the last scrub and backup."""
         text = "1 if new files record their bucket and key for `bleepstore salvage`, otherwise 0."

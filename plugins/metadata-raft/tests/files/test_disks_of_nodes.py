@@ -6,6 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from bleepstore.storage import DiskStatus
 from bleepstore_backend_local.disks.changes.adding import add_disk
 from bleepstore_backend_local.disks.records.disk_list import read_list, write_list
 from bleepstore_backend_local.moving.mover import Mover, unpaced
@@ -25,6 +26,20 @@ def move_to_new_disk(node: Node) -> Path:
     for path in node.root.glob("blobs/*/*"):
         path.rename(disk / path.relative_to(node.root))
     return disk
+
+
+async def test_node_has_the_room_of_its_best_disk_and_keeps_that_of_the_metadata(cluster, monkeypatch):
+    node, gib = cluster["a"], 1024**3
+    move_to_new_disk(node)
+    first = DiskStatus(path="first", size=gib, free=gib // 8, file_system=node.root.stat().st_dev)
+
+    async def disks():
+        return [first, DiskStatus(path="second", size=1000 * gib, free=73 * gib, file_system=-1)]
+
+    monkeypatch.setattr(node.disk, "disks", disks)
+    disk_set = node.disk.disk_set()
+    assert await node.files.copies.room.spare() > 72 * gib
+    assert disk_set.left_free[first.file_system] == 192 * 1024**2
 
 
 async def test_missing_disk_is_read_around_and_not_refilled(cluster, fill, read, rounds, caplog):

@@ -2,15 +2,17 @@
 
 import asyncio
 import contextlib
+import fcntl
 from collections import Counter
 
 import pytest
-from bleepstore.storage import Measure, OutOfSpace, Unavailable
+from bleepstore.storage import OutOfSpace, Unavailable
 from bleepstore.testing.storage import random_bytes
 from bleepstore_backend_local.staging import LocalStaged
 from bleepstore_metadata_raft.files import other_rooms, own_room
-from bleepstore_metadata_raft.files.own_room import kept_for_metadata
+from bleepstore_metadata_raft.files.own_room import Space, kept_for_metadata, least_for_metadata
 from bleepstore_metadata_raft.files.repair import Repair
+from bleepstore_metadata_raft.files.write_marks import WriteMarks
 from bleepstore_metadata_raft.node_site import Site
 
 from .conftest import Cluster, Node, at_home, eventually
@@ -27,19 +29,19 @@ def fresh_measurements(monkeypatch):
 
 
 @contextlib.contextmanager
-def full(cluster: Cluster, ids: str, room: int = 0):
-    """These nodes have ``room`` bytes for further files."""
+def full(cluster: Cluster, ids: str, room: int = 0, last: int = 0):
+    """These nodes have ``room`` bytes for further files, and ``last`` bytes of last room."""
 
     def limit(node: Node) -> None:
         def used() -> int:
             return sum(path.stat().st_size for path in node.root.glob("blobs/*/*"))
 
-        async def measures():
-            free = MIB + capacity - used() - sum(sizes_of_unfinished(node))
-            return [Measure(name="disk_free_bytes", value=free, help="")]
+        async def spaces():
+            free = MIB + last + capacity - used() - sum(sizes_of_unfinished(node))
+            return [Space(free, kept=MIB + last, least=MIB)]
 
         capacity = used() + room
-        patch.setattr(node.disk, "measures", measures)
+        patch.setattr(node.files.copies.room, "_spaces", spaces)
         patch.setattr(node.files.copies.room, "_measured", 0)
 
     with pytest.MonkeyPatch.context() as patch:
@@ -141,6 +143,56 @@ async def test_write_is_out_of_space_only_while_too_few_nodes_have_room(cluster,
     assert not any(node.names() for node in cluster.nodes.values())
     assert not await cluster["a"].files.in_flight()
     assert len(cluster.having(await put(cluster["a"], b"data"))) == 2
+
+
+@pytest.mark.parametrize("room", [0, 2 * MIB], ids=["from the start", "in the middle"])
+@pytest.mark.parametrize("ids", ["ab", "bc", "abc"])
+async def test_write_uses_the_last_room_before_it_is_refused(cluster, put, read, ids, room):
+    data, names = random_bytes(4 * MIB), held_by(cluster, "a", "b")
+    with full(cluster, ids, room=room, last=6 * MIB):
+        blob = await put(cluster["a"], data, name=names[0], pieces=8)
+        assert len(cluster.having(blob)) == 2
+        assert cluster.having(blob) >= set("abc") - set(ids)
+        for id in cluster.having(blob):
+            assert await read(cluster[id], blob) == data
+        with pytest.raises(OutOfSpace):
+            await put(cluster["a"], data * 3, name=names[1], pieces=24)
+
+
+@pytest.mark.parametrize("id", "ab")
+async def test_last_room_stays_free_while_other_nodes_have_room(cluster, fill, store, id):
+    with full(cluster, id, last=6 * MIB):
+        await fill()
+        await Repair(cluster[id].files, store.engine).round()
+    assert not cluster[id].names()
+
+
+def test_mark_of_a_running_write_never_seems_dead(tmp_path, monkeypatch):
+    writing, cleaning = WriteMarks(tmp_path / "writing"), WriteMarks(tmp_path / "writing")
+    flock = fcntl.flock
+
+    def look_before_locking(file, operation):
+        assert operation != fcntl.LOCK_EX or not cleaning.dead()
+        flock(file, operation | fcntl.LOCK_NB)
+
+    monkeypatch.setattr(fcntl, "flock", look_before_locking)
+    for _ in range(2):
+        writing.enter(NAMES[0])
+    assert (cleaning.all(), cleaning.dead()) == ({NAMES[0]}, set())
+    writing.close()
+
+
+async def test_full_holder_moves_one_of_two_copies_in_a_zone_to_its_own_zone(cluster, put, store, rounds):
+    bucket, blobs = await store.make_bucket(), []
+    for name in held_by(cluster, "a", "b")[:16]:
+        blobs.append(await put(cluster["a"], b"data", name=name))
+        await store.put(bucket, name, blob=name, size=4)
+    await cluster.add("d")
+    cluster.sites = {id: Site(1, zone) for id, zone in zip("abcd", "xxyy", strict=True)}
+    cluster.tell()
+    with full(cluster, "c"):
+        rounds.start("abcd")
+        await eventually(lambda: all(cluster.having(blob) in ({"a", "d"}, {"b", "d"}) for blob in blobs))
 
 
 async def test_write_is_unavailable_if_a_node_that_may_have_room_is_down(cluster, put):
@@ -246,7 +298,9 @@ async def test_damaged_copy_on_a_full_node_is_replaced_on_another(cluster, fill,
 
 
 @pytest.mark.parametrize(
-    ("disk", "kept"), [(200 * MIB, 37.5 * MIB), (10 * GIB, 768 * MIB), (4000 * GIB, 1280 * MIB)]
+    ("disk", "kept", "least"),
+    [(200 * MIB, 37.5, 34), (GIB, 192, 48), (10 * GIB, 768, 192), (4000 * GIB, 1280, 256)],
 )
-def test_space_for_metadata_depends_on_the_disk(disk, kept):
-    assert kept_for_metadata(disk, log_bytes=GIB) == kept
+def test_space_for_metadata_depends_on_the_disk(disk, kept, least):
+    assert kept_for_metadata(disk, log_bytes=GIB) == kept * MIB
+    assert least_for_metadata(disk, log_bytes=GIB) == least * MIB

@@ -58,6 +58,8 @@ class DiskSet:
         """Increases when the list changes."""
         self.spaces = DiskSpaces()
         self.database_file_system = file_system_of(first.database)
+        self.left_free: dict[int, int] = {}
+        """The bytes that other parts of the server need, by file system."""
         self.moving: set[str] = set()
         """The blobs that this process is moving. On a full ``root_dir``, the journal may lack them."""
         self.damaged: set[str] = set()

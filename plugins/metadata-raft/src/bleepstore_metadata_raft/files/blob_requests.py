@@ -2,8 +2,8 @@
 
 | request | effect |
 |---|---|
-| `PUT /blobs/NAME?size=&label=` | store a copy. It is durable at the reply. Size and label are optional |
-| `GET /room` | return the bytes that further files may take |
+| `PUT /blobs/NAME?size=&label=&last=` | store a copy durably. With `last` it may use the last room |
+| `GET /room` | return the bytes that further files may take, without and with the last room |
 | `GET /labels/NAME` | return the label of a copy in hex, or nothing |
 | `GET /blobs/NAME?size=&start=&length=` | return a range, after checking all of its blocks |
 | `DELETE /blobs/NAME` | delete a copy that belongs to no object |
@@ -45,11 +45,13 @@ class BlobRequests:
     async def _put(self, incoming: Incoming) -> Answer:
         label = bytes.fromhex(incoming.query.get("label", ""))
         size = max(int(incoming.query["size"]), 0) if "size" in incoming.query else None
-        await self._backend.store_copy(_name(incoming.name), incoming.body, label, size)
+        is_last = "last" in incoming.query
+        await self._backend.store_copy(_name(incoming.name), incoming.body, label, size, is_last=is_last)
         return b""
 
     async def _room(self, incoming: Incoming) -> Answer:
-        return as_json({"bytes": await self._backend.copies.room.spare()})
+        room = self._backend.copies.room
+        return as_json({"bytes": await room.spare(), "last": await room.spare(is_last=True)})
 
     async def _label(self, incoming: Incoming) -> Answer:
         return as_json((await self._disk.read_label(_name(incoming.name)) or b"").hex())

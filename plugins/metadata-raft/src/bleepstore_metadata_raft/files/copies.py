@@ -171,9 +171,11 @@ class Copies:
         """The error for a file that does not fit on this node."""
         return OutOfSpace(f"node {self.membership.me.id} has no room for the file")
 
-    def new(self, member: Member, name: str, size: int | None, label: bytes | None) -> Copy:
+    def new(
+        self, member: Member, name: str, size: int | None, label: bytes | None, *, is_last: bool = False
+    ) -> Copy:
         """A copy for another node. Its transfer begins with the first piece."""
-        facts = {"size": size, "label": label and label.hex()}
+        facts = {"size": size, "label": label and label.hex(), "last": int(is_last)}
         query = urlencode({key: value for key, value in facts.items() if value})
         return Copy(self._client, member, f"/blobs/{name}?{query}".removesuffix("?"), self.other_rooms)
 

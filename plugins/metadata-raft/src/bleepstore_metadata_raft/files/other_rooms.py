@@ -29,20 +29,23 @@ class OtherRooms:
     def __init__(self, client: Client) -> None:
         self._client = client
         self._spare: dict[str, int] = {}
+        self._last: dict[str, int] = {}
+        """The same, including the last room. See ``own_room``."""
         self._expires: dict[str, float] = {}
         self._refused_at: dict[str, float] = {}
         self._asking: dict[str, asyncio.Task[None]] = {}
 
-    def fits(self, member: Member, size: int | None) -> bool:
+    def fits(self, member: Member, size: int | None, *, is_last: bool = False) -> bool:
         """Whether a node had room for a file when it was last asked. An old answer is renewed for later."""
         if member.id not in self._spare:
             return True
         self._renew(member)
-        return self._spare[member.id] > (SMALL_FILE if size is None else size)
+        return (self._last if is_last else self._spare)[member.id] > (SMALL_FILE if size is None else size)
 
     def note_refusal(self, member: Member) -> None:
         """A node has refused a copy for lack of room."""
-        self._spare[member.id], self._expires[member.id] = 0, 0.0
+        self._spare[member.id] = self._last[member.id] = 0
+        self._expires[member.id] = 0.0
         self._refused_at[member.id] = monotonic()
 
     async def ask(self, members: Iterable[Member]) -> None:
@@ -57,16 +60,17 @@ class OtherRooms:
 
     async def _ask(self, member: Member) -> None:
         try:
-            spare = int((await self._client.ask(member, "GET", "/room"))["bytes"])
+            room = await self._client.ask(member, "GET", "/room")
+            spare, last = int(room["bytes"]), int(room["last"])
         except OtherRelease:
-            spare = 0 if monotonic() < self._refused_at.get(member.id, -RETRY) + RETRY else UNLIMITED
+            spare = last = 0 if monotonic() < self._refused_at.get(member.id, -RETRY) + RETRY else UNLIMITED
         except StorageFault:
-            spare = UNLIMITED  # a write will find that it does not answer
+            spare = last = UNLIMITED  # a write will find that it does not answer
         finally:
             del self._asking[member.id]
         self._expires[member.id] = monotonic() + MAX_AGE
         if spare < PLENTY:
-            self._spare[member.id] = spare
+            self._spare[member.id], self._last[member.id] = spare, last
         else:
             self._spare.pop(member.id, None)
 

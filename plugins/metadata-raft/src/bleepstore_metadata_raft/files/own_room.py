@@ -1,19 +1,20 @@
 """The room for files on this node.
 
 Metadata and log usually share a disk with the files, and they grow with every write in the cluster. So the
-node takes no more files while some space is still free, and stays in service.
+node takes no more files while some space is still free, and stays in service. A part of this space is
+its *last room*, for writes that would otherwise be refused.
 """
 
 from __future__ import annotations
 
 import asyncio
 import shutil
-from collections.abc import Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from time import monotonic
 
 from bleepstore.sqlite.disk_reserve import full_below, nearly_full_below
-from bleepstore.storage import DiskStatus, StorageBackend, StorageFault
+from bleepstore.storage import StorageBackend, StorageFault
 
 MAX_AGE = 0.5
 """Seconds after which the free space is measured again."""
@@ -34,6 +35,22 @@ def kept_for_metadata(disk_bytes: int, log_bytes: int) -> int:
     )
 
 
+def least_for_metadata(disk_bytes: int, log_bytes: int) -> int:
+    """The bytes that files leave free there even if no other node has room."""
+    return max(
+        2 * full_below(disk_bytes), min(METADATA_GROWTH, kept_for_metadata(disk_bytes, log_bytes) // 4)
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class Space:
+    """The bytes of one disk."""
+
+    free: int = UNLIMITED
+    kept: int = 0
+    least: int = 0
+
+
 class OwnRoom:
     """The room as one process knows it. While there is plenty, no write waits for a measurement."""
 
@@ -44,36 +61,44 @@ class OwnRoom:
         self._log_bytes = log_bytes
         self.kept = 0
         """Bytes that files must leave free."""
+        self._least = self._last_room = 0
         self._measured = self._written = self._claimed = 0
         self._expires = self._refuses_until = 0.0
         self._measuring: asyncio.Task[None] | None = None
 
-    async def spare(self, wanted: int = UNLIMITED) -> int:
-        """The bytes that further files may take. The number may be older if it is far above ``wanted``."""
+    async def spare(self, wanted: int = UNLIMITED, *, is_last: bool = False) -> int:
+        """The bytes that further files may take. The number may be older if it is far above ``wanted``.
+
+        ``is_last``: including the last room.
+        """
         if monotonic() < self._refuses_until:
             return 0
         await self._update(wanted)
-        return max(self._measured - self._written - self._claimed, 0)
+        return max(self._left(is_last=is_last) - self._claimed, 0)
 
-    async def fits(self, size: int | None) -> bool:
+    def _left(self, *, is_last: bool) -> int:
+        return self._measured - self._written + (self._last_room if is_last else 0)
+
+    async def fits(self, size: int | None, *, is_last: bool = False) -> bool:
         size = SMALL_FILE if size is None else size
-        return await self.spare(size) > size
+        return await self.spare(size, is_last=is_last) > size
 
-    async def claim(self, size: int | None) -> Claim | None:
+    async def claim(self, size: int | None, *, is_last: bool = False) -> Claim | None:
         """Reserve room for a file. ``None``: there is too little."""
-        if not await self.fits(size):
+        if not await self.fits(size, is_last=is_last):
             return None
         self._claimed += size or 0
-        return Claim(self, size or 0)
+        return Claim(self, size or 0, is_last=is_last)
 
-    async def use(self, size: int, claimed: int) -> bool:
+    async def use(self, size: int, claimed: int, *, is_last: bool) -> bool:
         """Whether a piece may be written, of which ``claimed`` bytes were reserved.
 
         Other processes do not know the claims of this one. So reserved bytes may use a part of :attr:`kept`.
         """
         await self._update(size)
-        floor = -self.kept // 4 if claimed >= size else self._claimed - claimed
-        if self._measured - self._written - size < floor:
+        kept = self._least if is_last else self.kept
+        floor = -kept // 4 if claimed >= size else self._claimed - claimed
+        if self._left(is_last=is_last) - size < floor:
             return False
         self._written += size
         return True
@@ -97,24 +122,38 @@ class OwnRoom:
     async def _measure(self) -> None:
         written = self._written
         try:
-            size, free, has_metadata = await self._next_disk()
+            spaces = await self._spaces() or [Space()]
         except (StorageFault, OSError):  # a write will report the cause
-            size, free, has_metadata = 0, UNLIMITED, False
-        self.kept = kept_for_metadata(size, self._log_bytes) if has_metadata else full_below(size)
-        self._measured, self._written = free - self.kept, self._written - written
+            spaces = [Space()]
+        best = max(spaces, key=lambda space: space.free - space.kept)
+        last = max(spaces, key=lambda space: space.free - space.least)
+        self.kept, self._least = best.kept, last.least
+        self._measured, self._written = best.free - best.kept, self._written - written
+        self._last_room = last.free - last.least - self._measured
         self._expires = monotonic() + MAX_AGE
 
-    async def _next_disk(self) -> tuple[int, int, bool]:
-        """Size and free bytes of the disk that gets the next file, and whether it has the metadata."""
+    async def _spaces(self) -> list[Space]:
+        """The disks that take files. If there is none, a write will report why."""
         if self._metadata_folder is None:
-            return 0, UNLIMITED, False
-        if disks := await self._disk.disks():
-            if (disk := _emptiest(disks)) is None:
-                return 0, UNLIMITED, False  # a write will report why no disk takes it
-            return disk.size, disk.free, disk.file_system == self._metadata_folder.stat().st_dev
-        measures = {measure.name: int(measure.value) for measure in await self._disk.measures()}
-        size, free = measures.get("disk_bytes", 0), measures.get("disk_free_bytes", UNLIMITED)
-        return size, free, size == shutil.disk_usage(self._metadata_folder).total  # most probably one disk
+            return []
+        if not (disks := await self._disk.disks()):
+            measures = {measure.name: int(measure.value) for measure in await self._disk.measures()}
+            size, free = measures.get("disk_bytes", 0), measures.get("disk_free_bytes", UNLIMITED)
+            is_shared = size == shutil.disk_usage(self._metadata_folder).total  # most probably one disk
+            return [self._space(size, free, has_metadata=is_shared)]
+        of_metadata, spaces = self._metadata_folder.stat().st_dev, list[Space]()
+        for disk in disks:
+            if disk.state == "active" and disk.size and not disk.write_fault:
+                spaces.append(self._space(disk.size, disk.free, has_metadata=disk.file_system == of_metadata))
+                self._disk.leave_free(disk.file_system, spaces[-1].kept)
+        return spaces
+
+    def _space(self, size: int, free: int, *, has_metadata: bool) -> Space:
+        if not has_metadata:
+            return Space(free, full_below(size), full_below(size))
+        return Space(
+            free, kept_for_metadata(size, self._log_bytes), least_for_metadata(size, self._log_bytes)
+        )
 
     async def stop(self) -> None:
         if self._measuring is not None:
@@ -122,22 +161,19 @@ class OwnRoom:
             await asyncio.wait((self._measuring,))
 
 
-def _emptiest(disks: Sequence[DiskStatus]) -> DiskStatus | None:
-    usable = [disk for disk in disks if disk.state == "active" and disk.size and not disk.write_fault]
-    return max(usable, key=lambda disk: disk.free / disk.size, default=None)
-
-
 class Claim:
     """The room that is reserved for one file."""
 
-    def __init__(self, room: OwnRoom, size: int) -> None:
+    def __init__(self, room: OwnRoom, size: int, *, is_last: bool) -> None:
+        self.is_last = is_last
+        """Whether the file may use the last room."""
         self._room = room
         self._left = size
 
     async def use(self, size: int) -> bool:
         """Whether the next piece may be written."""
         claimed = min(size, self._left)
-        if not await self._room.use(size, claimed):
+        if not await self._room.use(size, claimed, is_last=self.is_last):
             return False
         self._left -= claimed
         self._room.release(claimed)

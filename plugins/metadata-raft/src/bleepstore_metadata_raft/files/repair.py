@@ -104,6 +104,8 @@ class Repair:
             self.count = self._rest
         if created := self._substitutes.created:
             log.info("repair: sent %d blobs to other nodes, because this node has no room for them", created)
+            for member in membership.others:  # their copies may be surplus now
+                self._backend.copies.notes.remind(member.id)
         if self.fetched or self.let_go or self.failed != failed_before:
             log.info(
                 "repair: fetched %d blobs, deleted %d that belong on other nodes, could not fetch %d",
@@ -230,8 +232,9 @@ class Repair:
     async def _pass_over(self, blobs: Sequence[Blob], copies: Mapping[str, int]) -> None:
         """Give blobs for which this node has no room their copies on other nodes."""
         replicas, rest = self._backend.copies.replicas, self._rest
-        may_lose_copy = bool(self._backend.membership.draining)
-        unsure = {blob.name: blob for blob in blobs if may_lose_copy or copies[blob.name] < replicas}
+        # Enough copies may be on a drained node, or in one zone.
+        checks_all = bool(self._backend.membership.draining or self._backend.membership.sites)
+        unsure = {blob.name: blob for blob in blobs if checks_all or copies[blob.name] < replicas}
         having = await self._search.having(list(unsure.values()))
 
         async def provide(name: str) -> None:

@@ -249,12 +249,18 @@ class SpreadBackend(ForwardingBackend):
             await reader.close()
 
     async def store_copy(
-        self, name: str, pieces: AsyncIterable[bytes], label: bytes | None = None, size: int | None = None
+        self,
+        name: str,
+        pieces: AsyncIterable[bytes],
+        label: bytes | None = None,
+        size: int | None = None,
+        *,
+        is_last: bool = False,
     ) -> None:
         """Store a copy of a blob from another node. Only the node that writes the blob has it in flight."""
         target = Target(bucket="", key="", label=label) if label and self.keeps_labels else None
         async with self.locked(name):
-            if (claim := await self.copies.room.claim(size)) is None:
+            if (claim := await self.copies.room.claim(size, is_last=is_last)) is None:
                 raise self.copies.no_room()
             try:
                 is_stored = await self._store(

@@ -3,7 +3,7 @@
 The slowest node determines the speed, and only one piece is held in memory. If a node fails or is full, the
 write continues without it, also if it is this node. When the file is complete on one node, it is sent to the
 next nodes in order, until there are enough copies in enough zones. If a holder has no copy in the end, this
-is noted for ``repair``.
+is noted for ``repair``. Before a write is refused, it tries the last room of the nodes (``own_room``).
 """
 
 from __future__ import annotations
@@ -37,6 +37,8 @@ class SpreadBlob(StagedBlob):
         self._staged: StagedBlob | None = None
         """This node's copy, while there is one."""
         self._claim: Claim | None = None
+        self._is_last = False
+        """Whether too few nodes have room, so that the write may use their last room."""
         self._own_fault: StorageFault | None = None
         self._begun: list[Copy] = []
         self._full: set[str] = set()
@@ -53,6 +55,9 @@ class SpreadBlob(StagedBlob):
         """Choose the nodes. Raises OutOfSpace if too few have room, and Unavailable. Then call discard."""
         copies = self._copies
         self._claim = await copies.room.claim(self._size)
+        if self._claim is None and len(await self._asked_candidates()) < copies.needed:
+            self._is_last = True
+            self._claim = await copies.room.claim(self._size, is_last=True)
         if self._claim is None:
             await self._pass_over_own(copies.no_room())
         else:
@@ -65,29 +70,47 @@ class SpreadBlob(StagedBlob):
         if not is_here or len(members) + 1 < copies.needed:
             members = await self._asked_candidates()
         if len(members) + is_here < copies.needed:
+            members = self._last_candidates()
+        if len(members) + is_here < copies.needed:
             raise self._shortage()
         if is_here and self._passes_on and self._full:  # this node may be the best substitute
             me = copies.membership.me.id
             best = copies.preferred(self.name, {me, *(member.id for member in members)})[: copies.replicas]
             self._passes_on = copies.is_leaving or me not in best
         wanted = copies.replicas - (is_here and not self._passes_on)
-        self._begun = [copies.new(member, self.name, self._size, self._label) for member in members[:wanted]]
+        self._begun = [self._new_copy(member, self._size) for member in members[:wanted]]
         self._spare = int(is_here and self._passes_on and len(self._begun) >= copies.needed)
+
+    def _new_copy(self, member: Member, size: int | None) -> Copy:
+        # If a file of unknown size outgrows the room of all nodes, it cannot be sent again from here.
+        is_last = self._is_last or (size is None and self._own_fault is not None)
+        return self._copies.new(member, self.name, size, self._label, is_last=is_last)
 
     def _candidates(self) -> list[Member]:
         """The members in service that were not tried and have room, the best first."""
         copies, tried = self._copies, {copy.member.id for copy in self._begun}
         size = self._size if self._blob is None else self._blob.size
         untried = [member for member in copies.in_service(self.name) if member.id not in tried]
-        self._full = {member.id for member in untried if not copies.other_rooms.fits(member, size)}
+        fits = copies.other_rooms.fits
+        self._full = {member.id for member in untried if not fits(member, size, is_last=self._is_last)}
         usable = {member.id: member for member in untried if member.id not in self._full}
         having = [copy.member.id for copy in self._begun if copy.fault is None]
         if self._own_fault is None and not self._passes_on:
             having.append(copies.membership.me.id)
-        return [usable[id] for id in copies.preferred(self.name, usable, having)]
+        best = [usable[id] for id in copies.preferred(self.name, usable, having)]
+        return sorted(best, key=lambda member: not fits(member, size)) if self._is_last else best
 
     async def _asked_candidates(self) -> list[Member]:
         await self._copies.other_rooms.ask(self._copies.in_service(self.name))
+        return self._candidates()
+
+    def _last_candidates(self) -> list[Member]:
+        """The candidates if the last room is used. Members that have refused a copy get another attempt."""
+        self._is_last = True
+        refused = [copy for copy in self._begun if isinstance(copy.fault, OutOfSpace)]
+        for copy in refused:
+            copy.close()
+            self._begun.remove(copy)
         return self._candidates()
 
     @property
@@ -131,7 +154,7 @@ class SpreadBlob(StagedBlob):
         data = bytes(data)
         if self._staged is not None and self._claim is not None:
             try:
-                if await self._claim.use(len(data)):
+                if await self._claim.use(len(data)) or await self._use_last_room(self._claim, len(data)):
                     await self._staged.write(data)
                 else:
                     await self._hand_over(self._staged)
@@ -143,12 +166,20 @@ class SpreadBlob(StagedBlob):
         if self._staged is None and all(copy.fault for copy in self._begun):
             raise self._shortage()
 
+    async def _use_last_room(self, claim: Claim, size: int) -> bool:
+        """Whether a piece may be written here after all, because too few other nodes can take the file."""
+        running = sum(copy.fault is None for copy in self._begun)
+        if claim.is_last or running + len(await self._asked_candidates()) >= self._copies.needed:
+            return False
+        claim.is_last = True
+        return await claim.use(size)
+
     async def _hand_over(self, staged: StagedBlob) -> None:
         """The room is used up. Send the bytes so far to another node, which then also gets the rest."""
         self._own_fault = self._copies.no_room()
         for member in (await self._asked_candidates())[:1]:
             reader = await self._copies.disk.open(await staged.publish())
-            self._begun.append(copy := self._copies.new(member, self.name, self._size, self._label))
+            self._begun.append(copy := self._new_copy(member, self._size))
             await copy.write_from(reader)
         await self._pass_over_own(self._own_fault)
 
@@ -163,8 +194,10 @@ class SpreadBlob(StagedBlob):
             missing -= sum(task.result() for task in done)
         if missing > 0:
             missing -= await self._send_on(blob, self._candidates(), missing)
-        if missing > self._spare and self._full:
+        if missing > self._spare and self._without_room:
             missing -= await self._send_on(blob, await self._asked_candidates(), missing)
+        if missing > self._spare and self._without_room:
+            missing -= await self._send_on(blob, self._last_candidates(), missing - self._spare)
         if missing > self._spare:
             raise self._shortage()
         if self._lacks_zone():
@@ -192,7 +225,7 @@ class SpreadBlob(StagedBlob):
         for member in members:
             if sent < wanted and member.id not in tried:
                 reader = await self._copies.open_at(source, blob)
-                self._begun.append(copy := self._copies.new(member, self.name, blob.size, self._label))
+                self._begun.append(copy := self._new_copy(member, blob.size))
                 await copy.write_from(reader)
                 sent += await copy.finish()
         return sent

@@ -25,11 +25,16 @@ class WriteMarks:
 
     def enter(self, name: str) -> None:
         """Mark a write, before any node has a copy or the journal drops it. Raises StorageFault."""
+        if name in self._files:
+            return
+        # A mark is locked before it has its name. Otherwise a cleanup could delete the copies of this write.
+        new = self._folder.with_name(f"{self._folder.name}.{os.getpid()}")
         try:
             self._folder.parent.mkdir(mode=0o700, exist_ok=True)
             self._folder.mkdir(mode=0o700, exist_ok=True)
-            self._files[name] = os.open(self._folder / name, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+            self._files[name] = os.open(new, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
             fcntl.flock(self._files[name], fcntl.LOCK_EX)
+            new.rename(self._folder / name)
         except OSError as error:
             self.leave(name)
             kind = OutOfSpace if error.errno in (errno.ENOSPC, errno.EDQUOT) else BackendFailed

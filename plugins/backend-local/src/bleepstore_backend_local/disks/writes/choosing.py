@@ -56,6 +56,7 @@ class Chooser:
         self._size, self._needed = size, space_for(size)
         self._is_move = is_move
         self._database = disks.database_file_system
+        self._left_free = disks.left_free
 
     async def choose(self) -> Choice:
         """Raises OutOfSpace, or Unavailable if a missing or failing disk may have room."""
@@ -95,9 +96,7 @@ class Chooser:
     def _last_choice(self) -> Choice | None:
         """Running writes may fail, and an avoided disk may work again. The database's space comes last."""
         choice = self._least_full([choice for choice, _ in self._with_room()])
-        if choice is None and not self._is_move:
-            return self._least_full([choice for choice, _ in self._with_room(is_last=True)])
-        return choice
+        return choice or self._least_full([choice for choice, _ in self._with_room(is_last=True)])
 
     def _with_room(self, *, is_last: bool = False) -> list[tuple[Choice, Usage]]:
         choices = [
@@ -108,6 +107,10 @@ class Chooser:
         return [(choice, usage) for choice, usage in choices if usage.free - choice.keep_free >= self._needed]
 
     def _keep_free(self, usage: Usage, *, is_last: bool) -> int:
+        kept = self._for_database(usage, is_last=is_last and not self._is_move)
+        return kept if is_last else max(kept, self._left_free.get(usage.file_system, 0))
+
+    def _for_database(self, usage: Usage, *, is_last: bool) -> int:
         """``root_dir`` has the journal, and usually ``metadata.db``. Only its files move to make room."""
         first = self._first
         if first.usage is None or first.usage.file_system != usage.file_system:
