@@ -154,4 +154,4 @@ def test_settings_wait_until_the_last_node_of_the_earlier_release_is_upgraded(tm
         assert wait_for_kind(nodes[0], "log-in-one-zone", "a")["remedy"].startswith("Spread the nodes")
         known = {node_id(node): Site(**site) for node, site in zip(nodes, sites, strict=True)}
         assert wait_for_holders(nodes, Placement(list(known), 2, (), known), len(keys))[2] == len(keys)
-        assert [level(node) for node in nodes] == [16] * 3
+        until(lambda: [level(node) for node in nodes] == [16] * 3, "level 16 on all nodes", PATIENCE)

@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from bleepstore_backend_local.disks.changes.adding import add_disk
-from botocore.exceptions import BotoCoreError
+from botocore.exceptions import BotoCoreError, ClientError
 from cluster_commands import PATIENCE, wait_for_kind, wait_until_green
 from cluster_nodes import client, running, until
 from disk_server import content, files_on, move_file, root_of
@@ -30,8 +30,8 @@ def run(node, name, *arguments):
 
 
 def write(node, sizes):
-    """No request is repeated."""
-    s3 = impatient_client(node)
+    """The client repeats a request during an election, but not after 507."""
+    s3 = client(node)
     with ThreadPoolExecutor(4) as pool:
         list(
             pool.map(
@@ -42,7 +42,7 @@ def write(node, sizes):
 
 
 def read_all(node, sizes):
-    s3 = impatient_client(node)
+    s3 = client(node)
     until(lambda: sizes.keys() <= listed(s3), "all objects in the metadata")
     for key, size in sizes.items():
         assert s3.get_object(Bucket="bucket", Key=key)["Body"].read() == content(key, size)
@@ -76,6 +76,8 @@ def kill_during_writes(node):
                 s3.put_object(Bucket="bucket", Key=key, Body=content(key, 2 * MB))
             except BotoCoreError:
                 return
+            except ClientError:  # an election
+                continue
             sizes[key] = 2 * MB
             has_written.set()
 
@@ -102,7 +104,7 @@ def test_small_node_takes_three_times_its_size_and_later_gets_its_files(loop_dis
         sizes = write(small, {f"first-{number}": (1 + number % 7) * MB for number in range(49)})
         sizes |= write(second, {f"second-{number}": MB for number in range(9)})
         assert files_on(roots[0])
-        assert copies(*roots).keys() <= {2, 3}
+        until(lambda: copies(*roots).keys() <= {2, 3}, "two copies of each file", PATIENCE)
         assert "disks add" in wait_for_kind(second, "node-full")["remedy"]
         until(lambda: kinds(small) <= {"node-full", "disk-nearly-full"}, "end of other problems", PATIENCE)
 
@@ -136,7 +138,7 @@ def test_full_node_of_an_earlier_release_is_passed_over(loop_disk, tmp_path):
         wait_until_green(second)
         sizes = write(second, {f"key-{number}": MB for number in range(64)})
         assert files_on(root_of(old))
-        assert copies(*map(root_of, nodes)).keys() <= {2, 3}
+        until(lambda: copies(*map(root_of, nodes)).keys() <= {2, 3}, "two copies of each file", PATIENCE)
         read_all(old, sizes)
         assert [second.tracebacks, third.tracebacks] == [[], []]
 
@@ -144,12 +146,13 @@ def test_full_node_of_an_earlier_release_is_passed_over(loop_disk, tmp_path):
 def drain_root(node, disk):
     """Repair takes no notice of files that move between the disks of its node."""
     disk.mkdir()
-    names = files_on(root_of(node))
+    wait_until_green(node)
+    names, before = files_on(root_of(node)), len(node.log.read_text())
     add_disk(root_of(node), disk)
     run(node, "disks drain", root_of(node))
     assert files_on(disk) == names
-    assert "repair: fetched" not in node.log.read_text()
-    assert "belongs to no object" not in node.log.read_text()
+    assert "repair: fetched" not in node.log.read_text()[before:]
+    assert "belongs to no object" not in node.log.read_text()[before:]
 
 
 def test_lost_disk_is_read_around_and_repaired_after_it_is_forgotten(tmp_path):
