@@ -4,6 +4,7 @@ A read at a node that believes itself in service must see every write that was a
 answered it. The log is a list here, and messages arrive late, or never.
 """
 
+import contextlib
 import random
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -12,7 +13,7 @@ from typing import Any
 import pytest
 from bleepstore_metadata_raft import in_service
 from bleepstore_metadata_raft.in_service import Service
-from bleepstore_metadata_raft.node_identity import IdTaken
+from bleepstore_metadata_raft.node_identity import IdTaken, Removed
 from bleepstore_metadata_raft.roster import Roster
 
 STEP = 20
@@ -232,6 +233,22 @@ def test_member_with_new_address_stays_the_same_member() -> None:
         comes(roster, index, node, f"{node}:1", node)
     assert comes(roster, 3, "a", "b:1", "a")  # a has got the old address of b
     assert (roster.number, set(roster.members), roster.members["a"].address) == (2, {"a", "b"}, "b:1")
+
+
+@pytest.mark.parametrize("has_joined_again", [False, True])
+def test_removal_stops_only_the_identity_that_was_a_member(has_joined_again: bool) -> None:
+    roster = Roster()
+    service = Service("a", "a:1", roster, 0, disk="two" if has_joined_again else "one")
+    notes: list[dict[str, Any]] = [
+        {"kind": "in", "node": "a", "address": "a:1", "disk": "one", "at": 0, "applied": 0},
+        {"kind": "out", "node": "a", "disk": "one", "of": "a", "seen": 1},
+        {"kind": "remove", "node": "b", "of": "a"},
+    ]
+    with contextlib.suppress(Removed):
+        for index, note in enumerate(notes, 1):
+            service.process_note(index, note, 0, mine=False, valid=roster.apply(index, note))
+    assert not roster.members
+    assert service.is_removed != has_joined_again
 
 
 def test_new_disk_at_the_address_of_a_member_replaces_it() -> None:

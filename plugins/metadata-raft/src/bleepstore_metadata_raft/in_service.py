@@ -168,7 +168,8 @@ class Service:
             self._applied_by_others[node] = max(self._applied_by_others.get(node, 0), note["applied"])
             self._last_beats[node] = now
             if node == self.me:
-                self._was_member = True
+                # A node that joins again may still apply heartbeats from before its removal.
+                self._was_member |= note["disk"] == self.disk
                 if not mine:
                     self._check_for_copied_disk(note.get("run", ""))
         if note["kind"] == "in" and node == self.me:
