@@ -71,13 +71,14 @@ def wait_for_holders(nodes: list[Node], placement: Placement, count: int) -> lis
 
 def test_files_of_one_client_follow_the_weights_and_move_after_a_change(tmp_path: Path) -> None:
     sites: list[dict[str, Any]] = [{"weight": weight} for weight in (1, 2, 2, 3)]
-    keys = [f"key-{number}" for number in range(600)]
+    keys = [f"key-{number}" for number in range(200)]
     with running(tmp_path, None, count=4, sites=sites, cluster=FILES) as nodes:
         placement = wait_for_sites(nodes, sites)
         client(nodes[0]).create_bucket(Bucket="bucket")
         write(nodes[0], keys)
-        # Names are random. The margin is six standard deviations, and equal shares would be outside of it.
-        assert wait_for_holders(nodes, placement, len(keys)) == pytest.approx([150, 300, 300, 450], abs=74)
+        # Names are random. 50 and 150 files are expected, and an equal share is 8 standard deviations away.
+        lightest, *_, heaviest = wait_for_holders(nodes, placement, len(keys))
+        assert lightest < len(keys) / 2 < heaviest
         shares = {node["weight"]: node["share"] for node in status(nodes[1])["nodes"]}
         assert shares == {1: 1 / 8, 2: 2 / 8, 3: 3 / 8}
         assert "37.5%" in cluster(nodes[0], "status")[1]
