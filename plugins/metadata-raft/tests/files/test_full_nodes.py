@@ -195,6 +195,22 @@ async def test_full_holder_moves_one_of_two_copies_in_a_zone_to_its_own_zone(clu
         await eventually(lambda: all(cluster.having(blob) in ({"a", "d"}, {"b", "d"}) for blob in blobs))
 
 
+async def test_substitute_asks_again_if_a_better_one_was_in_its_own_round(cluster, put, store):
+    await cluster.add("d")
+    name = held_by(cluster, "a", "b")[0]
+    better, worse = (cluster[id] for id in cluster["a"].files.copies.placement.order(name)[2:])
+    with full(cluster, "b"):
+        blob = await put(cluster["a"], b"data", name=name)
+        await store.put(await store.make_bucket(), "key", blob=name, size=blob.size)
+        await cluster["a"].files.copies.send(blob, worse.membership.me)
+        better.files.being_deleted.add(name)
+        await (repair := Repair(worse.files, store.engine)).round()
+        assert (repair.count.surplus, len(cluster.having(blob))) == (1, 3)
+        better.files.being_deleted.clear()
+        await repair.round()
+    assert cluster.having(blob) == {"a", better.id}
+
+
 async def test_write_is_unavailable_if_a_node_that_may_have_room_is_down(cluster, put):
     await cluster["c"].kill()
     with full(cluster, "a"), pytest.raises(Unavailable, match="too few durable copies"):

@@ -38,9 +38,11 @@ class LettingGo:
             decided = [blob for blob in self._blobs if blob.name not in self._awaited]
             for member in backend.membership.others:
                 await self._ask(member, [blob for blob in decided if self._may_substitute(member, blob)])
+            having = await self._having([blob for blob in decided if self._is_needed(blob.name)])
             for blob in decided:
                 if self._is_needed(blob.name):
-                    self.substitutes += 1
+                    # A better substitute promises nothing during its own round. The next round asks again.
+                    self.substitutes += self._is_needed(blob.name, having[blob.name])
                 elif self._search.layout == backend.membership.layout and not self._copies.keeps(blob.name):
                     await self._delete(blob)
         finally:
@@ -65,15 +67,25 @@ class LettingGo:
                     await self._backend.client.ask(member, "POST", "/recount?later=1")
         self._awaited.update(blob.name for blob in lacking)
 
+    async def _having(self, blobs: Sequence[Blob]) -> dict[str, set[str]]:
+        """The other substitutes that have a copy and have not promised it, by name."""
+        having = {blob.name: set[str]() for blob in blobs}
+        for member in self._backend.membership.others:
+            its = [blob for blob in blobs if self._may_substitute(member, blob)]
+            unsure = [blob for blob in its if member.id not in self._promised[blob.name]]
+            for name in await self._search.held(member, unsure, is_promise=False):
+                having[name].add(member.id)
+        return having
+
     def _may_substitute(self, member: Member, blob: Blob) -> bool:
         holders = self._placement.holders(blob.name)
         return member.id not in holders and not self._promised[blob.name].issuperset(holders)
 
-    def _is_needed(self, name: str) -> bool:
+    def _is_needed(self, name: str, having: Collection[str] = ()) -> bool:
         """Whether this node is among the best that have a copy. All nodes use the same order for this."""
         me, promised, holders = (
             self._backend.membership.me.id,
-            self._promised[name],
+            self._promised[name].union(having),
             self._placement.holders(name),
         )
         at_home = promised.intersection(holders)
