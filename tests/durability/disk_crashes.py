@@ -56,11 +56,14 @@ class DiskCrashes(Crashes):
         killed = f"{self.interrupted['add']} adds and {self.interrupted['drain']} drains interrupted"
         return f"{super().done}, {adds} disks added, {drains} drained, {killed}"
 
-    def _live(self, seconds: float) -> None:
-        """Half of the rounds first let a command finish. The kill comes soon after the next one began."""
+    def round(self) -> None:
+        """Half of the rounds first finish the last command, without clients to which it would give way."""
         if self._random.random() < 0.5:
-            self.operator.begin()
-            self.operator.wait()
+            self.operator.finish()
+        super().round()
+
+    def _live(self, seconds: float) -> None:
+        """The kill comes soon after the next command has begun its work."""
         action = self.operator.begin()
         self.operator.wait_for_effect()
         self._pause.wait(seconds / 20 if action == "add" else seconds)
