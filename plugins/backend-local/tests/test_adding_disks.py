@@ -11,7 +11,7 @@ from dataclasses import replace
 import pytest
 from bleepstore.storage import BackendFailed
 from bleepstore_backend_local.backend import LocalBackend
-from bleepstore_backend_local.disks.changes import adding, mount_points
+from bleepstore_backend_local.disks.changes import adding, addition, mount_points
 from bleepstore_backend_local.disks.changes.adding import add_disk, carry_out_addition
 from bleepstore_backend_local.disks.changes.forgetting import forget_if_empty, forget_missing
 from bleepstore_backend_local.disks.records.disk_list import read_list, write_list
@@ -209,6 +209,19 @@ def test_adds_at_once_list_each_disk_once(root, tmp_path):
     with ThreadPoolExecutor(6) as threads:
         list(threads.map(lambda disk: add_disk(root, disk), disks * 2))
     assert sorted(paths(root)) == [str(disk) for disk in disks]
+
+
+def test_add_is_not_refused_if_another_add_marks_the_folder_during_its_checks(root, tmp_path, monkeypatch):
+    disk, check_empty = folder(tmp_path / "disk"), addition.check_empty
+
+    def check_after_another_add(path):
+        monkeypatch.setattr(addition, "check_empty", check_empty)
+        add_disk(root, disk)
+        check_empty(path)
+
+    monkeypatch.setattr(addition, "check_empty", check_after_another_add)
+    add_disk(root, disk)
+    assert paths(root) == [str(disk)]
 
 
 class Killed(BaseException):

@@ -21,8 +21,8 @@ from bleepstore_backend_local.disk_commands.store_disks import (
     owner_of,
     root_of,
 )
-from bleepstore_backend_local.disks.changes.adding import carry_out_addition
-from bleepstore_backend_local.disks.changes.addition import Addition, plan_addition
+from bleepstore_backend_local.disks.changes.adding import carry_out_addition, preview_addition
+from bleepstore_backend_local.disks.changes.addition import Addition
 from bleepstore_backend_local.disks.records.disk_mark import MARK
 from bleepstore_backend_local.disks.records.list_changes import identity
 from bleepstore_backend_local.disks.records.timed_calls import TIMEOUT, in_time
@@ -56,7 +56,7 @@ def run(options: Namespace) -> int:
         raise CommandFailed(f"{root.parent}: is a backup, which has one folder: name the data directory")
     with failures(folder):
         earlier_format = identity(root)[1]
-        is_new = plan_addition(root, folder, is_node=is_node(options)).change == "added"
+        is_new = preview_addition(root, folder, is_node=is_node(options)).change == "added"
         with _handed_over(folder, root) if is_new else contextlib.nullcontext(), as_owner(root):
             addition = carry_out_addition(root, folder, is_node=is_node(options))
         lines = [_result(options, addition), *_rebuilding(options, root, addition)]

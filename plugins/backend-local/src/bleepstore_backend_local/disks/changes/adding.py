@@ -14,11 +14,11 @@ from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
-from bleepstore.storage import ENDINGS
+from bleepstore.storage import ENDINGS, BackendFailed
 
 from bleepstore_backend_local.disks.changes.addition import Addition, plan_addition
 from bleepstore_backend_local.disks.changes.folder_checks import FolderRefused
-from bleepstore_backend_local.disks.records.disk_list import ListedDisk, list_lock
+from bleepstore_backend_local.disks.records.disk_list import LOCK, ListedDisk, list_lock
 from bleepstore_backend_local.disks.records.disk_mark import MARK, Mark, read_mark, write_mark
 from bleepstore_backend_local.disks.records.list_changes import (
     identity,
@@ -36,9 +36,20 @@ def add_disk(root: Path, folder: Path) -> ListedDisk:
     return carry_out_addition(absolute(root), absolute(folder)).disk
 
 
+def preview_addition(root: Path, folder: Path, *, is_node: bool = False) -> Addition:
+    """What :func:`carry_out_addition` would do, or its refusal. Does not even create the lock."""
+    try:
+        return plan_addition(root, folder, is_node=is_node)
+    except BackendFailed:
+        if not (root / LOCK).exists():
+            raise
+    with list_lock(root):  # another command may have changed the folder or the list during the checks
+        return plan_addition(root, folder, is_node=is_node)
+
+
 def carry_out_addition(root: Path, folder: Path, *, is_node: bool = False) -> Addition:
     """Like :func:`add_disk` with absolute paths, but returns what was done."""
-    plan_addition(root, folder, is_node=is_node)  # a refusal does not even create the lock
+    preview_addition(root, folder, is_node=is_node)
     with list_lock(root), _locked_folder(folder):
         addition = plan_addition(root, folder, is_node=is_node)
         store = identity(root)[0]
