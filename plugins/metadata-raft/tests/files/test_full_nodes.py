@@ -85,7 +85,7 @@ async def test_write_goes_to_the_next_nodes_with_room(cluster, put, read, ids):
             order = cluster["a"].files.copies.placement.order(name)
             assert cluster.having(blob) == set([id for id in order if id not in ids][:2])
             assert await read(cluster["a"], blob) == data
-    assert not await cluster["a"].files.in_flight_here() - await cluster["a"].disk.in_flight()
+    assert not cluster["a"].files.copies.marks.all()
 
 
 @pytest.mark.parametrize("others", ["", "b"], ids=["holder has room", "holder is full"])
