@@ -63,6 +63,25 @@ async def test_missing_disk_is_read_around_and_not_refilled(cluster, fill, read,
     assert (cluster["a"].names(), names_in(disk)) == (set(), names)
 
 
+async def test_disk_that_returns_during_a_round_is_not_refilled(cluster, fill, store, monkeypatch):
+    await fill(6)
+    disk = move_to_new_disk(node := cluster["a"])
+    away, missing_disks = disk.rename(disk.with_name("away")), node.files.missing_disks
+
+    async def return_and_look():
+        away.rename(disk)
+        while await missing_disks():
+            await asyncio.sleep(0.01)
+        return []
+
+    def after_the_count():
+        monkeypatch.setattr(node.files, "missing_disks", return_and_look)
+
+    await (repair := Repair(node.files, store.engine)).round(after_the_count)
+    assert (repair.fetched, repair.count.missing, repair.count.kept) == (0, 0, len(names_in(disk)))
+    assert not node.names()
+
+
 @pytest.mark.parametrize("is_stopped", [False, True])
 async def test_files_of_a_forgotten_disk_are_fetched(cluster, fill, rounds, is_stopped):
     blobs = await fill(24)

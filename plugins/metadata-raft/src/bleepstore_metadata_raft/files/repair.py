@@ -204,7 +204,9 @@ class Repair:
             without_room: list[Blob] = []
 
             async def fetch(name: str) -> None:
-                if not await self._fetch_one(missing[name], copies[name]):
+                if await self._backend.has(missing[name]):  # its disk has just returned
+                    self._rest.kept += 1
+                elif not await self._fetch_one(missing[name], copies[name]):
                     without_room.append(missing[name])
 
             await self._for_each(sorted(copies, key=copies.__getitem__), fetch)
