@@ -8,8 +8,10 @@ import random
 import secrets
 import shutil
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
+from bleepstore.pacer import Pacer
 from bleepstore.storage import Aside, Damaged, Target
 from bleepstore_backend_local.disks.changes.adding import add_disk
 from bleepstore_backend_local.disks.records.disk_list import read_list, write_list
@@ -21,7 +23,7 @@ from bleepstore_backend_local.moving.mover import Mover, unpaced
 from bleepstore_backend_local.moving.mover_lock import mover_lock
 from bleepstore_backend_local.moving.open_files import NewCopy, OpenFile
 from bleepstore_backend_local.moving.route import Route
-from bleepstore_backend_local.moving.server_task import waiting_drains
+from bleepstore_backend_local.moving.server_task import move_files, waiting_drains
 
 pytestmark = pytest.mark.anyio
 
@@ -332,6 +334,37 @@ async def test_removal_that_ends_late_keeps_other_movers_out(store, storage, gat
     removing.opened.set()
     await until(lambda: is_lock_free(store.root))
     assert (store.files(), await read(store.blob)) == ([store.copy], DATA)
+
+
+async def test_drain_that_waits_for_a_removal_is_a_problem_until_that_ends(store, storage, gate):
+    shutil.copy(store.source, store.copy)
+    disks = storage.disk_set()
+    removing = gate(disks.further[0].remover, "remove")
+    task = store.start()
+    await removing.wait()
+    task.cancel()
+    await asyncio.wait([task])
+    store.set_states("draining", "active")
+    services = SimpleNamespace(directory=None, shared={Pacer: unpaced()})
+    store.task = asyncio.create_task(move_files(services, disks))
+    await until(lambda: list(waiting_drains(disks)))
+    (problem,) = waiting_drains(disks)
+    assert (problem.subject, "removal of a file" in problem.text) == (str(store.root), True)
+    removing.opened.set()
+    await until(lambda: read_list(store.root)[0].state == "drained")
+    assert (store.files(), list(waiting_drains(disks))) == ([store.source], [])
+
+
+async def test_drain_says_that_it_waits_for_the_space_of_removed_files(store, storage, monkeypatch):
+    disk, freed = storage.disk_set().further[0], asyncio.Event()
+    monkeypatch.setattr(disk, "disk_timeout", 0.01)
+    monkeypatch.setattr(disk.remover, "wait_until_freed", freed.wait)
+    task = store.start()
+    await until(lambda: "not free yet" in store.progress.waiting)
+    assert store.state == "draining"
+    freed.set()
+    await task
+    assert store.state == "drained"
 
 
 async def test_move_back_waits_for_a_move_that_has_no_journal_entry(store, storage, gate, read, monkeypatch):

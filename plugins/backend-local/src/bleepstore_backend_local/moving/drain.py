@@ -202,7 +202,9 @@ class Drain:
             if self._pacer.is_due:
                 await self._pacer.pace()
         others += await self._disk.call(files_outside_folders, self._disk.root)
-        await self._disk.remover.wait_until_freed()
+        if not await self._is_space_freed():
+            self._wait("the space of its removed files is not free yet")
+            return False
         self.progress.other_files, self.progress.other_paths = len(others), others[:MAX_PATHS]
         self.progress.left_bytes = 0
         self._wait("")
@@ -211,6 +213,14 @@ class Drain:
         log.info("the disk %s is drained", self._disk.root)
         if others:
             log.warning("%s still has %s that no object uses", self._disk.root, counted(len(others), "file"))
+        return True
+
+    async def _is_space_freed(self) -> bool:
+        """The wait is limited, so that the next round notices a disk that hangs."""
+        try:
+            await asyncio.wait_for(self._disk.remover.wait_until_freed(), self._disk.disk_timeout)
+        except TimeoutError:
+            return False
         return True
 
     def _list_as_drained(self, listed: tuple[int, int]) -> bool:

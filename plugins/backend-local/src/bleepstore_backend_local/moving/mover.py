@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import time
+from dataclasses import replace
 
 from bleepstore.pacer import Pacer
 
 from bleepstore_backend_local.disks.disk_set import DiskSet
 from bleepstore_backend_local.disks.records.disk_list import FIRST
+from bleepstore_backend_local.disks.records.drain_progress import read_progress, write_progress
 from bleepstore_backend_local.moving.drain import Drain
 from bleepstore_backend_local.moving.relief import needs_relief, relieve
 from bleepstore_backend_local.moving.route import Route
@@ -17,6 +19,8 @@ POLL_INTERVAL = 0.25
 """Seconds between two looks at the list of disks and at the free space."""
 RETRY_RELIEF = 2.0
 """Seconds after which a relief that found too few files or too little room is tried again."""
+REMOVAL_HANGS = "the removal of a file from another disk has not ended"
+END_REMOVAL = "Repair the disk that hangs, or restart the server. The drain then continues."
 
 
 def unpaced() -> Pacer:
@@ -50,6 +54,13 @@ class Mover:
             for task in running:
                 task.cancel()
             await asyncio.gather(*running, return_exceptions=True)
+
+    def report_hanging_removal(self) -> None:
+        """Record why no drain runs. Call it while a removal of this process keeps the lock."""
+        root = self._disks.first.root
+        for disk_id in self._draining():
+            if (progress := read_progress(root, disk_id)).waiting != REMOVAL_HANGS:
+                write_progress(root, disk_id, replace(progress, waiting=REMOVAL_HANGS, remedy=END_REMOVAL))
 
     def _start_tasks(self) -> list[asyncio.Task[None]]:
         for disk_id in self._draining():

@@ -11,6 +11,8 @@ from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from pathlib import Path
 
+_running_removals: set[Callable[[], None]] = set()
+
 
 class _Lock:
     """It is on the folder ``journal``, because a full disk may have no room for a new file."""
@@ -32,9 +34,11 @@ class _Lock:
             if self._folder < 0:
                 raise OSError(errno.ECANCELED, "this process no longer moves files")
             duplicate = os.dup(self._folder)
+        _running_removals.add(work)
         try:
             work()
         finally:
+            _running_removals.discard(work)
             os.close(duplicate)
 
     def close(self) -> None:
@@ -65,3 +69,8 @@ def keeping_lock(removal: Callable[[], None]) -> Callable[[], None]:
     """
     lock = _CURRENT.get()
     return lambda: lock.keep_during(removal)
+
+
+def is_kept_by_removal() -> bool:
+    """Whether a removal of this process is running, and so keeps the lock."""
+    return bool(_running_removals)

@@ -14,7 +14,7 @@ from bleepstore_backend_local.disks.disk_set import DiskSet
 from bleepstore_backend_local.disks.records.drain_progress import read_progress
 from bleepstore_backend_local.disks.records.timed_calls import absolute
 from bleepstore_backend_local.moving.mover import POLL_INTERVAL, Mover
-from bleepstore_backend_local.moving.mover_lock import mover_lock
+from bleepstore_backend_local.moving.mover_lock import is_kept_by_removal, mover_lock
 
 
 async def move_files(services: Services, disks: DiskSet) -> None:
@@ -28,6 +28,8 @@ async def move_files(services: Services, disks: DiskSet) -> None:
             with mover_lock(disks.first.root) as is_mover:
                 if is_mover:
                     await mover.work()
+                elif is_kept_by_removal():
+                    mover.report_hanging_removal()
         await asyncio.sleep(POLL_INTERVAL)
 
 
