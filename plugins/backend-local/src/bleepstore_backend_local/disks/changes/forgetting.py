@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import partial
@@ -72,7 +71,7 @@ def _clear(folder: Path) -> None:
     (folder / MARK).unlink()
     for name in (*(f"blobs/{ending:02x}" for ending in ENDINGS), "blobs", "tmp", "quarantine", "trash"):
         with contextlib.suppress(OSError):
-            os.rmdir(folder / name)  # noqa: PTH106
+            (folder / name).rmdir()
     sync_folder(folder)
 
 

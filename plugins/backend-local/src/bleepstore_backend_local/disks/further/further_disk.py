@@ -27,6 +27,7 @@ from bleepstore_backend_local.disks.further.disk_readers import FurtherReader, r
 from bleepstore_backend_local.disks.further.watched_threads import WatchedThreads
 from bleepstore_backend_local.disks.records.disk_list import ListedDisk, read_list
 from bleepstore_backend_local.disks.records.disk_mark import Mark, why_missing
+from bleepstore_backend_local.disks.records.timed_calls import absolute
 from bleepstore_backend_local.faults import TOO_MANY_FILES, faults
 from bleepstore_backend_local.reading import LocalReader
 
@@ -63,7 +64,7 @@ class FurtherDisk(BlobFolder):
         self.id = listed.id
         self.state: DiskState = listed.state
         self.journal = first.journal
-        self._mark = Mark(store=store_id, disk=listed.id, root=os.path.abspath(first.root))  # noqa: PTH100
+        self._mark = Mark(store=store_id, disk=listed.id, root=str(absolute(first.root)))
         self._first = first
         self._mark_fault = ""
         self._checked_at = -math.inf

@@ -36,7 +36,7 @@ def in_time(work: Callable[[Path], T], folder: Path | str) -> T:
 
 def absolute(path: Path | str) -> Path:
     """The path without ``..``. Links stay, because the operator may point them elsewhere."""
-    return Path(os.path.abspath(path))  # noqa: PTH100
+    return Path(os.path.abspath(path))  # noqa: PTH100 - keeps links
 
 
 def resolved(path: Path | str) -> Path:

@@ -7,6 +7,7 @@ import errno
 import os
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import contextmanager, suppress
+from pathlib import Path
 
 from bleepstore.storage import BackendFailed, OutOfSpace, StorageFault
 
@@ -113,7 +114,7 @@ class DiskFile(LocalStaged):
 
     def _read(self, start: int, length: int) -> bytes:
         assert self._path is not None
-        with open(self._path, "rb") as file:  # noqa: PTH123
+        with Path(self._path).open("rb") as file:
             file.seek(start)
             return file.read(length)
 
