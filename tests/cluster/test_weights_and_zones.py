@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import re
+import signal
 import sqlite3
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
@@ -20,6 +23,8 @@ from traffic import content
 pytestmark = pytest.mark.system
 SIZE = 2000
 FILES = {"inline_limit": 0}
+LONGEST_ELECTION = 10.0
+"""Seconds after which NATS servers know that their leader is gone."""
 
 
 def write(node: Node, keys: list[str]) -> None:
@@ -44,6 +49,14 @@ def start(nodes: list[Node]) -> None:
 def level(node: Node) -> int:
     with closing(sqlite3.connect(f"file:{node.directory}/data/metadata.db?mode=ro", uri=True)) as database:
         return int(database.execute("SELECT feature_level FROM state").fetchone()[0])
+
+
+def became_common_leader(node: Node) -> str:
+    """When its NATS server last became the leader of all servers. Empty if it never did."""
+    log = (node.directory / "data/metadata.db-log/server.log").read_text()
+    return max(
+        re.findall(r"] (\S+ \S+) \[INF] Self is new JetStream cluster metadata leader", log), default=""
+    )
 
 
 def wait_for_sites(nodes: list[Node], sites: list[dict[str, Any]]) -> Placement:
@@ -125,6 +138,32 @@ def test_each_zone_is_stopped_in_turn_and_all_objects_are_read_and_written(tmp_p
             read(living[-1], keys)
             start(stopped)
             wait_until_green(living[0])
+        assert not [text for node in nodes for text in node.tracebacks]
+
+
+def test_writes_continue_without_half_of_the_nodes_if_the_log_has_a_majority(tmp_path: Path) -> None:
+    """So it is if the larger of three zones fails. NATS then has a leader of the log, but none of its own."""
+    with running(tmp_path, None, count=4, cluster=FILES) as nodes:
+        wait_until_green(nodes[0])
+        client(nodes[0]).create_bucket(Bucket="bucket")
+        until(
+            lambda: len((nodes[0].status().get("log") or {}).get("members", ())) == 3, "whole log", PATIENCE
+        )
+        keepers = nodes[0].status()["log"]["keepers"]
+        leader = max(nodes, key=became_common_leader)
+        nodes = sorted(nodes, key=lambda node: node is leader or node_id(node) not in keepers)
+        living = [node.process for node in nodes[:2] if node.process]
+        try:
+            for process in living:  # their log servers keep running
+                process.send_signal(signal.SIGSTOP)
+            for node in nodes[2:]:
+                node.kill()
+            time.sleep(LONGEST_ELECTION)
+        finally:
+            for process in living:
+                process.send_signal(signal.SIGCONT)
+        write(nodes[0], ["key"])
+        read(nodes[1], ["key"])
         assert not [text for node in nodes for text in node.tracebacks]
 
 

@@ -22,7 +22,7 @@ from bleepstore.turns import is_set_within
 from nats.aio.msg import Msg
 from nats.js.api import PeerInfo, StorageType, StreamConfig
 from nats.js.client import JetStreamContext
-from nats.js.errors import NotFoundError
+from nats.js.errors import NotFoundError, ServiceUnavailableError
 
 from bleepstore_metadata_raft.log import Generation, Log, LogStatus, LogTruncated, LogUnavailable
 from bleepstore_metadata_raft.nats_connection import FAULTS, NatsConnection, close, connect
@@ -49,6 +49,8 @@ RETRY_DELAY = 0.2
 """Seconds between two attempts to read the log."""
 OVERDUE = 3.0
 """Seconds after which a node asks the leader for an entry that other servers do not return."""
+ELECTION = 10.0
+"""Seconds in which the servers elect their common leader, if most of them run."""
 GATHERING = 20.0
 """Seconds after which a restarted log begins with two copies, if a third server is missing."""
 BATCH = 32
@@ -100,6 +102,8 @@ class NatsLog(Log):
         self._receive: Callable[[bytes], None] = lambda message: None
         self._last = 0
         """Index of the last known entry in the log."""
+        self._refused_since = self._refused_at = -math.inf
+        """The first and the last time at which the leader refused to return an entry, in one series."""
         self._sent = SentEntries()
         self._news = asyncio.Event()
 
@@ -143,7 +147,24 @@ class NatsLog(Log):
             return (await self._jetstream().get_msg(STREAM, index)).data
         except NotFoundError:
             return None
+        except ServiceUnavailableError:
+            return await self._entry_of_any_server(index)
         except FAULTS as error:
+            raise LogUnavailable(repr(error)) from error
+
+    async def _entry_of_any_server(self, index: int) -> bytes | None:
+        """The leader of the log returns entries only while all servers have a common leader. This needs most
+        of all servers, and the log needs only most of its copies. Raises LogUnavailable during an election.
+        """
+        now = time.monotonic()
+        if now > self._refused_at + ELECTION / 2:
+            self._refused_since = now
+        self._refused_at = now
+        if now < self._refused_since + ELECTION:
+            raise LogUnavailable("the NATS servers have no common leader")
+        try:
+            return (await self._jetstream().get_msg(STREAM, index, direct=True)).data
+        except FAULTS as error:  # also if this server lacks the entry, because another one may have it
             raise LogUnavailable(repr(error)) from error
 
     def _receive_any(self, message: Msg) -> None:
