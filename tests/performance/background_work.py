@@ -14,6 +14,7 @@ import json
 import os
 import tempfile
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -51,7 +52,7 @@ def measure(server: JobServer, far: Any, options: argparse.Namespace) -> dict[st
     job = server.create(TAGGING, generated("lake"), Report=NO_REPORT)
     wait_until(server, "done > 0")
     results["job"] = measure_work(server, "SELECT total - done FROM jobs", options.seconds)
-    if server.rows("SELECT 1 FROM jobs WHERE done < total"):
+    with suppress(server.control.exceptions.JobStatusException):  # the job may be complete
         server.control.update_job_status(AccountId=ACCOUNT, JobId=job, RequestedJobStatus="Cancelled")
     wait_until(server, "FALSE")
     put_rules(server.s3, "lake", rule("far"))
