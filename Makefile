@@ -14,15 +14,15 @@ PROJECTS := pyproject.toml core/pyproject.toml core/src/bleepstore/__init__.py $
 	constraints.txt
 SOURCES := conftest.py packaging core $(DEFAULT_PLUGINS) $(PLUGINS) tests schemas examples
 
-# Continuous integration sets `PYTEST=tests/runs/again.py`, which repeats failed tests. Three processes keep two
+# Continuous integration sets `PYTEST`, which repeats failed tests. Three processes keep two
 # processors busy, because many tests wait for a server. A process without tests takes over tests of the others.
 PYTEST := -m pytest
-REPORT := --verbosity=0 -p suite_report
+REPORT := --verbosity=0 -p tests.support.runs.suite_report
 PARALLEL := $(REPORT) -n 3 --dist worksteal
 
 # Continuous integration prints the time of each target.
 ifdef STAGE_TIMES
-SHELL := $(CURDIR)/tests/runs/timed_shell.sh
+SHELL := $(CURDIR)/tests/support/runs/timed_shell.sh
 .SHELLFLAGS = target=$@
 endif
 
@@ -114,20 +114,20 @@ test-system: $(VENV)/.development system-tools hostile-tools emulators porcupine
 	@$(BIN)/python $(PYTEST) $(PARALLEL) -m "system and not repeated" $(OPTIONS)
 
 test-asgi: $(VENV)/.tests
-	@$(BIN)/python $(PYTEST) $(PARALLEL) -m repeated tests/test_e2e_standalone.py tests/wire core/tests/http $(OPTIONS)
+	@$(BIN)/python $(PYTEST) $(PARALLEL) -m repeated tests/release/install/test_e2e_standalone.py tests/protocol/wire core/tests/http $(OPTIONS)
 
-include tests/system.mk
-include tests/clients/environments.mk
-include tests/hostile/environment.mk
-include tests/browser/browser.mk
-include tests/emulators/emulators.mk
-include tests/gateways/gateways.mk
-include tests/durability/crash.mk
-include tests/salvage/damages.mk
-include tests/disks/filling.mk
-include tests/cluster/torture.mk
-include tests/containers/containers.mk
-include tests/helm/helm.mk
+include tests/support/system.mk
+include tests/protocol/clients/environments.mk
+include tests/protocol/hostile/environment.mk
+include tests/features/browser/browser.mk
+include tests/support/emulators/emulators.mk
+include tests/modes/gateways/gateways.mk
+include tests/faults/durability/crash.mk
+include tests/faults/salvage/damages.mk
+include tests/faults/disks/filling.mk
+include tests/modes/cluster/torture.mk
+include tests/release/containers/containers.mk
+include tests/release/helm/helm.mk
 include tests/performance/bench.mk
 
 check: $(VENV)/.development
@@ -153,10 +153,10 @@ schemas: $(VENV)/.development
 wheels: $(VENV)/.tests
 	$(BIN)/python schemas/command_line.py
 	rm -rf dist
-	$(BIN)/python tests/install/installing.py dist
+	$(BIN)/python -m tests.release.install.installing dist
 
 release-check: $(VENV)/.development wheels
-	DISTRIBUTIONS=dist $(BIN)/python $(PYTEST) tests/install/test_release.py
+	DISTRIBUTIONS=dist $(BIN)/python $(PYTEST) tests/release/install/test_release.py
 
 clean:
 	rm -rf $(VENV) $(ISOLATED_VENV) dist build .pytest_cache .mypy_cache .ruff_cache .hypothesis

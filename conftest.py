@@ -11,7 +11,9 @@ from pathlib import Path
 
 import pytest
 
-pytest_plugins = ["empty_directory", "selection", "system_programs"]
+pytest_plugins = [
+    f"tests.support.runs.{name}" for name in ("empty_directory", "selection", "system_programs")
+]
 
 with suppress(ModuleNotFoundError):  # some suites also run where there is nothing but them
     from hypothesis import settings
@@ -23,7 +25,7 @@ with suppress(ModuleNotFoundError):  # some suites also run where there is nothi
     os.environ.setdefault("HYPOTHESIS_STORAGE_DIRECTORY", str(Path(__file__).with_name(".hypothesis")))
 
 with suppress(ModuleNotFoundError):
-    import sdk_caches
+    from tests.support.runs import sdk_caches
 
     sdk_caches.install()
 

@@ -32,7 +32,7 @@ jobs:
           fail() { echo "::error::$1"; exit 1; }
           grep -qxF "__version__ = \"$VERSION\"" core/src/bleepstore/__init__.py || fail "the source has another version"
           [ "$GITHUB_REF" = "refs/tags/$VERSION" ] || fail "start this workflow on the tag $VERSION"
-          [ -f "tests/releases/$VERSION.tar.xz" ] || fail "tests/releases/record.py has not recorded this release"
+          [ -f "tests/release/releases/$VERSION.tar.xz" ] || fail "tests/release/releases/record.py has not recorded this release"
           [ -n "$IMAGE" ] || fail "the repository variable IMAGE is missing"
       - uses: actions/setup-python@v6
         with:

@@ -6,14 +6,15 @@ import re
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 import pytest
 from bleepstore.cli.main import main
-from warm_server import fork
+
+from tests.support.forking import fork
+from tests.support.waiting import PATIENCE, wait_for
 
 PLUGIN = """
 from bleepstore.plugin import hookimpl
@@ -90,9 +91,6 @@ def distribution(tmp_path: Path) -> Callable[..., Path]:
 
 # --- servers as processes ---------------------------------------------------------------------------
 
-PATIENCE = 120.0
-"""Timeout in seconds."""
-
 
 class Server:
     """A running ``bleepstore serve``."""
@@ -125,11 +123,7 @@ class Server:
 
     def wait_for(self, condition: Callable[[], Any], what: str) -> Any:
         """Wait until the condition returns a true value. Returns that value."""
-        end = time.monotonic() + PATIENCE
-        while not (found := condition()):
-            assert time.monotonic() < end, f"no {what} in {PATIENCE} s: {self.out}{self.err}"
-            time.sleep(0.005)
-        return found
+        return wait_for(condition, lambda: f"no {what} in {PATIENCE} s: {self.out}{self.err}")
 
     def ready(self) -> "Server":
         """Wait for the whole banner."""

@@ -14,7 +14,8 @@ from bleepstore import __version__
 from bleepstore.cli.main import main
 from bleepstore.cli.plugin import plugin as cli
 from bleepstore.transfer.plugin import plugin as transfer
-from faulty_http import closed_port
+
+from tests.support.emulators.faulty_http import closed_port
 
 pytestmark = pytest.mark.usefixtures("empty_folder")
 

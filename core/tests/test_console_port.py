@@ -12,7 +12,8 @@ from urllib.request import urlopen
 
 import pytest
 from bleepstore import testing
-from server_process import free_port
+
+from tests.support.ports import free_port
 
 CONSOLE = """
 import asyncio

@@ -6,7 +6,8 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 from bleepstore.cli.main import main
-from faulty_http import closed_port
+
+from tests.support.emulators.faulty_http import closed_port
 
 
 class Probed(BaseHTTPRequestHandler):

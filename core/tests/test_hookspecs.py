@@ -27,6 +27,8 @@ from bleepstore.server.sockets import bind
 from bleepstore.settings import ConfigError, Settings
 from importlib_metadata import EntryPoint, entry_points
 
+from tests.support.waiting import async_wait_for
+
 EXAMPLE = Path(__file__).parent / "example_plugin"
 PAGE = Path(__file__).parents[2] / "specs" / "plugin-api.md"
 HOOKS = {name: hook for name, hook in vars(hookspecs).items() if name.startswith("bleepstore_")}
@@ -80,14 +82,6 @@ def serve(plugins: Plugins, settings: Callable[..., Settings]) -> Serve:
                 await app.stop()
 
     return running
-
-
-async def wait_for(condition: Callable[[], Any]) -> Any:
-    """What the condition gives once it gives something."""
-    async with asyncio.timeout(60):
-        while not (found := condition()):
-            await asyncio.sleep(0.01)
-    return found
 
 
 async def test_storage_backends_are_chosen_by_name(serve):
@@ -313,7 +307,7 @@ async def test_event_sinks_get_what_changed(serve, tmp_path, monkeypatch):
     journal = tmp_path / "journal"
     async with serve(example={"journal": str(journal)}, buckets=["bucket"]) as (app, client):
         # Events are kept for sinks that follow: from when the delivery has begun.
-        await wait_for(lambda: app.services.metadata.is_writer)
+        await async_wait_for(lambda: app.services.metadata.is_writer)
         lines: list[str] = []
         async with asyncio.timeout(60):
             while not lines:
@@ -345,7 +339,7 @@ async def test_notification_targets_get_messages_about_their_buckets(serve, tmp_
                 for message in messages
             )
 
-        await wait_for(delivered)
+        await async_wait_for(delivered)
 
 
 async def test_start_runs_before_the_first_request_and_may_refuse(serve, tmp_path):

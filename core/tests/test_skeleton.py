@@ -1,4 +1,4 @@
-"""``bleepstore plugin new``. ``tests/install/test_third_parties.py`` installs and runs the new plugins."""
+"""``bleepstore plugin new``. ``tests/release/install/test_third_parties.py`` runs the new plugins."""
 
 import re
 import subprocess

@@ -27,7 +27,8 @@ from bleepstore.settings import AuthSettings, MetadataSettings, Settings, Upkeep
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.sqlite.plugin import SqliteSettings
 from bleepstore_backend_local.plugin import LocalSettings
-from releases import unpack
+
+from tests.support.releases.archives import unpack
 
 pytestmark = pytest.mark.anyio
 

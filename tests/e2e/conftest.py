@@ -26,7 +26,10 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from server_process import SECOND, Account, ServerProcess, answers
+
+from tests.support.accounts import SECOND, Account
+from tests.support.ports import answers
+from tests.support.server import ServerProcess
 
 KIT = Path(__file__).parents[2] / "core/src"
 if KIT.is_dir():
@@ -83,7 +86,12 @@ def endpoint(target: Target) -> Iterator[str]:
     settings = {"server": {"http": os.environ.get("BLEEPSTORE_E2E_HTTP", "fast")}}
     with tempfile.TemporaryDirectory(prefix="bleepstore-e2e-") as directory:
         server = ServerProcess(
-            Path(directory), workers=workers, accounts=accounts, region=target.region, settings=settings
+            Path(directory),
+            workers=workers,
+            accounts=accounts,
+            region=target.region,
+            settings=settings,
+            forked=False,
         )
         try:
             yield server.start().url

@@ -18,16 +18,18 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from batch_jobs import ColdJobServer, wait_until
+from batch_jobs import cold_job_server, wait_until
 from fill_store import fill
-from job_server import ACCOUNT, NO_REPORT, TAGGING, JobServer, generated
 from keyspace import FLAT
-from release_code import environment_of
-from replicating_server import put_rules, rule, target, versioned_bucket
 from replication import KB, bleepstore, endpoint, outage, p99_during, seconds_until_empty
 
+from tests.support.jobs import ACCOUNT, NO_REPORT, TAGGING, generated
+from tests.support.releases.release_code import environment_of
+from tests.support.replication import put_rules, rule, target, versioned_bucket
+from tests.support.server import ServerProcess
 
-def measure_work(server: JobServer, remaining: str, seconds: float) -> dict[str, Any]:
+
+def measure_work(server: ServerProcess, remaining: str, seconds: float) -> dict[str, Any]:
     """``remaining``: a query for the number of items that are not done."""
     time.sleep(seconds / 10)
     [(first,)] = server.rows(remaining)
@@ -39,7 +41,7 @@ def measure_work(server: JobServer, remaining: str, seconds: float) -> dict[str,
     return {"p99_ms": p99, "per_s": rates, "needs_more_keys": not third}
 
 
-def measure(server: JobServer, far: Any, options: argparse.Namespace) -> dict[str, Any]:
+def measure(server: ServerProcess, far: Any, options: argparse.Namespace) -> dict[str, Any]:
     for bucket in ("lake", "other"):
         server.s3.create_bucket(Bucket=bucket)
     server.s3.put_object(Bucket="lake", Key=FLAT.key(0, options.keys), Body=bytes(KB))
@@ -49,11 +51,11 @@ def measure(server: JobServer, far: Any, options: argparse.Namespace) -> dict[st
     server.start()
     os.sync()
     results = {"alone": {"p99_ms": p99_during(server, lambda: time.sleep(options.seconds))}}
-    job = server.create(TAGGING, generated("lake"), Report=NO_REPORT)
+    job = server.jobs.create(TAGGING, generated("lake"), Report=NO_REPORT)
     wait_until(server, "done > 0")
     results["job"] = measure_work(server, "SELECT total - done FROM jobs", options.seconds)
-    with suppress(server.control.exceptions.JobStatusException):  # the job may be complete
-        server.control.update_job_status(AccountId=ACCOUNT, JobId=job, RequestedJobStatus="Cancelled")
+    with suppress(server.jobs.control.exceptions.JobStatusException):  # the job may be complete
+        server.jobs.control.update_job_status(AccountId=ACCOUNT, JobId=job, RequestedJobStatus="Cancelled")
     wait_until(server, "FALSE")
     put_rules(server.s3, "lake", rule("far"))
     with outage(far):
@@ -70,7 +72,7 @@ def main() -> None:
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="bleepstore-background-") as name, bleepstore(Path(name)) as copy:
         folder, far = Path(name), endpoint(copy)
-        server = ColdJobServer(
+        server = cold_job_server(
             Path(tempfile.mkdtemp(dir=folder)),
             metadata={"durability": "full"},
             replication={"targets": {"far": target(far.url, versioned_bucket(far.client()))}},

@@ -22,34 +22,35 @@ import time
 from pathlib import Path
 from typing import Any
 
-TESTS = Path(__file__).resolve().parent.parent
-sys.path.append(str(TESTS / "jobs"))
+sys.path.append(str(Path(__file__).resolve().parents[2]))
 
-from replication import KB, p99_during  # noqa: E402, I001 - it adds the other folders to the path
-from fill_store import fill  # noqa: E402
-from job_server import ENDED, TAGGING, JobServer, generated  # noqa: E402
-from keyspace import FLAT  # noqa: E402
-from processes import Peak, resident  # noqa: E402
-from server_process import ServerProcess  # noqa: E402
+from fill_store import fill
+from keyspace import FLAT
+from processes import Peak, resident
+from replication import KB, p99_during
 
-
-class ColdJobServer(JobServer):
-    """Started by the command, so that its memory is that of a real server."""
-
-    _run = ServerProcess._run
+from tests.support.jobs import ENDED, TAGGING, generated, job_server
+from tests.support.server import ServerProcess
 
 
-def wait_until(server: JobServer, condition: str) -> None:
+def cold_job_server(directory: Path, **sections: Any) -> ServerProcess:
+    """The command starts it, so that its memory is that of a real server."""
+    server = job_server(directory, **sections)
+    server.forked = False
+    return server
+
+
+def wait_until(server: ServerProcess, condition: str) -> None:
     while not server.rows(f"SELECT 1 FROM jobs WHERE {condition} OR ended IS NOT NULL"):
         time.sleep(0.1)
 
 
-def memory(server: JobServer) -> int:
+def memory(server: ServerProcess) -> int:
     process = server.process
     return 0 if process is None else resident([process.pid])
 
 
-def measure(server: JobServer, options: argparse.Namespace) -> dict[str, Any]:
+def measure(server: ServerProcess, options: argparse.Namespace) -> dict[str, Any]:
     keys, kills = options.keys, options.kills
     for bucket in ("lake", "other"):
         server.s3.create_bucket(Bucket=bucket)
@@ -61,7 +62,7 @@ def measure(server: JobServer, options: argparse.Namespace) -> dict[str, Any]:
     p99, idle = {"before": p99_during(server, lambda: time.sleep(options.seconds))}, memory(server)
     first = keys // 2 if kills else keys
     with Peak(lambda: memory(server)) as peak:
-        job, begun = server.create(TAGGING, generated("lake")), time.monotonic()
+        job, begun = server.jobs.create(TAGGING, generated("lake")), time.monotonic()
         p99["preparing"] = p99_during(server, lambda: wait_until(server, "done > 0"))
         started = time.monotonic()
         p99["active"] = p99_during(server, lambda: wait_until(server, f"done >= {first}"))
@@ -73,8 +74,8 @@ def measure(server: JobServer, options: argparse.Namespace) -> dict[str, Any]:
         wait_until(server, "done >= total")
         p99["reporting"] = p99_during(server, lambda: wait_until(server, "FALSE"))
     seconds = time.monotonic() - begun
-    assert server.describe(job)["Status"] == ENDED[0]
-    reported = [row["Key"] for row in server.report(job) if row["TaskStatus"] == "succeeded"]
+    assert server.jobs.describe(job)["Status"] == ENDED[0]
+    reported = [row["Key"] for row in server.jobs.report(job) if row["TaskStatus"] == "succeeded"]
     tagged = server.rows("SELECT key FROM current WHERE tags = CAST('seen=yes' AS BLOB) ORDER BY key")
     assert reported == [key.decode() for (key,) in tagged]
     return {
@@ -94,7 +95,7 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=10, help="of the requests before the job")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="bleepstore-jobs-") as folder:
-        server = ColdJobServer(Path(folder), metadata={"durability": "full"})
+        server = cold_job_server(Path(folder), metadata={"durability": "full"})
         try:
             print(json.dumps(measure(server.start(), options), indent=1))
         finally:

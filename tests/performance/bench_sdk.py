@@ -20,10 +20,11 @@ import buckets
 import report
 import sdk_load
 from bench import BUCKET, Bench, arguments
-from certificates import Authority
 from figures import Figure, best_peer
 from sdk_requests import GET, REQUESTS, SdkRequest
 from servers import Server, remove
+
+from tests.support.certificates import Authority
 
 MIB = 1024 * 1024
 CLI_CASE = "aws s3 cp"

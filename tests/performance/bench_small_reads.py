@@ -23,9 +23,9 @@ from figures import Figure
 from sdk_requests import GET, HEAD
 from servers import BleepStore, Server
 
-sys.path.append(str(ROOT / "tests/releases"))
+sys.path.append(str(ROOT))
 
-from commit_code import export
+from tests.support.releases.commit_code import export
 
 SIZE = 1024
 POLICY = {

@@ -23,13 +23,12 @@ import sys
 import tempfile
 from pathlib import Path
 
-TESTS = Path(__file__).resolve().parent.parent
-sys.path[:0] = [str(TESTS / "e2e"), str(TESTS / "browser")]
+sys.path.append(str(Path(__file__).resolve().parents[2]))
 
-from console_sign_in import sign_in  # noqa: E402
-from million_keys import AIM, KEYS, Times, open_folder, start_filled  # noqa: E402
-from server_process import ServerProcess  # noqa: E402
-from webdriver import Browser  # noqa: E402
+from tests.features.browser.console_sign_in import sign_in
+from tests.features.browser.million_keys import AIM, KEYS, Times, open_folder, start_filled
+from tests.features.browser.webdriver import Browser
+from tests.support.server import ServerProcess
 
 
 def summary(times: list[Times]) -> dict[str, dict[str, int]]:
@@ -44,7 +43,7 @@ def main() -> int:
     options = parser.parse_args()
     times: dict[str, list[Times]] = {bucket: [] for bucket in KEYS}
     with tempfile.TemporaryDirectory() as folder:
-        server, browser = ServerProcess(Path(folder, "server")), Browser(Path(folder))
+        server, browser = ServerProcess(Path(folder, "server"), forked=False), Browser(Path(folder))
         try:
             start_filled(server)
             browser.look()

@@ -20,14 +20,15 @@ import tempfile
 from pathlib import Path
 from statistics import median
 
-TESTS = Path(__file__).resolve().parent.parent
-sys.path += [str(TESTS / name) for name in ("durability", "e2e", "wire")]
+sys.path.append(str(Path(__file__).resolve().parents[2]))
 
-import wrk  # noqa: E402
-from presigned import Presigner  # noqa: E402
-from processes import cpu_seconds  # noqa: E402
-from s3_client import S3Client  # noqa: E402
-from server_process import FIRST, ServerProcess  # noqa: E402
+import wrk
+from presigned import Presigner
+from processes import cpu_seconds
+
+from tests.support.accounts import FIRST
+from tests.support.server import ServerProcess
+from tests.support.wire.s3_client import S3Client
 
 CLIENTS = 32
 KEYS = 64
@@ -83,7 +84,7 @@ def main() -> None:
     parser.add_argument("--only", nargs="+", choices=CASES, default=CASES)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="bleepstore-encryption-") as folder:
-        server = ServerProcess(Path(folder))
+        server = ServerProcess(Path(folder), forked=False)
         try:
             with S3Client(server.start().port) as client:
                 for bucket in BUCKETS:

@@ -34,17 +34,18 @@ from typing import Any
 from urllib.parse import unquote, unquote_plus, urlsplit
 from urllib.request import urlopen
 
-TESTS = Path(__file__).resolve().parent.parent
-sys.path[:0] = [str(TESTS / "e2e")]
+sys.path.append(str(Path(__file__).resolve().parents[2]))
 
-import boto3  # noqa: E402
-from bleepstore.client.blocking import BlockingClient  # noqa: E402
-from bleepstore.secret import Secret  # noqa: E402
-from botocore.client import Config  # noqa: E402
-from fill_store import fill  # noqa: E402
-from keyspace import SHAPES  # noqa: E402
-from processes import family, resident  # noqa: E402
-from server_process import FIRST, ServerProcess  # noqa: E402
+import boto3
+from bleepstore.client.blocking import BlockingClient
+from bleepstore.secret import Secret
+from botocore.client import Config
+from fill_store import fill
+from keyspace import SHAPES
+from processes import family, resident
+
+from tests.support.accounts import FIRST
+from tests.support.server import ServerProcess
 
 SHAPE = "flat"
 S3 = "{http://s3.amazonaws.com/doc/2006-03-01/}"
@@ -175,7 +176,7 @@ def main() -> int:
     parser.add_argument("--rounds", type=int, default=7)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
-        server = ServerProcess(Path(folder))
+        server = ServerProcess(Path(folder), forked=False)
         try:
             s3 = client(server.start())
             for bucket in ("lake", "reports"):

@@ -24,9 +24,10 @@ from pathlib import Path
 import boto3
 from botocore.config import Config
 
-sys.path.append(str(Path(__file__).resolve().parent.parent / "e2e"))
+sys.path.append(str(Path(__file__).resolve().parents[2]))
 
-from server_process import FIRST, ServerProcess
+from tests.support.accounts import FIRST
+from tests.support.server import ServerProcess
 
 CONNECTIONS, PUTS = 2, 4
 """Each connection sends ``PUTS`` requests in a turn."""
@@ -72,7 +73,9 @@ class Measured:
 @contextlib.contextmanager
 def running(*, labels: bool) -> Iterator[ServerProcess]:
     with tempfile.TemporaryDirectory() as folder:
-        server = ServerProcess(Path(folder), settings={"storage": {"local": {"labels": labels}}})
+        server = ServerProcess(
+            Path(folder), settings={"storage": {"local": {"labels": labels}}}, forked=False
+        )
         try:
             yield server.start()
         finally:

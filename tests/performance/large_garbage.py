@@ -23,13 +23,13 @@ from pathlib import Path
 from statistics import median, quantiles
 from typing import Any
 
-TESTS = Path(__file__).resolve().parent.parent
-sys.path += [str(TESTS / name) for name in ("durability", "e2e", "releases", "wire")]
+sys.path.append(str(Path(__file__).resolve().parents[2]))
 
-from processes import family  # noqa: E402
-from release_code import environment_of  # noqa: E402
-from s3_client import S3Client  # noqa: E402
-from server_process import ServerProcess  # noqa: E402
+from processes import family
+
+from tests.support.releases.release_code import environment_of
+from tests.support.server import ServerProcess
+from tests.support.wire.s3_client import S3Client
 
 KB = 1000
 
@@ -92,7 +92,7 @@ def main() -> None:
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="bleepstore-garbage-") as name:
         settings = {"metadata": {"durability": "full"}, "upkeep": {"interval": 1}}
-        server = ServerProcess(Path(name) / "server", settings=settings)
+        server = ServerProcess(Path(name) / "server", settings=settings, forked=False)
         if options.commit:
             server.code = environment_of(options.commit, Path(name) / "code")
         try:

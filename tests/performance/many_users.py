@@ -30,14 +30,14 @@ from typing import Any
 from bleepstore.auth.iam_records import KeyRecord, UserRecord, key_document
 from bleepstore.auth.key_file import KeyFile
 
-TESTS = Path(__file__).resolve().parent.parent
-sys.path += [str(TESTS / name) for name in ("durability", "e2e", "releases", "wire")]
+sys.path.append(str(Path(__file__).resolve().parents[2]))
 
-from processes import cpu_seconds, resident  # noqa: E402
-from release_code import environment_of  # noqa: E402
-from s3_client import S3Client  # noqa: E402
-from server_process import ServerProcess  # noqa: E402
-from sigv4_by_hand import Signer  # noqa: E402
+from processes import cpu_seconds, resident
+
+from tests.support.releases.release_code import environment_of
+from tests.support.server import ServerProcess
+from tests.support.wire.s3_client import S3Client
+from tests.support.wire.sigv4_by_hand import Signer
 
 KB = 1000
 BODY = b"x" * (KB - 3) + b"end"
@@ -121,7 +121,9 @@ def main() -> None:
     parser.add_argument("--commit", help="measure the code of this commit")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="bleepstore-users-") as name:
-        server = ServerProcess(Path(name) / "server", settings={"metadata": {"durability": "relaxed"}})
+        server = ServerProcess(
+            Path(name) / "server", settings={"metadata": {"durability": "relaxed"}}, forked=False
+        )
         if options.commit:
             server.code = environment_of(options.commit, Path(name) / "code")
         try:

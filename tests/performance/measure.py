@@ -34,13 +34,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import urlsplit
 
-TESTS = Path(__file__).resolve().parent.parent
-sys.path[:0] = [str(TESTS / "e2e"), str(TESTS / "wire")]
+sys.path.append(str(Path(__file__).resolve().parents[2]))
 
-from processes import memory  # noqa: E402
-from raw_http import Connection, RawReply, request_bytes  # noqa: E402
-from server_process import FIRST, Account, ServerProcess  # noqa: E402
-from sigv4_by_hand import Signer  # noqa: E402
+from processes import memory
+
+from tests.support.accounts import FIRST, Account
+from tests.support.server import ServerProcess
+from tests.support.wire.raw_http import Connection, RawReply, request_bytes
+from tests.support.wire.sigv4_by_hand import Signer
 
 MIB = 1024 * 1024
 PART = 16 * MIB
@@ -238,7 +239,7 @@ def rounds(options: argparse.Namespace) -> Iterator[tuple[str, dict[str, str]]]:
         return
     for workers in options.workers:
         with tempfile.TemporaryDirectory(prefix="bleepstore-measure-") as directory:
-            server = ServerProcess(Path(directory), workers=workers)
+            server = ServerProcess(Path(directory), workers=workers, forked=False)
             try:
                 starts = []
                 for _ in range(3):  # the first start creates the database and fills the disk cache

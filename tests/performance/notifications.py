@@ -31,15 +31,17 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-TESTS = Path(__file__).resolve().parent.parent
-sys.path += [str(TESTS / name) for name in ("durability", "e2e", "wire")]
+sys.path.append(str(Path(__file__).resolve().parents[2]))
 
-import wrk  # noqa: E402
-from event_consumer import Consumer  # noqa: E402
-from presigned import Presigner  # noqa: E402
-from processes import cpu_seconds  # noqa: E402
-from s3_client import S3Client  # noqa: E402
-from server_process import FIRST, PATIENCE, ServerProcess  # noqa: E402
+import wrk
+from presigned import Presigner
+from processes import cpu_seconds
+
+from tests.faults.durability.event_consumer import Consumer
+from tests.support.accounts import FIRST
+from tests.support.server import ServerProcess
+from tests.support.waiting import PATIENCE
+from tests.support.wire.s3_client import S3Client
 
 CLIENTS = 32
 WRITERS = 4
@@ -73,7 +75,7 @@ def serving(urls: Mapping[str, str], buckets: Mapping[str, str | None]) -> Itera
     """A server with a webhook for each URL. ``buckets``: the name of the target that follows each one."""
     targets = {name: {"type": "webhook", "url": url} for name, url in urls.items()}
     with tempfile.TemporaryDirectory(prefix="bleepstore-notifications-") as folder:
-        server = ServerProcess(Path(folder), settings={"notifications": {"targets": targets}})
+        server = ServerProcess(Path(folder), settings={"notifications": {"targets": targets}}, forked=False)
         try:
             with S3Client(server.start().port) as client:
                 for bucket, target in buckets.items():

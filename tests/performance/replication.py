@@ -36,32 +36,33 @@ from pathlib import Path
 from statistics import median, quantiles
 from typing import Any
 
-TESTS = Path(__file__).resolve().parent.parent
-ROOMS = ("durability", "e2e", "emulators", "encryption", "releases", "replication", "wire")
-sys.path += [str(TESTS / name) for name in ROOMS]
+sys.path.append(str(Path(__file__).resolve().parents[2]))
 
-import wrk  # noqa: E402
-from aws import EMULATORS, Endpoint, minio  # noqa: E402
-from faulty_http import faulty, refused  # noqa: E402
-from fill_store import fill  # noqa: E402
-from keyspace import FLAT  # noqa: E402
-from presigned import Presigner  # noqa: E402
-from processes import Peak, cpu_seconds, resident  # noqa: E402
-from release_code import environment_of  # noqa: E402
-from replicating_server import put_rules, rule, target, versioned_bucket  # noqa: E402
-from s3_client import S3Client  # noqa: E402
-from server_process import FIRST, ServerProcess  # noqa: E402
+import wrk
+from fill_store import fill
+from keyspace import FLAT
+from presigned import Presigner
+from processes import Peak, cpu_seconds, resident
+
+from tests.support.accounts import FIRST
+from tests.support.emulators.aws import EMULATORS, Endpoint, minio
+from tests.support.emulators.faulty_http import faulty, refused
+from tests.support.releases.release_code import environment_of
+from tests.support.replication import put_rules, rule, target, versioned_bucket
+from tests.support.repository import ROOT
+from tests.support.server import ServerProcess
+from tests.support.wire.s3_client import S3Client
 
 KB, MB = 1024, 1024**2
 CLIENTS = 32
 PARALLEL = 16
 """The default of ``replication.parallel``."""
-RCLONE = shutil.which("rclone", path=f"{TESTS.parent}/.tools/clients/programs/bin:{os.environ['PATH']}")
+RCLONE = shutil.which("rclone", path=f"{ROOT}/.tools/clients/programs/bin:{os.environ['PATH']}")
 
 
 @contextlib.contextmanager
 def bleepstore(folder: Path, **more: Any) -> Iterator[ServerProcess]:
-    server = ServerProcess(Path(tempfile.mkdtemp(dir=folder)), **more)
+    server = ServerProcess(Path(tempfile.mkdtemp(dir=folder)), **more, forked=False)
     try:
         yield server.start()
     finally:

@@ -24,14 +24,14 @@ import urllib.request
 from pathlib import Path
 from typing import Any
 
-TESTS = Path(__file__).resolve().parent.parent
-sys.path[:0] = [str(TESTS / "e2e")]
+sys.path.append(str(Path(__file__).resolve().parents[2]))
 
-from fill_store import fill  # noqa: E402
-from inventory import SHAPE, client  # noqa: E402
-from keyspace import SHAPES  # noqa: E402
-from search import admin, seconds  # noqa: E402
-from server_process import ServerProcess  # noqa: E402
+from fill_store import fill
+from inventory import SHAPE, client
+from keyspace import SHAPES
+from search import admin, seconds
+
+from tests.support.server import ServerProcess
 
 RULE = {"ID": "all", "Status": "Enabled", "Destination": {"Bucket": "arn:aws:s3:::offline"}}
 
@@ -71,7 +71,9 @@ def main() -> None:
             "access_key": "a",
             "secret_key": "b",
         }
-        server = ServerProcess(Path(folder), settings={"replication": {"targets": {"offline": target}}})
+        server = ServerProcess(
+            Path(folder), settings={"replication": {"targets": {"offline": target}}}, forked=False
+        )
         try:
             s3 = client(server.start())
             s3.create_bucket(Bucket="lake")

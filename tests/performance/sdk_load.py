@@ -1,4 +1,4 @@
-"""Runs the load generator in ``tests/clients/go/load``, which sends requests with minio-go."""
+"""Runs the load generator in ``tests/protocol/clients/go/load``, which sends requests with minio-go."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ TIMEOUT = 120.0
 
 
 def version() -> str:
-    modules = (ROOT / "tests/clients/go/go.mod").read_text()
+    modules = (ROOT / "tests/protocol/clients/go/go.mod").read_text()
     return "minio-go " + re.findall(r"/minio-go/v\d+ v(\S+)", modules)[0]
 
 

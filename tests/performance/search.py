@@ -29,15 +29,16 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any
 
-TESTS = Path(__file__).resolve().parent.parent
-sys.path[:0] = [str(TESTS / "e2e")]
+sys.path.append(str(Path(__file__).resolve().parents[2]))
 
-from bleepstore.client.blocking import BlockingClient  # noqa: E402
-from bleepstore.secret import Secret  # noqa: E402
-from fill_store import fill  # noqa: E402
-from inventory import SHAPE, at, client, latencies  # noqa: E402
-from keyspace import SHAPES  # noqa: E402
-from server_process import FIRST, ServerProcess  # noqa: E402
+from bleepstore.client.blocking import BlockingClient
+from bleepstore.secret import Secret
+from fill_store import fill
+from inventory import SHAPE, at, client, latencies
+from keyspace import SHAPES
+
+from tests.support.accounts import FIRST
+from tests.support.server import ServerProcess
 
 MISSING = "zyx-missing"
 
@@ -107,7 +108,7 @@ def main() -> int:
     parser.add_argument("--searches", type=int, default=1, help="searches at the same time")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
-        server = ServerProcess(Path(folder))
+        server = ServerProcess(Path(folder), forked=False)
         try:
             s3 = client(server.start())
             s3.create_bucket(Bucket="lake")

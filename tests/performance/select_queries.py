@@ -23,8 +23,9 @@ import pyarrow
 import pyarrow.parquet
 from botocore.config import Config
 
-sys.path.insert(0, str(Path(__file__).parents[1] / "e2e"))
-from server_process import FIRST, ServerProcess
+sys.path.append(str(Path(__file__).resolve().parents[2]))
+from tests.support.accounts import FIRST
+from tests.support.server import ServerProcess
 
 BLOCK_ROWS = 100_000
 NEEDLE = "needle"
@@ -132,7 +133,7 @@ def main() -> None:
     parser.add_argument("--megabytes", type=int, default=1000, help="size of each object")
     size = parser.parse_args().megabytes * 1_000_000
     with tempfile.TemporaryDirectory() as directory:
-        server = ServerProcess(Path(directory), settings={"console": {"enabled": False}})
+        server = ServerProcess(Path(directory), settings={"console": {"enabled": False}}, forked=False)
         try:
             server.start()
             print(json.dumps({kind: measure(server, kind, size) for kind in SERIALIZATIONS}, indent=2))

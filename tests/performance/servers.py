@@ -28,12 +28,18 @@ from pathlib import Path
 from typing import ClassVar
 from urllib.parse import urlsplit
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "e2e"))
+sys.path.append(str(Path(__file__).resolve().parents[2]))
 
-from certificates import Authority
 from presigned import Presigner
 from processes import listeners
-from server_process import FIRST, PATIENCE, ServerProcess, answers, command, environment, free_port
+
+from tests.support.accounts import FIRST
+from tests.support.certificates import Authority
+from tests.support.commands import command
+from tests.support.ports import answers, free_port
+from tests.support.server import ServerProcess
+from tests.support.shell import environment
+from tests.support.waiting import PATIENCE
 
 STOP = 10.0
 """Seconds after which a server that does not stop is killed."""
@@ -115,6 +121,7 @@ class BleepStore(Server):
             workers=self.workers,  # type: ignore[arg-type] - goes to the command line as it is
             settings=settings,
             code=self.code,
+            forked=False,
         ).start()
         self.url = self._process.url
 

@@ -29,9 +29,10 @@ from botocore.auth import S3SigV4Auth, S3SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-sys.path.append(str(Path(__file__).resolve().parent.parent / "e2e"))
+sys.path.append(str(Path(__file__).resolve().parents[2]))
 
-from server_process import FIRST, ServerProcess
+from tests.support.accounts import FIRST
+from tests.support.server import ServerProcess
 
 BUCKET, FOLDER = "lake", "warehouse/sales/orders"
 KEY = f"{FOLDER}/data/00000-0-part.parquet"
@@ -137,7 +138,9 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=31)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="bleepstore-sessions-") as name:
-        server = ServerProcess(Path(name) / "server", settings={"metadata": {"durability": "relaxed"}})
+        server = ServerProcess(
+            Path(name) / "server", settings={"metadata": {"durability": "relaxed"}}, forked=False
+        )
         try:
             print(json.dumps(measure(server.start(), options), indent=1))
         finally:

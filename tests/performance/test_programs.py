@@ -9,7 +9,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from endpoint import TOOLS
+
+from tests.protocol.clients.endpoint import TOOLS
 
 pytestmark = pytest.mark.system
 

@@ -17,8 +17,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from certificates import Authority
-from endpoint import TOOLS
+
+from tests.protocol.clients.endpoint import TOOLS
+from tests.support.certificates import Authority
 
 pytestmark = pytest.mark.system
 

@@ -8,8 +8,9 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from warm_program import warm_program
-from warm_server import WarmServer
+
+from tests.support.server import ServerProcess
+from tests.support.warm_program import warm_program
 
 pytestmark = pytest.mark.system
 
@@ -27,7 +28,7 @@ def aws_cli() -> Iterator[str]:
 
 
 def test_the_aws_cli_works(tmp_path: Path) -> None:
-    server = WarmServer(tmp_path, workers=2)
+    server = ServerProcess(tmp_path, workers=2)
     kept = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
     try:
         server.start()

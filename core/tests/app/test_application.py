@@ -33,6 +33,8 @@ from bleepstore.storage import BackendFailed
 from bleepstore.terminal import CommandFailed
 from bleepstore_backend_local.plugin import LocalSettings
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 
 
@@ -387,9 +389,7 @@ async def plain_uvicorn(app: App) -> AsyncIterator[str]:
     with socket.create_server(("127.0.0.1", 0)) as listening:
         server = uvicorn.Server(uvicorn.Config(app, lifespan="on", log_config=None))  # type: ignore[arg-type]
         serving = asyncio.create_task(server.serve([listening]))
-        async with asyncio.timeout(60):
-            while not server.started and not serving.done():
-                await asyncio.sleep(0.01)
+        await async_wait_for(lambda: server.started or serving.done())
         try:
             yield f"http://127.0.0.1:{listening.getsockname()[1]}"
         finally:

@@ -11,6 +11,8 @@ from bleepstore.metadata import MetadataBusy, MetadataOutage
 from bleepstore.plugin import BackgroundTask
 from bleepstore.storage import Unavailable
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 
 
@@ -23,12 +25,6 @@ def services(*, writer: bool) -> Any:
         reports[task] = text
 
     return SimpleNamespace(metadata=metadata, reports=reports, report=report, shared={}, clock=int)
-
-
-async def wait_until(condition: Any) -> None:
-    async with asyncio.timeout(60):
-        while not condition():
-            await asyncio.sleep(0.001)
 
 
 async def test_tasks_of_the_store_follow_its_role_and_those_of_the_node_stay():
@@ -48,10 +44,10 @@ async def test_tasks_of_the_store_follow_its_role_and_those_of_the_node_stay():
     given.metadata.runs_store_tasks = False
     runner = BackgroundRunner([task("disk", "node"), task("events", "store")], given, poll_interval=0.001)
     runner.start()
-    await wait_until(lambda: running == {"disk"})
+    await async_wait_for(lambda: running == {"disk"})
     for chosen in (True, False, True):
         given.metadata.runs_store_tasks = chosen
-        await wait_until(
+        await async_wait_for(
             lambda: running == ({"disk", "events"} if given.metadata.runs_store_tasks else {"disk"})
         )
     await runner.stop()
@@ -126,7 +122,7 @@ async def test_task_of_a_node_without_the_others_starts_again_without_an_error(c
     given = services(writer=True)
     runner = BackgroundRunner([BackgroundTask(name="events", run=work)], given, delay=0, poll_interval=0.001)
     runner.start()
-    await wait_until(lambda: runs > 1)
+    await async_wait_for(lambda: runs > 1)
     await runner.stop()
     assert caplog.records == []
     assert given.reports["events"] == "waits for other nodes: no majority of the nodes answers"

@@ -1,6 +1,6 @@
 """Signature Version 2: cases that boto3 and the examples in the documentation do not cover.
 
-Whole requests are in ``tests/test_legacy_signatures.py``.
+Whole requests are in ``tests/access/iam/test_legacy_signatures.py``.
 """
 
 import base64

@@ -9,7 +9,8 @@ import pytest
 from bleepstore.client.blocking import BlockingClient, Refusal
 from bleepstore.secret import Secret
 from bleepstore.terminal import CommandFailed
-from faulty_http import closed_port
+
+from tests.support.emulators.faulty_http import closed_port
 
 
 def client_of(port: int, host: str = "127.0.0.1") -> closing[BlockingClient]:

@@ -8,7 +8,8 @@ import pytest
 from bleepstore.client import Client, ClientError, HttpTransport
 from bleepstore.secret import Secret
 from bleepstore.testing import Server
-from certificates import Authority
+
+from tests.support.certificates import Authority
 
 pytestmark = pytest.mark.anyio
 

@@ -9,8 +9,9 @@ from bleepstore.client import Client, ClientError, HttpTransport
 from bleepstore.http.outgoing_proxy import proxy_for
 from bleepstore.secret import Secret, SecretUrl
 from bleepstore.testing import Server
-from certificates import Authority
-from forward_proxy import USER, forward_proxy
+
+from tests.support.certificates import Authority
+from tests.support.forward_proxy import USER, forward_proxy
 
 pytestmark = pytest.mark.anyio
 

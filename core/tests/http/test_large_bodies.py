@@ -18,7 +18,8 @@ from bleepstore.http.cycle import MAX_DISCARDED
 from bleepstore.http.protocol import HttpProtocol
 from bleepstore.http.receiver import MIN_IN_PLACE, Receiver
 from bleepstore.storage.piece_memory import PieceMemory
-from certificates import Authority
+
+from tests.support.certificates import Authority
 
 pytestmark = pytest.mark.anyio
 HEAD = b"PUT /k HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n"

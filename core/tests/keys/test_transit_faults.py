@@ -1,6 +1,6 @@
 """The provider ``transit`` with invalid settings, and with replies that a healthy Vault does not send.
 
-``tests/encryption/test_transit_provider.py`` tests it with Vault itself.
+``tests/access/encryption/test_transit_provider.py`` tests it with Vault itself.
 """
 
 import base64
@@ -14,7 +14,8 @@ from bleepstore.keys.transit_settings import TransitSettings
 from bleepstore.kms import KeyUnavailable, UnknownKey
 from bleepstore.secret import Secret
 from bleepstore.settings import Duration
-from faulty_http import Faults, cut_off, listening, reset, silent, stalled
+
+from tests.support.emulators.faulty_http import Faults, cut_off, listening, reset, silent, stalled
 
 pytestmark = pytest.mark.anyio
 

@@ -1,6 +1,5 @@
 """The access log: one line per request without secrets. Clients cannot forge lines."""
 
-import asyncio
 import json
 import logging
 from collections.abc import AsyncIterator, Callable
@@ -20,6 +19,8 @@ from bleepstore.monitoring.access_log import AccessLog
 from bleepstore.secret import Secret
 from bleepstore.server import logs
 from bleepstore.settings import AuthSettings, MetadataSettings, ServerSettings, Settings
+
+from tests.support.waiting import async_wait_for
 
 pytestmark = pytest.mark.anyio
 FORGED = 'a" 200\n2026 INFO bleepstore.access: 200 "\x7f\x1b[2Jé'
@@ -192,9 +193,7 @@ async def test_lines_are_written_after_the_interval_or_when_a_batch_is_full(
     monkeypatch.setattr(reply_batches, "SIZE", 3)
     async with serve("all") as client:
         await client.get("/bucket/a")
-        async with asyncio.timeout(60):
-            while len(lines()) < 1:
-                await asyncio.sleep(0.01)
+        await async_wait_for(lambda: len(lines()) >= 1)
         monkeypatch.setattr(reply_batches, "INTERVAL", 3600)
         for _ in range(4):
             await client.get("/bucket/b")

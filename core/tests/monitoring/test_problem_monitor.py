@@ -15,6 +15,8 @@ from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.storage import Unavailable
 from bleepstore.testing.memory import MemoryBackend
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 
 NO_KEY = Problem(kind="no-key", severity="critical", text="No key.", remedy="Add it.", fails_requests=True)
@@ -153,6 +155,4 @@ async def test_record_waits_in_memory_until_it_can_be_written(tmp_path, monkeypa
     assert [problem.id for problem in problems.recorded()] == ["late"]
     assert not Problems(tmp_path).recorded()
     (tmp_path / "status").unlink()
-    async with asyncio.timeout(60):
-        while not Problems(tmp_path).recorded():
-            await asyncio.sleep(0.01)
+    await async_wait_for(lambda: Problems(tmp_path).recorded())

@@ -8,6 +8,8 @@ from bleepstore.monitoring.counters import RequestCounters
 from bleepstore.monitoring.request_history import MINUTE, MINUTES, RequestHistory, keep_history
 from bleepstore.shared_memory import SharedMemory
 
+from tests.support.waiting import async_wait_for
+
 NOW = 30_000_000
 """A minute that begins a quarter of an hour."""
 NOTHING = [0] * 5
@@ -80,9 +82,7 @@ async def test_task_takes_a_sample_at_the_end_of_the_minute(history, memory, cou
     count(counters, 200)
     task = asyncio.create_task(keep_history(SimpleNamespace(shared=shared, clock=lambda: NOW * MINUTE - 5)))
     try:
-        async with asyncio.timeout(60):
-            while history.steps(NOW, 1, 2)[NOW - 1] == NOTHING:
-                await asyncio.sleep(0.005)
+        await async_wait_for(lambda: history.steps(NOW, 1, 2)[NOW - 1] != NOTHING)
     finally:
         task.cancel()
     assert history.steps(NOW, 1, 1) == {NOW: NOTHING}

@@ -442,7 +442,7 @@ BUILT = [
     *(row for row in ROWS if row.handler),
     *(row.operation for row in CONTROL_ROWS),
 ]
-"""Jobs change objects by these operations, with the rights of their creator: see ``tests/jobs``."""
+"""Jobs change objects by these operations, with the rights of their creator: see ``tests/features/jobs``."""
 READS = [row for row in BUILT if row.method in ("GET", "HEAD")]
 
 

@@ -28,6 +28,8 @@ from bleepstore.sqlite.directory_locks import TOKEN
 from bleepstore.sqlite.plugin import SqliteSettings
 from bleepstore_backend_local.plugin import LocalSettings
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 PATIENCE = 120.0
 
@@ -160,9 +162,7 @@ async def test_killed_worker_is_replaced_while_the_server_is_busy(
     await ask(listening)
     (first,) = autoscaler.workers
     first.kill()
-    async with asyncio.timeout(PATIENCE):
-        while first in autoscaler.workers:
-            await asyncio.sleep(0.01)
+    await async_wait_for(lambda: first not in autoscaler.workers)
     assert (await ask(listening)).startswith(b"HTTP/1.1 403")
     (second,) = autoscaler.workers
     assert second.pid != first.pid
@@ -212,9 +212,7 @@ async def test_worker_with_upgraded_code_exits_before_it_opens_a_file(
     monkeypatch.setenv("PYTHONPATH", str(upgraded.parent))
     server = Server()
     beside = asyncio.create_task(autoscaler.run(server))
-    async with asyncio.timeout(PATIENCE):
-        while not autoscaler._not_before:
-            await asyncio.sleep(0.01)
+    await async_wait_for(lambda: autoscaler._not_before)
     assert autoscaling.UPGRADED_TEXT in caplog.text
     assert autoscaler.workers == []
     assert not (tmp_path / "metadata.db").exists()

@@ -27,7 +27,8 @@ from bleepstore.auth.presign import presign
 from bleepstore.server.sockets import BindFailed, bind, is_loopback
 from bleepstore.server.worker_limits import SERVER_EXIT_TIMEOUT, WORKER_EXIT_TIMEOUT, WORKER_KILL_TIMEOUT
 from bleepstore.settings import ServerSettings
-from certificates import Authority
+
+from tests.support.certificates import Authority
 
 WORKERS = pytest.mark.parametrize("workers", ["1", "2"])
 SIGNALS = pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])

@@ -13,7 +13,8 @@ import pytest
 from bleepstore.cli.main import main
 from bleepstore.sqlite import compacting, directory_locks
 from bleepstore.terminal import NO_STORE
-from releases import unpack
+
+from tests.support.releases.archives import unpack
 
 MIB = 1024 * 1024
 

@@ -13,6 +13,8 @@ from bleepstore.sqlite import engine as engine_module
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.testing.metadata import Store
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 
 PATIENCE = 120.0
@@ -150,9 +152,7 @@ async def test_role_is_taken_without_a_command(
     assert await child.line() == "writer"
     engine = await start_engine()
     await child.kill()
-    async with asyncio.timeout(PATIENCE):
-        while not engine.is_writer:
-            await asyncio.sleep(0.01)
+    await async_wait_for(lambda: engine.is_writer)
 
 
 async def test_garbage_waits_for_a_reader_in_another_process(spawn: Any, start_engine: Any) -> None:

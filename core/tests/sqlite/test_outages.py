@@ -1,8 +1,6 @@
 """Engines whose disk fails a commit, or whose database file was moved: they report it, and recover."""
 
-import asyncio
 import sqlite3
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +9,8 @@ from bleepstore.metadata import MetadataBusy, MetadataUnavailable
 from bleepstore.sqlite import engine as engine_module
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.testing.metadata import Store
+
+from tests.support.waiting import async_wait_for
 
 pytestmark = pytest.mark.anyio
 
@@ -44,12 +44,6 @@ class FailingSync:
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._connection, name)
-
-
-async def wait_until(condition: Callable[[], bool]) -> None:
-    async with asyncio.timeout(PATIENCE):
-        while not condition():
-            await asyncio.sleep(0.001)
 
 
 async def fault_of(engine: SqliteEngine) -> str:
@@ -88,10 +82,10 @@ async def test_writer_is_opened_anew_after_a_failed_commit(
         await store_of(engine).object(bucket, "before")
         with pytest.raises(MetadataBusy, match="read-only"):
             await store_of(engine).put(bucket, "refused")
-    await wait_until(lambda: writer._reopen_backoff._delay > 0.02)
+    await async_wait_for(lambda: writer._reopen_backoff._delay > 0.02)
     assert "read-only" in await fault_of(worker)
     broken = False
-    await wait_until(lambda: folded == 1 and writer._writer is not failed)
+    await async_wait_for(lambda: folded == 1 and writer._writer is not failed)
     for engine in (writer, worker):
         assert await fault_of(engine) == ""
         await store_of(engine).put(bucket, "after")
@@ -128,7 +122,7 @@ async def test_database_that_is_not_in_its_place_is_never_made_anew(
     await writer.stop()
     with pytest.raises(MetadataBusy, match="not the database that was opened"):
         await store_of(worker).put(bucket, "k")
-    await wait_until(lambda: "Do not restart the server" in caplog.text)
+    await async_wait_for(lambda: "Do not restart the server" in caplog.text)
     assert list(data.iterdir()) == []
     data.rmdir()
     away.rename(data)

@@ -12,6 +12,8 @@ from bleepstore.sqlite.apply import usage_counters
 from bleepstore.testing.metadata import Store
 from bleepstore.testing.metadata.kit_store import refused
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 
 
@@ -56,9 +58,7 @@ async def test_count_of_a_quota_that_has_ended_is_not_added_to_the_next_one(stor
     await store.apply(SetQuota, bucket=bucket.id, max_bytes=1 << 40)
     for command in late:
         await store.engine.apply(command)
-    async with asyncio.timeout(60):
-        while store.engine._reader.uncounted_bucket() is not None:
-            await asyncio.sleep(0.01)
+    await async_wait_for(lambda: store.engine._reader.uncounted_bucket() is None)
     assert await store.engine.is_counted(bucket)
 
 

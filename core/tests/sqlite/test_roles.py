@@ -13,6 +13,8 @@ from bleepstore.sqlite.command_forwarding import CommandServer
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.testing.metadata import Store
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 
 PATIENCE = 120.0
@@ -85,9 +87,7 @@ async def test_role_goes_over_without_losing_a_command(start_engine: Any) -> Non
 
     async def wait_for_writes() -> None:
         wanted = written + 50
-        async with asyncio.timeout(PATIENCE):
-            while written < wanted:
-                await asyncio.sleep(0.001)
+        await async_wait_for(lambda: written >= wanted)
 
     tasks = [
         asyncio.create_task(write(engine, f"{n}-{m}"))

@@ -9,6 +9,8 @@ from bleepstore.sqlite import shrinking
 from bleepstore.sqlite.shrinking import Shrinking
 from bleepstore.testing.metadata import Store
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 
 
@@ -34,9 +36,7 @@ async def test_database_gives_back_what_deleted_objects_had(
     size = (tmp_path / "metadata.db").stat().st_size
     assert size > 3_000_000
     await asyncio.gather(*(store.delete(bucket, f"{n:03}") for n in range(99)))
-    async with asyncio.timeout(60):
-        while (tmp_path / "metadata.db").stat().st_size > 50 * 4096 + 500_000:
-            await asyncio.sleep(0.01)
+    await async_wait_for(lambda: (tmp_path / "metadata.db").stat().st_size <= 50 * 4096 + 500000)
     assert (await store.object(bucket, "099")).size == 30_000
     if has_room:
         assert shrinking.free_pages(engine._writing) >= 50

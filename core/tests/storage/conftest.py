@@ -1,7 +1,8 @@
 from collections.abc import AsyncIterator
 
 import pytest
-from blocking_service import Backend, Service
+
+from core.tests.storage.blocking_service import Backend, Service
 
 
 @pytest.fixture

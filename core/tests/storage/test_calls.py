@@ -10,7 +10,8 @@ from bleepstore.shares import ACCOUNT
 from bleepstore.storage import BackendFailed, StorageFault, Unavailable
 from bleepstore.storage.threads import STATUSES, Buffers, Calls
 from bleepstore.testing.storage import MIB
-from blocking_service import Refusal, faults
+
+from core.tests.storage.blocking_service import Refusal, faults
 
 pytestmark = pytest.mark.anyio
 

@@ -7,7 +7,8 @@ from bleepstore.storage import BlobMissing, StoreMismatch, TokenMismatch
 from bleepstore.storage.cloud_backend import CloudBackend
 from bleepstore.storage.threads import Calls
 from bleepstore.testing.memory_native import NativeMemoryBackend
-from blocking_service import faults
+
+from core.tests.storage.blocking_service import faults
 
 pytestmark = pytest.mark.anyio
 

@@ -8,7 +8,8 @@ import pytest
 from bleepstore.storage import BackendFailed, Blob
 from bleepstore.storage.reading import FIRST, PIECE, RANGE, TOGETHER, RangeReader
 from bleepstore.storage.threads import Calls
-from blocking_service import Refusal, faults
+
+from core.tests.storage.blocking_service import Refusal, faults
 
 pytestmark = pytest.mark.anyio
 

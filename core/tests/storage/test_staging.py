@@ -6,7 +6,8 @@ import weakref
 
 import pytest
 from bleepstore.storage import BackendFailed, TokenMismatch, Unsupported
-from blocking_service import NAME, SIZE, Write
+
+from core.tests.storage.blocking_service import NAME, SIZE, Write
 
 pytestmark = pytest.mark.anyio
 

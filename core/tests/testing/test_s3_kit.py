@@ -19,7 +19,8 @@ from bleepstore.cli.main import main
 from bleepstore.testing.s3 import areas
 from bleepstore.testing.s3.areas import AREAS
 from bleepstore.testing.s3.report import FAILED, PASSED, SKIPPED, Report, Result
-from faulty_http import closed_port
+
+from tests.support.emulators.faulty_http import closed_port
 
 pytestmark = pytest.mark.system  # for minutes
 

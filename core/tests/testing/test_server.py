@@ -6,13 +6,14 @@ import signal
 import subprocess
 import sys
 import threading
-import time
 from pathlib import Path
 
 import boto3
 import pytest
 from bleepstore import pytest_plugin
 from bleepstore.testing import Server
+
+from tests.support.waiting import wait_for
 
 s3_server, s3_client, s3_bucket = pytest_plugin.s3_server, pytest_plugin.s3_client, pytest_plugin.s3_bucket
 bleepstore_settings, s3_events = pytest_plugin.bleepstore_settings, pytest_plugin.s3_events
@@ -95,10 +96,7 @@ def test_server_takes_the_settings_of_a_configuration_file():
         assert client.head_object(Bucket="short", Key="k")["StorageClass"] == "GLACIER"
         rule = {"ID": "r", "Status": "Enabled", "Filter": {}, "Expiration": {"Days": 1}}
         client.put_bucket_lifecycle_configuration(Bucket="short", LifecycleConfiguration={"Rules": [rule]})
-        end = time.monotonic() + PATIENCE
-        while client.list_objects_v2(Bucket="short")["KeyCount"]:
-            assert time.monotonic() < end
-            time.sleep(0.1)
+        wait_for(lambda: not client.list_objects_v2(Bucket="short")["KeyCount"])
 
 
 def test_server_without_settings_answers_select(s3_bucket, s3_client):
@@ -188,10 +186,7 @@ def test_server_and_its_data_go_when_the_tests_are_killed(tmp_path):
     assert list(tmp_path.iterdir())
     tests.send_signal(signal.SIGKILL)
     tests.communicate()
-    end = time.monotonic() + PATIENCE
-    while list(tmp_path.iterdir()) or Path(f"/proc/{pid}").exists():
-        assert time.monotonic() < end
-        time.sleep(0.01)
+    wait_for(lambda: not list(tmp_path.iterdir()) and (not Path(f"/proc/{pid}").exists()))
 
 
 TESTS = """

@@ -11,8 +11,9 @@ import pytest
 from bleepstore.transfer import endpoint_target
 from bleepstore.transfer.s3_endpoint import Failed
 from botocore.config import Config
-from faulty_http import faulty
-from faulty_http import said as answered
+
+from tests.support.emulators.faulty_http import faulty
+from tests.support.emulators.faulty_http import said as answered
 
 pytestmark = pytest.mark.system  # for minutes
 

@@ -4,11 +4,12 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
 from bleepstore.transfer.tree_names import INDEX, PARTIAL
+
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system  # for minutes
 
@@ -36,10 +37,7 @@ def command(*arguments: object) -> tuple[int, str, str]:
 
 def end_when(process: subprocess.Popen, number: int, condition) -> tuple[int, str, str]:
     """Send a signal when ``condition`` holds, unless the process ended before."""
-    end = time.monotonic() + 60
-    while process.poll() is None and not condition():
-        assert time.monotonic() < end
-        time.sleep(0.0005)
+    wait_for(lambda: process.poll() is not None or condition())
     process.send_signal(number)
     out, err = process.communicate(timeout=120)
     return process.returncode, out, err

@@ -1,4 +1,4 @@
-"""``import`` and ``serve`` refuse the data directory of MinIO. ``tests/gateways`` has one of a real MinIO."""
+"""``import`` and ``serve`` refuse the data directory of MinIO. ``tests/modes/gateways`` has a real one."""
 
 import json
 import shutil

@@ -12,7 +12,8 @@ from bleepstore.transfer.run_report import Report
 from bleepstore.transfer.s3_endpoint import BucketPrefix, Endpoint
 from bleepstore.transfer.version_source import VersionSource
 from bleepstore.upkeep.missing_buckets import find_bucket
-from faulty_http import Faults, listening
+
+from tests.support.emulators.faulty_http import Faults, listening
 
 
 def item(version, modified, *, marker=False):

@@ -15,6 +15,8 @@ from bleepstore.problems import MORE, Problem
 from bleepstore.upkeep import event_delivery
 from bleepstore.upkeep.event_delivery import deliver_events, delivery
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 GRACE_PERIOD = int(failing_work.GRACE_PERIOD * 1000)
 
@@ -35,12 +37,6 @@ class Sink(EventSink):
 
 async def ids(services):
     return [problem.id for problem in await FailingWork.of(services).problems()]
-
-
-async def until(condition):
-    async with asyncio.timeout(60):
-        while not await condition():
-            await asyncio.sleep(0.002)
 
 
 @asynccontextmanager
@@ -79,7 +75,7 @@ async def test_task_that_keeps_failing_is_a_problem_until_it_runs(services, stor
         assert "secret" not in problem.text
         monkeypatch.setattr(failing_work, "MAX_HOLD", 0.01)
         await fail(1)
-        await until(is_mended)
+        await async_wait_for(is_mended)
 
 
 @pytest.mark.parametrize("error", [MetadataBusy(), ExceptionGroup("tasks", [MetadataOutage()])])
@@ -121,7 +117,7 @@ async def test_sink_that_hangs_is_a_problem(services, sink, monkeypatch):
     sink.error = None
     sink.released.clear()
     delivering = asyncio.create_task(deliver_events(services, sink))
-    await until(lambda: ids(services))
+    await async_wait_for(lambda: ids(services))
     sink.released.set()
     assert (await delivering, await ids(services)) == (1, [])
 
@@ -131,7 +127,7 @@ async def test_waiting_events_of_a_removed_sink_are_a_loss(services, sink):
         return not await services.metadata.event_backlogs()
 
     async with running(services, delivery(())):
-        await until(is_removed)
+        await async_wait_for(is_removed)
     assert [(one.id, one.is_loss) for one in services.problems.recorded()] == [("events-dropped:index", True)]
 
 
@@ -148,7 +144,7 @@ async def test_expired_events_of_a_removed_target_are_a_loss_if_a_rule_named_it(
     await store.put(bucket, "key")
     store.now += 8 * 24 * 3600 * 1000
     async with running(services, delivery(())):
-        await until(is_removed)
+        await async_wait_for(is_removed)
     assert bool(services.problems.recorded("events-dropped")) == is_loss
 
 

@@ -10,6 +10,8 @@ from bleepstore.plugin import Context
 from bleepstore.settings import Settings, UpkeepSettings
 from bleepstore.upkeep.plugin import every, plugin
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 
 
@@ -83,9 +85,7 @@ async def test_only_the_process_with_the_writer_role_works_and_the_next_takes_ov
         await asyncio.sleep(0)
     assert first in storage.memory.blobs
     await store.engine.stop()
-    async with asyncio.timeout(60):
-        while first in storage.memory.blobs:
-            await asyncio.sleep(0.001)
+    await async_wait_for(lambda: first not in storage.memory.blobs)
     assert second in storage.memory.blobs
     await runner.stop()
     await worker.stop()

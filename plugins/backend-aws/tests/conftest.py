@@ -6,14 +6,15 @@ from contextlib import ExitStack
 from typing import Any
 
 import boto3
-import native_writes
 import pytest
-from aws import BUCKET, KEYS, UPSTREAMS, Endpoint, settings
 from bleepstore.storage import Blob
 from bleepstore_backend_aws import names, preconditions
 from bleepstore_backend_aws.backend import AwsBackend
 from bleepstore_backend_aws.client import Upstream
 from bleepstore_backend_aws.plugin import AwsSettings
+
+from tests.support.emulators import native_writes
+from tests.support.emulators.aws import BUCKET, KEYS, UPSTREAMS, Endpoint, settings
 
 pytest.register_assert_rewrite(
     "bleepstore.testing.storage", "bleepstore.testing.native_storage", "bleepstore.testing.plugin_hygiene"

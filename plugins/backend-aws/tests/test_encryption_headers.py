@@ -3,7 +3,6 @@
 from collections.abc import AsyncIterator, Callable, Iterator
 
 import pytest
-from aws import Endpoint
 from bleepstore.storage import (
     AccessRefused,
     EncryptionRefused,
@@ -16,8 +15,10 @@ from bleepstore.testing.storage import STORE
 from bleepstore_backend_aws.backend import AwsBackend
 from bleepstore_backend_aws.faults import faults as translated
 from botocore.exceptions import ClientError
-from faulty_http import Faults, Request, faulty
-from native_writes import staged
+
+from tests.support.emulators.aws import Endpoint
+from tests.support.emulators.faulty_http import Faults, Request, faulty
+from tests.support.emulators.native_writes import staged
 
 HEADER = "x-amz-server-side-encryption"
 TWICE = UpstreamEncryption(algorithm="aws:kms:dsse", kms_key="key", context="e30=", bucket_key=True)

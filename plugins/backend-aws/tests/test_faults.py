@@ -9,7 +9,6 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from typing import Any
 
 import pytest
-from aws import Endpoint
 from bleepstore.storage import (
     AccessRefused,
     BackendFailed,
@@ -29,8 +28,22 @@ from bleepstore.storage.native import NativePart, NativeUpload
 from bleepstore.testing.storage import MIB, STORE, random_bytes
 from bleepstore_backend_aws.backend import AwsBackend
 from bleepstore_backend_aws.names import STORE as STORE_MARKER
-from faulty_http import Faults, after, cut_off, faulty, lost, passed_on, refused, reset, said, silent, stalled
-from native_writes import staged
+
+from tests.support.emulators.aws import Endpoint
+from tests.support.emulators.faulty_http import (
+    Faults,
+    after,
+    cut_off,
+    faulty,
+    lost,
+    passed_on,
+    refused,
+    reset,
+    said,
+    silent,
+    stalled,
+)
+from tests.support.emulators.native_writes import staged
 
 pytestmark = [pytest.mark.anyio, pytest.mark.system]  # takes minutes
 

@@ -1,7 +1,8 @@
 """Runs the tests of the contract with BleepStore as the service."""
 
 import pytest
-from aws_kit import AwsKit
+
+from tests.support.emulators.aws_kit import AwsKit
 
 pytestmark = pytest.mark.system  # takes minutes
 

@@ -3,7 +3,8 @@
 import pytest
 from bleepstore.storage import Target, Unsupported
 from bleepstore_backend_aws.backend import AwsBackend
-from native_writes import staged
+
+from tests.support.emulators.native_writes import staged
 
 pytestmark = [pytest.mark.anyio, pytest.mark.system]
 

@@ -3,7 +3,8 @@
 import asyncio
 
 import pytest
-from aws_kit import AwsKit
+
+from tests.support.emulators.aws_kit import AwsKit
 
 pytestmark = pytest.mark.system
 

@@ -5,10 +5,11 @@ import functools
 from typing import Any
 
 import pytest
-from aws_kit import AwsKit
 from bleepstore.storage import Blob
 from bleepstore.testing.native_storage import objects
 from bleepstore_backend_aws import names
+
+from tests.support.emulators.aws_kit import AwsKit
 
 pytestmark = pytest.mark.system
 

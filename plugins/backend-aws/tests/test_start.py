@@ -4,12 +4,13 @@ import json
 from collections.abc import Callable, Iterator
 
 import pytest
-from aws import BUCKET, Endpoint
 from bleepstore.storage import BackendFailed, StorageFault, StoreMismatch, Target
 from bleepstore.testing.storage import STORE
 from bleepstore_backend_aws import uploading
 from bleepstore_backend_aws.backend import AwsBackend
-from faulty_http import Faults, Request, faulty, refused
+
+from tests.support.emulators.aws import BUCKET, Endpoint
+from tests.support.emulators.faulty_http import Faults, Request, faulty, refused
 
 pytestmark = pytest.mark.anyio
 

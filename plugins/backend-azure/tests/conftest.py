@@ -4,9 +4,10 @@ from collections.abc import Callable, Iterator
 
 import pytest
 from azure.storage.blob import BlobServiceClient, ContainerClient
-from azurite import azurite, connection_string
 from bleepstore_backend_azure.backend import AzureBackend
 from bleepstore_backend_azure.plugin import AzureSettings
+
+from tests.support.emulators.azurite import azurite, connection_string
 
 pytest.register_assert_rewrite(
     "bleepstore.testing.storage", "bleepstore.testing.native_storage", "bleepstore.testing.plugin_hygiene"

@@ -5,11 +5,12 @@ from typing import Any
 import pytest
 from azure.identity import DefaultAzureCredential
 from azure.storage.blob import ExponentialRetry
-from azurite import KEY, connection_string
 from bleepstore.storage import BackendFailed, Unsupported
 from bleepstore_backend_azure.backend import AzureBackend
 from bleepstore_backend_azure.client import connect
 from bleepstore_backend_azure.plugin import AzureSettings
+
+from tests.support.emulators.azurite import KEY, connection_string
 
 LOCAL = "http://127.0.0.1:1/devstoreaccount1"
 

@@ -9,7 +9,6 @@ from typing import Any
 
 import pytest
 from azure.storage.blob import ContainerClient
-from azure_faults import faulty, refused
 from bleepstore.storage import (
     AccessRefused,
     BackendFailed,
@@ -27,8 +26,10 @@ from bleepstore.testing.storage import MIB, STORE, random_bytes
 from bleepstore_backend_azure.backend import AzureBackend
 from bleepstore_backend_azure.names import STORE as STORE_MARKER
 from bleepstore_backend_azure.plugin import AzureSettings
-from faulty_http import Faults, after, closed_port, cut_off, lost, reset, said, silent
-from native_writes import read, staged
+
+from tests.support.emulators.azure_faults import faulty, refused
+from tests.support.emulators.faulty_http import Faults, after, closed_port, cut_off, lost, reset, said, silent
+from tests.support.emulators.native_writes import read, staged
 
 pytestmark = pytest.mark.anyio
 

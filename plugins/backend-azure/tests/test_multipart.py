@@ -5,15 +5,16 @@ from collections.abc import AsyncIterator, Callable, Iterator
 
 import pytest
 from azure.storage.blob import ContainerClient
-from azure_faults import faulty, refused
 from bleepstore.storage import Blob, BlobMissing, Target, TokenMismatch, Unavailable, Unsupported
 from bleepstore.storage.native import NativePart, NativeUpload
 from bleepstore.testing.storage import MIB, STORE, random_bytes
 from bleepstore_backend_azure import multipart, staging
 from bleepstore_backend_azure.backend import AzureBackend
 from bleepstore_backend_azure.publishing import DROPPED
-from faulty_http import Faults, after, lost
-from native_writes import read
+
+from tests.support.emulators.azure_faults import faulty, refused
+from tests.support.emulators.faulty_http import Faults, after, lost
+from tests.support.emulators.native_writes import read
 
 pytestmark = pytest.mark.anyio
 

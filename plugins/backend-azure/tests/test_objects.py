@@ -9,7 +9,6 @@ from typing import Any
 
 import pytest
 from azure.storage.blob import ContainerClient, ContentSettings
-from azure_faults import faulty
 from bleepstore.storage import Blob, Target
 from bleepstore.storage.native import NativeUpload
 from bleepstore.testing.storage import MIB, STORE, random_bytes
@@ -17,8 +16,10 @@ from bleepstore_backend_azure import backend as backend_module
 from bleepstore_backend_azure.backend import AzureBackend
 from bleepstore_backend_azure.multipart import block_size
 from bleepstore_backend_azure.staging import MAX_BLOCKS
-from faulty_http import holding
-from native_writes import held_in_memory, staged
+
+from tests.support.emulators.azure_faults import faulty
+from tests.support.emulators.faulty_http import holding
+from tests.support.emulators.native_writes import held_in_memory, staged
 
 pytestmark = pytest.mark.anyio
 

@@ -4,8 +4,9 @@ from collections.abc import Callable, Iterator
 import pytest
 from bleepstore_backend_gcp.backend import GcpBackend
 from bleepstore_backend_gcp.plugin import GcpSettings
-from gcp import BUCKET, fake_gcs
-from gcp_stub import Stub, strict
+
+from tests.support.emulators.gcp import BUCKET, fake_gcs
+from tests.support.emulators.gcp_stub import Stub, strict
 
 pytest.register_assert_rewrite(
     "bleepstore.testing.storage", "bleepstore.testing.native_storage", "bleepstore.testing.plugin_hygiene"

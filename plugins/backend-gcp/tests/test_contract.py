@@ -15,7 +15,8 @@ from bleepstore.testing.storage import StorageFactory
 from bleepstore_backend_gcp import names
 from bleepstore_backend_gcp.backend import GcpBackend
 from bleepstore_backend_gcp.plugin import GcpSettings
-from gcp import BUCKET
+
+from tests.support.emulators.gcp import BUCKET
 
 
 class GcpKit(NativeStorageKit):

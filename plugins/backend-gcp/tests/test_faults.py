@@ -25,10 +25,11 @@ from bleepstore.storage import (
 from bleepstore.testing.storage import MIB, STORE, random_bytes
 from bleepstore_backend_gcp.backend import GcpBackend
 from bleepstore_backend_gcp.names import STORE as STORE_MARKER
-from faulty_http import Act, after, closed_port, cut_off, lost, reset, silent, then
-from gcp import BUCKET
-from gcp_stub import Stub, refused, shortened, spoilt
-from native_writes import read, staged
+
+from tests.support.emulators.faulty_http import Act, after, closed_port, cut_off, lost, reset, silent, then
+from tests.support.emulators.gcp import BUCKET
+from tests.support.emulators.gcp_stub import Stub, refused, shortened, spoilt
+from tests.support.emulators.native_writes import read, staged
 
 pytestmark = [pytest.mark.anyio, pytest.mark.system]  # takes minutes
 

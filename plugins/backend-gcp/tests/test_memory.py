@@ -10,9 +10,10 @@ import pytest
 from bleepstore.storage import Target
 from bleepstore.testing.storage import MIB, STORE, random_bytes
 from bleepstore_backend_gcp.backend import GcpBackend
-from faulty_http import holding
-from gcp_stub import Stub
-from native_writes import held_in_memory, staged
+
+from tests.support.emulators.faulty_http import holding
+from tests.support.emulators.gcp_stub import Stub
+from tests.support.emulators.native_writes import held_in_memory, staged
 
 pytestmark = pytest.mark.anyio
 

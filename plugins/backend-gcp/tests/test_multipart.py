@@ -19,12 +19,13 @@ from bleepstore.storage.native import NativePart, NativeUpload
 from bleepstore.testing.storage import MIB, STORE, random_bytes
 from bleepstore_backend_gcp import multipart, objects
 from bleepstore_backend_gcp.backend import GcpBackend
-from faulty_http import lost, reset
-from gcp import BUCKET, client
-from gcp_stub import Stub, refused
 from hypothesis import given
 from hypothesis import strategies as st
-from native_writes import read
+
+from tests.support.emulators.faulty_http import lost, reset
+from tests.support.emulators.gcp import BUCKET, client
+from tests.support.emulators.gcp_stub import Stub, refused
+from tests.support.emulators.native_writes import read
 
 pytestmark = pytest.mark.anyio
 

@@ -9,10 +9,11 @@ from bleepstore.storage.native import RESERVED
 from bleepstore.testing.storage import STORE
 from bleepstore_backend_gcp import names
 from bleepstore_backend_gcp.backend import GcpBackend
-from gcp import BUCKET
-from gcp_stub import Stub
 from hypothesis import given
 from hypothesis import strategies as st
+
+from tests.support.emulators.gcp import BUCKET
+from tests.support.emulators.gcp_stub import Stub
 
 pytestmark = pytest.mark.anyio
 

@@ -12,11 +12,12 @@ from bleepstore.testing.storage import MIB, STORE, random_bytes
 from bleepstore_backend_gcp.backend import GcpBackend
 from bleepstore_backend_gcp.client import SCOPE, connect
 from bleepstore_backend_gcp.plugin import GcpSettings
-from faulty_http import after
-from gcp import BUCKET, client
-from gcp_stub import Stub
 from google.auth.credentials import AnonymousCredentials
 from google.auth.exceptions import DefaultCredentialsError
+
+from tests.support.emulators.faulty_http import after
+from tests.support.emulators.gcp import BUCKET, client
+from tests.support.emulators.gcp_stub import Stub
 
 pytestmark = pytest.mark.anyio
 

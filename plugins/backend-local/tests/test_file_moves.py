@@ -25,6 +25,8 @@ from bleepstore_backend_local.moving.open_files import NewCopy, OpenFile
 from bleepstore_backend_local.moving.route import Route
 from bleepstore_backend_local.moving.server_task import move_files, waiting_drains
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 
 DATA = random.Random(1).randbytes(2 * 1024 * 1024 + 17)
@@ -52,7 +54,7 @@ class Store:
         staged = await self.write(Target(bucket="photos", key="a", label=b"label"))
         self.blob = await staged.publish()
         await staged.settle()
-        await until(lambda: not self.storage.journal.living())
+        await async_wait_for(lambda: not self.storage.journal.living())
         self.source, self.copy = self.path(self.second), self.path(self.root)
         self.set_states("active", "draining")
 
@@ -88,12 +90,6 @@ class Store:
     @property
     def progress(self):
         return read_progress(self.root, read_list(self.root)[1].id)
-
-
-async def until(condition):
-    async with asyncio.timeout(60):
-        while not condition():
-            await asyncio.sleep(0.01)
 
 
 def damage(path, at=70_000):
@@ -173,7 +169,7 @@ async def test_unmount_at_each_step_loses_nothing_and_the_drain_continues(store,
     store.second.rename(store.away)
     store.second.mkdir()
     paused.opened.set()
-    await until(lambda: "is not mounted" in store.progress.waiting)
+    await async_wait_for(lambda: "is not mounted" in store.progress.waiting)
     assert [problem.kind for problem in waiting_drains(storage.disk_set())] == ["drain-waiting"]
     assert store.state == "draining"
     store.away.replace(store.second)
@@ -239,7 +235,7 @@ async def test_fault_of_a_disk_keeps_the_source_until_a_move_succeeds(store, rea
         else:
             patch.setattr(open_files, "sync_file", failed_sync)
         store.start()
-        await until(lambda: store.progress.remedy)
+        await async_wait_for(lambda: store.progress.remedy)
     assert store.progress.is_stuck == (
         fault == "wrong read"
     )  # only then may the remedy be to give the file up
@@ -256,10 +252,10 @@ async def test_drain_waits_for_the_end_of_a_write(store, is_published, is_commit
     staged = await store.write()
     if is_published:
         await staged.publish()
-    await until(lambda: len(store.files()) == 2)
+    await async_wait_for(lambda: len(store.files()) == 2)
     store.set_states("active", "draining")
     store.start()
-    await until(lambda: "upload" in store.progress.waiting)
+    await async_wait_for(lambda: "upload" in store.progress.waiting)
     assert store.state == "draining"
     if is_committed and not is_published:
         await staged.publish()
@@ -332,7 +328,7 @@ async def test_removal_that_ends_late_keeps_other_movers_out(store, storage, gat
     assert not is_lock_free(store.root)
     await storage.verify(store.blob)  # it would keep the copy that is being removed
     removing.opened.set()
-    await until(lambda: is_lock_free(store.root))
+    await async_wait_for(lambda: is_lock_free(store.root))
     assert (store.files(), await read(store.blob)) == ([store.copy], DATA)
 
 
@@ -347,11 +343,11 @@ async def test_drain_that_waits_for_a_removal_is_a_problem_until_that_ends(store
     store.set_states("draining", "active")
     services = SimpleNamespace(directory=None, shared={Pacer: unpaced()})
     store.task = asyncio.create_task(move_files(services, disks))
-    await until(lambda: list(waiting_drains(disks)))
+    await async_wait_for(lambda: list(waiting_drains(disks)))
     (problem,) = waiting_drains(disks)
     assert (problem.subject, "removal of a file" in problem.text) == (str(store.root), True)
     removing.opened.set()
-    await until(lambda: read_list(store.root)[0].state == "drained")
+    await async_wait_for(lambda: read_list(store.root)[0].state == "drained")
     assert (store.files(), list(waiting_drains(disks))) == ([store.source], [])
 
 
@@ -360,7 +356,7 @@ async def test_drain_says_that_it_waits_for_the_space_of_removed_files(store, st
     monkeypatch.setattr(disk, "disk_timeout", 0.01)
     monkeypatch.setattr(disk.remover, "wait_until_freed", freed.wait)
     task = store.start()
-    await until(lambda: "not free yet" in store.progress.waiting)
+    await async_wait_for(lambda: "not free yet" in store.progress.waiting)
     assert store.state == "draining"
     freed.set()
     await task

@@ -25,6 +25,8 @@ from bleepstore_backend_local.disks.records.disk_list import read_list, write_li
 from bleepstore_backend_local.reading import PIECE, LocalReader
 from bleepstore_backend_local.staging import LocalStaged
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 
 DATA = random.Random(1).randbytes(3 * PIECE + 5)
@@ -47,7 +49,7 @@ async def storage(root, timeout):
     storage.disk_set()
     yield storage
     await storage.stop()
-    await until(lambda: not open_files(root.parent))
+    await async_wait_for(lambda: not open_files(root.parent))
 
 
 @pytest.fixture
@@ -67,12 +69,6 @@ def open_files(folder):
         with suppress(OSError):
             paths.append(link.readlink())
     return [path for path in paths if path.is_relative_to(folder)]
-
-
-async def until(condition):
-    async with asyncio.timeout(30):
-        while not condition():
-            await asyncio.sleep(0.01)
 
 
 async def put_on(disk, data=DATA):
@@ -175,7 +171,7 @@ async def test_read_that_hangs_in_mid_stream_fails_and_the_disk_returns(storage,
     assert not storage.path(other.name).exists()
     assert open_files(second.root)  # the thread still uses it
     reading.opened.set()
-    await until(lambda: not second.fault)
+    await async_wait_for(lambda: not second.fault)
     assert not open_files(second.root)
     assert await read(blob) == DATA
     assert [line.removeprefix(f"the disk {second.root} ") for line in caplog.messages][:2] == [
@@ -191,7 +187,7 @@ async def test_reader_that_is_opened_too_late_is_closed(second, read, gate):
     answers = await asyncio.gather(*(read(blob) for _ in range(30)), return_exceptions=True)
     assert all(isinstance(answer, DiskUnavailable) for answer in answers)
     reading.opened.set()
-    await until(lambda: not second.fault)
+    await async_wait_for(lambda: not second.fault)
     assert not open_files(second.root)
 
 
@@ -212,7 +208,7 @@ async def test_disks_answers_before_the_timeout(storage, second, gate, monkeypat
 @pytest.mark.parametrize("timeout", [SHORT])
 async def test_write_that_hangs_fails_and_is_removed_when_it_ends(storage, second, read, gate, in_flight):
     blob = await put_on(second)
-    await until(lambda: not in_flight())
+    await async_wait_for(lambda: not in_flight())
     writing = gate(staging, "write_all")
     staged = LocalStaged(second, secrets.token_hex(16))
     with pytest.raises(DiskUnavailable, match="does not answer writes"):
@@ -224,7 +220,7 @@ async def test_write_that_hangs_fails_and_is_removed_when_it_ends(storage, secon
     status = (await storage.disks())[1]
     assert (status.fault, status.write_fault) == ("", "does not answer writes")
     writing.opened.set()
-    await until(lambda: not second.write_fault)
+    await async_wait_for(lambda: not second.write_fault)
     assert in_flight() == []
     assert list(await storage.names(range(256))) == [blob.name]
 

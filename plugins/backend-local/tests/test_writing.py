@@ -17,6 +17,8 @@ from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.blob_folder import WRITERS
 from bleepstore_backend_local.format import trailer_size
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 NAME = "0" * 31 + "a"
 
@@ -417,7 +419,5 @@ async def test_name_that_is_settled_during_another_write_leaves_the_journal_afte
     await writing.wait()
     await settled.settle()
     writing.opened.set()
-    async with asyncio.timeout(30):
-        while in_flight() != [other.name]:
-            await asyncio.sleep(0.001)
+    await async_wait_for(lambda: in_flight() == [other.name])
     await other.discard()

@@ -8,7 +8,10 @@ from typing import Any
 import boto3
 import httpx
 import pytest
-from server_process import FIRST, PATIENCE, Account, ServerProcess
+
+from tests.support.accounts import FIRST, Account
+from tests.support.server import ServerProcess
+from tests.support.waiting import PATIENCE
 
 MIB = 1024 * 1024
 KEYS = {
@@ -27,7 +30,7 @@ TLS = httpx.create_ssl_context(trust_env=False)
 @pytest.fixture(scope="session")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServerProcess]:
     settings = {"buckets": [{"small": {"quota": "1MiB"}}]}
-    server = ServerProcess(tmp_path_factory.mktemp("console"), settings=settings)
+    server = ServerProcess(tmp_path_factory.mktemp("console"), settings=settings, forked=False)
     try:
         yield server.start()
         assert server.stop() == 0

@@ -8,7 +8,9 @@ from types import SimpleNamespace
 import boto3
 import httpx
 import pytest
-from server_process import FIRST, PATIENCE
+
+from tests.support.accounts import FIRST
+from tests.support.waiting import PATIENCE
 
 
 @pytest.fixture

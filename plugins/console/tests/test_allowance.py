@@ -18,7 +18,8 @@ from bleepstore_console.folders import deletions, zip_directory
 from bleepstore_console.own_server import own_server
 from bleepstore_console.signing_in import sessions
 from bleepstore_console.signing_in.sessions import MAX_OWN_SESSIONS, MAX_SESSIONS, Sessions
-from server_process import PATIENCE
+
+from tests.support.waiting import PATIENCE
 
 URL = "http://127.0.0.1:9001"
 FORM = {"content-type": "application/x-www-form-urlencoded"}

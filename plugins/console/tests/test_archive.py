@@ -4,7 +4,8 @@ import io
 import zipfile
 
 import pytest
-from server_process import SECOND
+
+from tests.support.accounts import SECOND
 
 DATE = "1600000000.5"
 

@@ -1,15 +1,16 @@
 """An archived object on a server for tests."""
 
 import boto3
-from server_process import FIRST
-from warm_server import WarmServer
+
+from tests.support.accounts import FIRST
+from tests.support.server import ServerProcess
 
 REASON = "The operation is not valid for the object"
 
 
 def test_panel_and_download_say_that_the_storage_class_is_the_reason(sign_in, tmp_path):
     settings = {"server": {"for_tests": True}, "storage": {"cold_classes": "archive"}, "buckets": ["cold"]}
-    server = WarmServer(tmp_path, workers=1, settings=settings)
+    server = ServerProcess(tmp_path, workers=1, settings=settings)
     try:
         session = boto3.session.Session(FIRST.access_key, FIRST.secret_key, region_name=server.region)
         s3 = session.client("s3", endpoint_url=server.start().url)

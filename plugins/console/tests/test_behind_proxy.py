@@ -10,8 +10,10 @@ from bleepstore.settings import Settings
 from bleepstore_console.guards import Guards
 from bleepstore_console.own_server import own_server
 from bleepstore_console.signing_in.sessions import MAX_FAILURES
-from server_process import FIRST, SECOND, ServerProcess
 from starlette.responses import PlainTextResponse
+
+from tests.support.accounts import FIRST, SECOND
+from tests.support.server import ServerProcess
 
 PUBLIC = "https://console.example.com"
 KEYS = {"access_key": FIRST.access_key, "secret_key": FIRST.secret_key}
@@ -21,7 +23,7 @@ KEYS = {"access_key": FIRST.access_key, "secret_key": FIRST.secret_key}
 def proxied(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServerProcess]:
     """A server that trusts a proxy at 127.0.0.1."""
     settings = {"server": {"trusted_proxies": ["127.0.0.1"]}, "console": {"public_url": PUBLIC}}
-    server = ServerProcess(tmp_path_factory.mktemp("proxied"), settings=settings)
+    server = ServerProcess(tmp_path_factory.mktemp("proxied"), settings=settings, forked=False)
     try:
         yield server.start()
     finally:

@@ -15,7 +15,9 @@ from bleepstore.secret import Secret
 from bleepstore_console.application import SCREENS
 from bleepstore_console.objects.object_properties import SYSTEM_METADATA
 from bleepstore_console.objects.previews import shown
-from server_process import FIRST, PATIENCE
+
+from tests.support.accounts import FIRST
+from tests.support.waiting import PATIENCE
 
 VALUES = {
     "empty": b"",

@@ -9,7 +9,8 @@ import pytest
 from bleepstore.client import ClientError
 from bleepstore_console.converters import pool as pools
 from bleepstore_console.converters.pool import MAX_OWN_PROCESSES, ConverterPool
-from server_process import PATIENCE
+
+from tests.support.waiting import PATIENCE
 
 MODULE = """
 import json, os

@@ -5,8 +5,10 @@ import socket
 from collections import Counter
 
 import pytest
-from encrypting_server import MODES, EncryptingServer, key_file, run
-from status_client import call
+
+from tests.support.commands import run
+from tests.support.encryption import MODES, encrypting_server, key_file
+from tests.support.status_client import call
 
 ONE_AT_A_TIME = """
 from bleepstore.keys import outdated_versions
@@ -16,7 +18,7 @@ outdated_versions.SECONDS = 0
 
 @pytest.fixture
 def store(tmp_path):
-    server = EncryptingServer(tmp_path / "server", console={"enabled": True})
+    server = encrypting_server(tmp_path / "server", console={"enabled": True})
     yield server
     server.kill()
     assert "Traceback" not in server.log.read_text()

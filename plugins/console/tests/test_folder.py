@@ -8,7 +8,8 @@ from urllib.parse import urlsplit
 import pytest
 from bleepstore_console.rendering import address
 from bleepstore_console.visitor import MAX_LARGE_FORM
-from server_process import PATIENCE
+
+from tests.support.waiting import PATIENCE
 
 
 def shown(reply):

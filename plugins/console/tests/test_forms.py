@@ -10,8 +10,9 @@ from bleepstore_console import forms
 from bleepstore_console.forms import FormLimits, read_form
 from hypothesis import given
 from hypothesis import strategies as st
-from server_process import PATIENCE
 from starlette.requests import Request
+
+from tests.support.waiting import PATIENCE
 
 ENCODED = "application/x-www-form-urlencoded"
 TEN_MB = 10 * 1000 * 1000

@@ -8,10 +8,11 @@ import uuid
 import pytest
 from bleepstore_console.policies import examples
 from bleepstore_console.policies.policy_text import line_of_statement
-from iam_policies import allow, deny, policy
-from query_calls import connect
-from server_process import FIRST, SECOND, Account
-from warm_server import WarmServer
+
+from tests.support.accounts import FIRST, SECOND, Account
+from tests.support.iam_policies import allow, deny, policy
+from tests.support.query_calls import connect
+from tests.support.server import ServerProcess
 
 EDIT = "/users/policies/edit"
 
@@ -69,7 +70,7 @@ def test_groups_and_policies_of_configuration_are_read_only(tmp_path, sign_in):
         "groups": {"staff": {"rights": ["lake"]}},
         "policies": {"lake": json.loads(policy(allow("s3:*")))},
     }
-    server = WarmServer(tmp_path, settings={**settings, "users": ["app:the-secret-of-app:read-only"]})
+    server = ServerProcess(tmp_path, settings={**settings, "users": ["app:the-secret-of-app:read-only"]})
     try:
         console = sign_in(of=server.start())
         page = console.get("/users/groups?group=staff").text

@@ -7,10 +7,12 @@ import time
 from urllib.parse import urlencode
 
 import pytest
-from iam_policies import allow, policy
-from query_calls import connect
-from server_process import FIRST, PATIENCE, SECOND, Account
-from warm_server import WarmServer
+
+from tests.support.accounts import FIRST, SECOND, Account
+from tests.support.iam_policies import allow, policy
+from tests.support.query_calls import connect
+from tests.support.server import ServerProcess
+from tests.support.waiting import PATIENCE
 
 TAG = {"action": "add-tags", "added_tags": "kind = photo"}
 
@@ -180,7 +182,7 @@ def test_form_offers_only_the_operations_that_the_visitor_may_run(server, consol
 
 
 def test_disabled_jobs_have_no_page(tmp_path, sign_in):
-    server = WarmServer(tmp_path, settings={"plugins": {"disabled": ["jobs"]}})
+    server = ServerProcess(tmp_path, settings={"plugins": {"disabled": ["jobs"]}})
     try:
         console = sign_in(of=server.start())
         assert '"/jobs"' not in console.get("/").text

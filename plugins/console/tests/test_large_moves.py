@@ -12,8 +12,9 @@ from bleepstore_console.moving.plan import read_plan
 from bleepstore_console.moving.reversal import Reversal
 from bleepstore_console.moving.transfer import Transfer
 from bleepstore_console.objects import multipart_copy
-from server_process import FIRST
 from starlette.datastructures import FormData
+
+from tests.support.accounts import FIRST
 
 KEYS = [f"a/{number:02}" for number in range(60)]
 CONDITIONS = ("if-match", "if-none-match")

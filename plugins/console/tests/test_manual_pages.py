@@ -7,7 +7,8 @@ import re
 import httpx
 import pytest
 from bleepstore_console.manual.manual_pages import files, rendered
-from server_process import SECOND
+
+from tests.support.accounts import SECOND
 
 
 def test_link_of_the_sidebar_opens_the_manual_for_every_account(sign_in):

@@ -8,8 +8,9 @@ from bleepstore.client import Client, ClientError, HttpTransport
 from bleepstore.secret import Secret
 from bleepstore_console.folders import object_changes
 from bleepstore_console.objects import multipart_copy
-from server_process import FIRST
 from starlette.datastructures import FormData
+
+from tests.support.accounts import FIRST
 
 PART = 5 * 1024 * 1024
 CONTENT = b"1" * PART + b"2" * PART + b"end"

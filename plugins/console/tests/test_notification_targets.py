@@ -2,14 +2,19 @@
 
 import re
 
-from encrypting_server import wait_for
-from notifying_server import NotifyingServer, webhook  # noqa: F401 - a fixture
-from server_process import SECOND
+from tests.support.accounts import SECOND
+from tests.support.notifications import (
+    follow,
+    set_webhook,
+    webhook,  # noqa: F401 - a fixture
+)
+from tests.support.replication import replicating_server
+from tests.support.waiting import wait_for
 
 
 def test_target_is_shown_with_its_state_and_tested(tmp_path, webhook, sign_in):  # noqa: F811 - the fixture
-    server = NotifyingServer(tmp_path, console={"enabled": True})
-    server.set_target(webhook)
+    server = replicating_server(tmp_path, console={"enabled": True})
+    set_webhook(server, webhook)
     try:
         s3 = server.start().s3
         console = sign_in(of=server)
@@ -26,7 +31,7 @@ def test_target_is_shown_with_its_state_and_tested(tmp_path, webhook, sign_in): 
         assert sign_in(SECOND, server).post("/notifications/test", data={"target": "jobs"}).status_code == 403
         assert len(webhook.tried) == 1
 
-        server.follow(s3, "photos")
+        follow(s3, "photos")
         webhook.answer = lambda bucket, key: 503
         assert re.search(r'role="alert">jobs did not accept the test event: .*503', send_test().text)
         s3.put_object(Bucket="photos", Key="cat")

@@ -8,7 +8,8 @@ from datetime import UTC, datetime, timedelta
 import boto3
 import pytest
 from botocore.exceptions import ClientError
-from server_process import SECOND
+
+from tests.support.accounts import SECOND
 
 PUBLIC_READ = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject"}
 

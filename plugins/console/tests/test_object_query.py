@@ -7,8 +7,9 @@ import re
 import boto3
 import duckdb
 import pytest
-from server_process import FIRST
-from warm_server import WarmServer
+
+from tests.support.accounts import FIRST
+from tests.support.server import ServerProcess
 
 CITIES = b"city,people\n<b>Porto</b>,230\nFaro,60\n"
 REPORT = "Raport;\r\n\r\nMiasto, kraj;Ludność\r\nŁódź, PL;9\r\nPłock, PL;100\r\n".encode("cp1250")
@@ -97,7 +98,7 @@ def test_single_json_record_is_text_and_other_text_has_no_field(console, s3, buc
 
 
 def test_preview_stays_without_select(sign_in, tmp_path):
-    server = WarmServer(tmp_path, settings={"plugins": {"disabled": ["select"]}, "buckets": ["lake"]})
+    server = ServerProcess(tmp_path, settings={"plugins": {"disabled": ["select"]}, "buckets": ["lake"]})
     try:
         session = boto3.session.Session(FIRST.access_key, FIRST.secret_key, region_name=server.region)
         s3 = session.client("s3", endpoint_url=server.start().url)

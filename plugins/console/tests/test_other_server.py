@@ -8,12 +8,14 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-import aws
 import httpx
 import pytest
-import upstreams
-from release_code import environment_of
-from server_process import FIRST, PATIENCE, ServerProcess
+
+from tests.support.accounts import FIRST
+from tests.support.emulators import aws, upstreams
+from tests.support.releases.release_code import environment_of
+from tests.support.server import ServerProcess
+from tests.support.waiting import PATIENCE
 
 NEED_VERSIONS = {"versioning", "replication", "object-lock"}
 
@@ -77,7 +79,9 @@ def test_gateway_offers_nothing_that_needs_versions(tmp_path, sign_in):
 
 
 def test_earlier_release_has_all_settings_forms_and_checks_only_saved_policies(tmp_path):
-    server = ServerProcess(tmp_path / "server", code=environment_of("d012972", tmp_path / "code"))
+    server = ServerProcess(
+        tmp_path / "server", code=environment_of("d012972", tmp_path / "code"), forked=False
+    )
     try:
         with console_of(server.start().url) as client:
             sign_in_with_bucket(client)

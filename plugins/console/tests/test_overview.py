@@ -12,10 +12,11 @@ import pytest
 from bleepstore.terminal import CommandFailed
 from bleepstore_console.server.background_tasks import PURPOSES
 from bleepstore_console.server.charts import History
-from encrypting_server import wait_for
-from server_process import FIRST, SECOND, Account
-from status_client import call
-from warm_server import WarmServer
+
+from tests.support.accounts import FIRST, SECOND, Account
+from tests.support.server import ServerProcess
+from tests.support.status_client import call
+from tests.support.waiting import wait_for
 
 PAGES = ("/overview", "/activity", "/notifications", "/encryption", "/server")
 
@@ -54,7 +55,7 @@ def start(tmp_path):
     servers = []
 
     def start(**arguments):
-        servers.append(WarmServer(tmp_path / str(len(servers)), **arguments))
+        servers.append(ServerProcess(tmp_path / str(len(servers)), **arguments))
         return servers[-1].start()
 
     yield start

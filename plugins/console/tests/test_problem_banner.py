@@ -8,8 +8,9 @@ from dataclasses import replace
 import boto3
 import pytest
 from bleepstore.problems import Problem, Problems
-from server_process import FIRST, SECOND, Account
-from status_client import problems
+
+from tests.support.accounts import FIRST, SECOND, Account
+from tests.support.status_client import problems
 
 DAMAGE = Problem(kind="broken-shelf", severity="critical", text="It is broken.", remedy="Run `mend --all`.")
 LOSS = Problem(kind="lost-letters", severity="warning", text="3 are lost.", remedy="Resend.", is_loss=True)

@@ -2,13 +2,13 @@
 
 import html
 import re
-import time
 
 import pytest
 from bleepstore_console.sections.replication_rules import ShownReplicationRule
-from replicating_server import ReplicatingServer, put_rules, versioned_bucket
-from replicating_server import rule as rule_for
-from server_process import PATIENCE
+
+from tests.support.replication import put_rules, replicating_server, versioned_bucket, wait_until_sent
+from tests.support.replication import rule as rule_for
+from tests.support.waiting import wait_for
 
 
 def words(page: str, start: str, end: str) -> str:
@@ -23,13 +23,6 @@ def section(console, bucket):
 
 def panel(console, bucket, **query):
     return words(console.get(f"/buckets/{bucket}", params=query).text, "<dt>Replication</dt>", "</dd>")
-
-
-def wait_for(condition):
-    end = time.monotonic() + PATIENCE
-    while not condition():
-        assert time.monotonic() < end
-        time.sleep(0.05)
 
 
 @pytest.fixture
@@ -91,11 +84,11 @@ def test_rule_has_a_warning_if_it_fails_or_lags(changes, warning):
 
 
 def test_problem_but_no_tab_is_shown_while_replication_is_disabled(sign_in, tmp_path):
-    server = ReplicatingServer(tmp_path, console={"enabled": True})
+    server = replicating_server(tmp_path, console={"enabled": True})
     try:
         s3 = server.start().s3
         put_rules(s3, versioned_bucket(s3, "source"), rule_for(versioned_bucket(s3)))
-        server.wait_until_sent("source")
+        wait_until_sent(server, "source")
         server.restart(plugins={"disabled": ["replication"]}).s3.put_object(Bucket="source", Key="key")
         console = sign_in(of=server)
         assert "/settings/replication" not in console.get("/buckets/source/settings").text

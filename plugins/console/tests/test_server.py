@@ -5,7 +5,10 @@ import subprocess
 
 from bleepstore import __version__
 from bleepstore_console.server.server_page import disks, duration
-from server_process import SECOND, command, environment
+
+from tests.support.accounts import SECOND
+from tests.support.commands import command
+from tests.support.shell import environment
 
 
 def facts(page: str) -> dict[str, str]:

@@ -4,8 +4,9 @@ import asyncio
 
 from bleepstore.client import Client, HttpTransport
 from bleepstore.secret import Secret
-from server_process import FIRST
-from warm_server import WarmServer
+
+from tests.support.accounts import FIRST
+from tests.support.server import ServerProcess
 
 
 async def rehearse(server, method, *path, **arguments):
@@ -18,7 +19,9 @@ async def rehearse(server, method, *path, **arguments):
 
 
 def test_pages_work_while_all_requests_of_tests_fail(sign_in, tmp_path):
-    server = WarmServer(tmp_path, workers=1, settings={"server": {"for_tests": True}, "buckets": ["photos"]})
+    server = ServerProcess(
+        tmp_path, workers=1, settings={"server": {"for_tests": True}, "buckets": ["photos"]}
+    )
     try:
         fault = asyncio.run(rehearse(server.start(), "POST", "faults", content={}))
         page = sign_in(of=server).get("/buckets/photos")

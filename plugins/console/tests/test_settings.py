@@ -11,7 +11,10 @@ from time import monotonic
 
 import pytest
 from botocore.exceptions import ClientError
-from server_process import FIRST, PATIENCE, Account, ServerProcess
+
+from tests.support.accounts import FIRST, Account
+from tests.support.server import ServerProcess
+from tests.support.waiting import PATIENCE
 
 
 @pytest.fixture
@@ -239,7 +242,7 @@ def test_notification_shows_the_last_delivery(tmp_path, sign_in):
         thread.start()
         url = f"http://127.0.0.1:{target.server_port}/"
         targets = {"notifications": {"targets": {"jobs": {"type": "webhook", "url": url}}}}
-        server = ServerProcess(tmp_path, settings={"buckets": ["images"], **targets})
+        server = ServerProcess(tmp_path, settings={"buckets": ["images"], **targets}, forked=False)
         try:
             console = sign_in(FIRST, server.start())
             path = "/buckets/images/settings/notifications"
@@ -264,7 +267,7 @@ def test_notification_shows_the_last_delivery(tmp_path, sign_in):
 
 def test_forms_of_disabled_features_show_the_refusal(tmp_path, sign_in):
     settings = {"buckets": ["images"], "plugins": {"disabled": ["lifecycle", "notifications", "undo"]}}
-    server = ServerProcess(tmp_path, settings=settings)
+    server = ServerProcess(tmp_path, settings=settings, forked=False)
     try:
         console, path = sign_in(FIRST, server.start()), "/buckets/images/settings"
         text = console.get(path).text

@@ -6,8 +6,9 @@ import re
 import httpx
 import pytest
 from botocore.exceptions import ClientError
-from server_process import FIRST
-from warm_server import WarmServer
+
+from tests.support.accounts import FIRST
+from tests.support.server import ServerProcess
 
 CONFLICT = "changed after you opened this page"
 
@@ -230,7 +231,7 @@ def test_tabs_follow_the_configuration(tmp_path, sign_in, server):
         "server": {"websites": {"www.example": "photos"}},
         "plugins": {"disabled": ["inventory", "access_log"]},
     }
-    second = WarmServer(tmp_path, settings=settings)
+    second = ServerProcess(tmp_path, settings=settings)
     try:
         tabs = Tabs(sign_in(FIRST, second.start()), "photos")
         page = tabs.open("replication")

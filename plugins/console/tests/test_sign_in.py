@@ -4,7 +4,8 @@ import httpx
 import pytest
 from bleepstore_console.signing_in.browser_secret import USER
 from bleepstore_console.static_files import STATIC, digest
-from server_process import FIRST
+
+from tests.support.accounts import FIRST
 
 PAGE = "/buckets/somewhere?prefix=a/b/"
 

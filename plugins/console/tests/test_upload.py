@@ -1,11 +1,11 @@
 """Uploads of whole files: by scripts, and by a form."""
 
 import socket
-import time
 from urllib.parse import urlsplit
 
 import pytest
-from server_process import PATIENCE
+
+from tests.support.waiting import PATIENCE, wait_for
 
 MIB = 1024 * 1024
 DATE = 1_600_000_000_123
@@ -74,10 +74,10 @@ def test_cancelled_put_leaves_nothing(console, s3, bucket, server):
     )
     with socket.create_connection((url.hostname, url.port), PATIENCE) as connection:
         connection.sendall(head.encode() + bytes(5 * MIB))
-    end = time.monotonic() + PATIENCE
-    while sum(1 for path in files.rglob("*") if path.is_file()) > before:
-        assert time.monotonic() < end, "the part that was sent is still on the disk"
-        time.sleep(0.01)
+    wait_for(
+        lambda: sum(1 for path in files.rglob("*") if path.is_file()) <= before,
+        "the part that was sent is still on the disk",
+    )
     assert names(s3, bucket) == []
 
 

@@ -13,7 +13,9 @@ import httpx
 import pytest
 from bleepstore_console.users.connection_lines import connection_lines
 from botocore.exceptions import ClientError
-from server_process import FIRST, Account, ServerProcess
+
+from tests.support.accounts import FIRST, Account
+from tests.support.server import ServerProcess
 
 SECRET = "chosen-secret-4711"
 LATER = "2099-01-31T12:00"
@@ -322,7 +324,7 @@ def test_temporary_key_at_the_sign_in_gets_the_reason(console, connect):
 
 
 def test_key_from_the_configuration_is_marked(sign_in, tmp_path):
-    server = ServerProcess(tmp_path, settings={"users": [f"app:{SECRET}:read-only"]})
+    server = ServerProcess(tmp_path, settings={"users": [f"app:{SECRET}:read-only"]}, forked=False)
     try:
         console = sign_in(of=server.start())
         assert "the next start creates it again" in console.get("/users?user=app").text

@@ -8,10 +8,11 @@ import uuid
 import boto3
 import httpx
 import pytest
-from admin_clients import minio_admin
 from bleepstore_console.users.connection_lines import connection_lines
 from botocore.exceptions import ClientError
-from server_process import Account
+
+from tests.support.accounts import Account
+from tests.support.minio_admin import minio_admin
 
 
 @pytest.fixture

@@ -36,6 +36,8 @@ from bleepstore_metadata_raft.node_identity import identity_path, removal_path, 
 from bleepstore_metadata_raft.replica import Replica
 from bleepstore_metadata_raft.settings import ClusterSettings
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 TIMEOUT = 60.0
 
@@ -75,12 +77,6 @@ async def nodes(tmp_path: Path, memory_log: Any) -> AsyncIterator[Callable[..., 
     yield start
     for store in started.values():
         await store.close()
-
-
-async def until(condition: Callable[[], Any]) -> None:
-    async with asyncio.timeout(TIMEOUT):
-        while not condition():
-            await asyncio.sleep(0.005)
 
 
 async def test_nodes_have_one_store_id_and_one_state(nodes: Any) -> None:
@@ -130,7 +126,7 @@ async def test_commands_share_an_entry_while_another_entry_is_under_way(nodes: A
     writes = []
     for number in range(2 + writer.NEXT_ENTRY_COMMANDS):
         writes.append(asyncio.create_task(store.put(bucket, f"k-{number}")))
-        await until(lambda: store.engine._writer.length == len(writes))
+        await async_wait_for(lambda: store.engine._writer.length == len(writes))
     # One command waits.
     assert [len(jobs) for jobs in store.engine._writer._under_way] == [1, writer.NEXT_ENTRY_COMMANDS]
     memory_log.reachable = True
@@ -148,7 +144,7 @@ async def test_clients_answered_together_share_the_next_entry(
     returning, writes = commands._expected_commands, []
     while len(writes) < returning - 1:
         writes.append(asyncio.create_task(store.put(bucket, f"k-{len(writes)}")))
-        await until(lambda: commands.length == len(writes))
+        await async_wait_for(lambda: commands.length == len(writes))
     assert not commands._under_way
     await asyncio.gather(*writes, store.put(bucket, "k"))
     monkeypatch.setattr(writer, "RETURN_DELAY", 0)
@@ -164,15 +160,15 @@ async def test_write_error_names_node_with_full_disk(
     one, two = await nodes("one"), await nodes("two")
     bucket = await one.make_bucket()
     memory_log.reachable, memory_log.fault = False, "no space left on device"
-    await until(lambda: "no space" in two.engine._writer.standstill)
+    await async_wait_for(lambda: "no space" in two.engine._writer.standstill)
     with pytest.raises(MetadataOutage, match="no space left on device"):
         await two.put(bucket, "k")
-    await until(lambda: two.engine._writer.refusal)
+    await async_wait_for(lambda: two.engine._writer.refusal)
     with pytest.raises(MetadataFull, match=r"log cannot be written on .*: no space left on device"):
         await two.put(bucket, "k")
     assert any("no space left on device" in record.message for record in caplog.records)
     memory_log.reachable, memory_log.fault = True, ""
-    await until(lambda: two.engine._writer.refusal is None)
+    await async_wait_for(lambda: two.engine._writer.refusal is None)
     await two.put(bucket, "k")
 
 
@@ -188,14 +184,14 @@ async def test_without_a_majority_writes_are_refused_until_there_is_one(
     memory_log.reachable = False
     with pytest.raises(MetadataOutage, match="no majority"):
         await store.put(bucket, "k", etag="given up")
-    await until(lambda: store.engine._writer.refusal)
+    await async_wait_for(lambda: store.engine._writer.refusal)
     with pytest.raises(MetadataBusy, match="no majority"):
         await store.put(bucket, "k")
     with pytest.raises(MetadataBusy, match="no majority"):
         await store.engine.current()
     assert (await store.object(bucket, "k")).etag == "before"
     memory_log.reachable = True
-    await until(lambda: store.engine._writer.refusal is None)
+    await async_wait_for(lambda: store.engine._writer.refusal is None)
     # The write that was given up must not be applied after newer ones.
     assert (await store.object(bucket, "k")).etag == "before"
     await store.put(bucket, "k", etag="after")
@@ -213,13 +209,13 @@ async def test_node_without_log_and_other_nodes_is_not_ready_and_never_answers_4
     await one.engine.check()
     memory_log.reachable = False
     monkeypatch.setattr(last_contact, "SILENCE", 1000)
-    await until(lambda: one.engine.is_cut_off)
+    await async_wait_for(lambda: one.engine.is_cut_off)
     with pytest.raises(MetadataUnavailable, match="no contact"):
         await one.engine.check()
     assert not two.engine.is_cut_off
     await two.engine.check()
     memory_log.reachable = True
-    await until(lambda: not one.engine.is_cut_off)
+    await async_wait_for(lambda: not one.engine.is_cut_off)
     monkeypatch.setattr(last_contact, "clock", lambda: clock() + 60_000)  # as after a SIGSTOP
     assert one.engine.is_cut_off
 
@@ -238,7 +234,7 @@ async def test_entry_that_cannot_be_applied_stops_the_node(
     store = await nodes("one")
     bucket = await store.make_bucket()
     memory_log.append(b"of a newer version")
-    await until(lambda: store.engine._writer.has_failed)
+    await async_wait_for(lambda: store.engine._writer.has_failed)
     with pytest.raises(MetadataBusy, match="cannot follow the cluster's log"):
         await store.put(bucket, "k")
     assert f"entry {len(memory_log.entries)} of the log" in caplog.text
@@ -256,7 +252,7 @@ async def test_garbage_record_is_deleted_after_all_nodes_deleted_their_copies(no
     bucket = await one.make_bucket()
     for number in range(5):
         await one.put(bucket, "k", blob=f"blob-{number}")
-    await until(lambda: two.engine._roster.reading(besides="") >= one.engine._horizon.seq)
+    await async_wait_for(lambda: two.engine._roster.reading(besides="") >= one.engine._horizon.seq)
     dropped = [f"blob-{number}" for number in range(4)]
     for store, other in ((one, two), (two, one)):
         assert await store.garbage() == dropped
@@ -267,7 +263,7 @@ async def test_garbage_record_is_deleted_after_all_nodes_deleted_their_copies(no
         if other is two:
             assert await other.garbage() == dropped
             assert records(store) == 4
-    await until(lambda: records(one) == records(two) == 0)
+    await async_wait_for(lambda: records(one) == records(two) == 0)
 
 
 async def test_garbage_that_another_node_reads_is_kept(nodes: Any) -> None:
@@ -277,18 +273,18 @@ async def test_garbage_that_another_node_reads_is_kept(nodes: Any) -> None:
     with two.engine.reading():
         await one.put(bucket, "k", blob="new")
         beats = two.engine._roster.members[two.engine.membership.me.id].beats[0]
-        await until(lambda: two.engine._roster.members[two.engine.membership.me.id].beats[0] > beats)
+        await async_wait_for(lambda: two.engine._roster.members[two.engine.membership.me.id].beats[0] > beats)
         assert await one.garbage() == []
-    await until(lambda: one.engine._roster.reading(besides="") >= one.engine._horizon.seq)
+    await async_wait_for(lambda: one.engine._roster.reading(besides="") >= one.engine._horizon.seq)
     assert await one.garbage() == ["old"]
 
 
 async def test_one_node_runs_tasks_of_the_whole_store(nodes: Any) -> None:
     stores = [await nodes("one"), await nodes("two")]
-    await until(lambda: [store.engine.runs_store_tasks for store in stores].count(True) == 1)
+    await async_wait_for(lambda: [store.engine.runs_store_tasks for store in stores].count(True) == 1)
     first, other = sorted(stores, key=lambda store: not store.engine.runs_store_tasks)
     await first.close()
-    await until(lambda: other.engine.runs_store_tasks)
+    await async_wait_for(lambda: other.engine.runs_store_tasks)
 
 
 async def test_store_task_command_is_refused_after_another_node_was_chosen(nodes: Any) -> None:
@@ -351,7 +347,7 @@ async def test_member_that_returns_with_new_address_is_reachable(nodes: Any) -> 
     one, two = await nodes("one"), await nodes("two")
     # The node was killed and restarted before the log has taken it out of service.
     two.engine._writer.service.address = "moved:1"
-    await until(lambda: "moved:1" in {member.address for member in one.engine.membership.members})
+    await async_wait_for(lambda: "moved:1" in {member.address for member in one.engine.membership.members})
 
 
 async def test_new_disk_with_the_id_of_a_member_elsewhere_is_refused(nodes: Any) -> None:
@@ -370,12 +366,12 @@ async def test_garbage_records_do_not_wait_for_removed_node(nodes: Any) -> None:
     await one.engine.current()
     assert name in one.engine._roster.members  # it is in service
     await two.close()
-    await until(lambda: one.engine._roster.reading(besides="") >= one.engine._horizon.seq)
+    await async_wait_for(lambda: one.engine._roster.reading(besides="") >= one.engine._horizon.seq)
     command = c.ForgetGarbage(**one.stamp(), blobs=("old",))
     await one.engine.forget_garbage(command, everywhere=False)
     assert records(one) == 1
     await one.engine.remove_member(name)
-    await until(lambda: records(one) == 0)
+    await async_wait_for(lambda: records(one) == 0)
 
 
 async def test_removed_node_does_not_return_automatically(
@@ -416,7 +412,7 @@ class Copying:
 
         async def fetch(engine: Node, *, wait: bool) -> Path:
             target = engine._beside("copy-fetched")
-            await until(lambda: source().engine._writer.service.is_serving(clock()))
+            await async_wait_for(lambda: source().engine._writer.service.is_serving(clock()))
             with target.open("wb") as file:
                 async for piece in source().engine.copy():
                     file.write(piece)
@@ -562,7 +558,7 @@ async def test_log_is_truncated_up_to_entries_that_nodes_in_service_need(
     bucket = await one.make_bucket()
     for number in range(20):
         await one.put(bucket, f"k-{number}", data=bytes(500))
-    await until(lambda: memory_log.first > 10)
+    await async_wait_for(lambda: memory_log.first > 10)
     lowest = min(store.engine._writer.replica.index for store in (one, two))
     assert memory_log.first <= lowest + 1
     kept = sum(map(len, memory_log.entries[memory_log.first - 1 :]))
@@ -575,13 +571,13 @@ async def test_node_with_different_metadata_stops_and_reports_it(
     one, two, odd = await nodes("one"), await nodes("two"), await nodes("odd")
     odd.engine._writer.replica._chain = b"as if an entry had been another one"
     bucket = await one.make_bucket()
-    await until(lambda: odd.engine._writer.has_failed)
+    await async_wait_for(lambda: odd.engine._writer.has_failed)
     assert "differs from that of most other nodes" in caplog.text
     with pytest.raises(MetadataBusy, match="differs from that of most other nodes"):
         await odd.put(bucket, "k")
     with pytest.raises(MetadataUnavailable, match="differs from that of most other nodes"):
         await odd.engine.check()
-    await until(lambda: odd.engine.strong)
+    await async_wait_for(lambda: odd.engine.strong)
     with pytest.raises(MetadataBusy, match="differs from that of most other nodes"):
         await odd.engine.current()
     await two.put(bucket, "k")
@@ -600,7 +596,7 @@ async def test_node_ahead_of_the_log_stops_until_a_new_log_begins(nodes: Any, me
     del memory_log.entries[kept:]
     await store.open()
     engine = store.engine
-    await until(lambda: engine.recovery.reason)
+    await async_wait_for(lambda: engine.recovery.reason)
     assert len(memory_log.entries) == kept
     with pytest.raises(MetadataUnavailable, match="bleepstore cluster restart-log"):
         await engine.check()
@@ -608,7 +604,7 @@ async def test_node_ahead_of_the_log_stops_until_a_new_log_begins(nodes: Any, me
         await store.put(bucket, "k")
     position = engine.recovery.position()
     await engine.recovery.begin(Generation(number=1, first=position["applied"] + 1, seq=position["seq"]))
-    await until(lambda: engine._writer.service.is_serving(clock()))
+    await async_wait_for(lambda: engine._writer.service.is_serving(clock()))
     await store.put(bucket, "later")
     assert (await store.object(bucket, "k", data=True)).data == b"acknowledged"
 
@@ -617,7 +613,7 @@ async def test_two_nodes_with_different_metadata_both_stop(nodes: Any) -> None:
     one, two = await nodes("one"), await nodes("two")
     two.engine._writer.replica._chain = b"as if an entry had been another one"
     for store in one, two:
-        await until(lambda engine=store.engine: engine.recovery.reason)
+        await async_wait_for(lambda engine=store.engine: engine.recovery.reason)
         (problem,) = stop_problems(store.engine._writer, store.engine.recovery)
         assert (problem.kind, "cluster restart-log" in problem.remedy) == ("metadata-diverged", True)
         with pytest.raises(MetadataBusy, match="no majority of them has the same"):
@@ -655,13 +651,13 @@ async def test_node_with_wrong_clock_refuses_writes_until_it_is_correct(
     clocks = chosen.engine._writer.clocks
     process_time = clocks.process_time
     clocks.process_time = lambda node, ahead, now: process_time(node, ahead - difference, now)
-    await until(lambda: chosen.engine._writer.service.is_out)
+    await async_wait_for(lambda: chosen.engine._writer.service.is_out)
     with pytest.raises(MetadataBusy, match="60 s ahead of the clocks of most other nodes"):
         await chosen.put(bucket, "k")
     await other.put(bucket, "k")
     assert not chosen.engine.runs_store_tasks
     difference = 0
-    await until(lambda: not chosen.engine._writer.service.is_out)
+    await async_wait_for(lambda: not chosen.engine._writer.service.is_out)
     await chosen.put(bucket, "k")
     assert [record.levelname for record in caplog.records if "the clock of this node" in record.message] == [
         "ERROR",
@@ -748,7 +744,7 @@ async def test_node_can_return_to_older_release_until_a_command_needs_the_newer_
     monkeypatch.setattr(c.KeepAccount, "level", LEVEL + 1)
     one, two = [await nodes(name, feature_level=LEVEL + 1) for name in ("one", "two")]
     number = two.engine._writer.replica.index
-    await until(lambda: two.engine._writer.replica.index > number + 4)  # beats of both
+    await async_wait_for(lambda: two.engine._writer.replica.index > number + 4)  # beats of both
     assert one.engine._writer.replica.level == schema.FIRST_LEVEL
     await two.close()
     two = await nodes("two")

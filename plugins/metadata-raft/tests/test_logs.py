@@ -13,8 +13,10 @@ from bleepstore_metadata_raft.nats_log import NatsLog
 from bleepstore_metadata_raft.nats_server import NatsServer
 from bleepstore_metadata_raft.postgres_log import PostgresLog
 from nats.aio.client import Client as NatsClient
-from postgres_process import PostgresProcess
-from server_process import free_port
+
+from tests.support.cluster.postgres_process import PostgresProcess
+from tests.support.ports import free_port
+from tests.support.waiting import async_wait_for
 
 pytestmark = pytest.mark.anyio
 TIMEOUT = 60.0
@@ -368,9 +370,7 @@ async def test_nats_server_that_could_not_write_is_restarted(tmp_path: Path) -> 
     try:
         with (tmp_path / "server.log").open("a") as output:
             output.write("[ERR] JetStream failed to store a msg: write 1.blk: no space left on device\n")
-        async with asyncio.timeout(TIMEOUT):
-            while server._server._process is first:
-                await asyncio.sleep(0.01)
+        await async_wait_for(lambda: server._server._process is not first)
         assert first.returncode is not None
     finally:
         await server.kill()

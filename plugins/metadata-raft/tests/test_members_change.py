@@ -8,8 +8,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from cluster_nodes import PORT, Node, client, running, until
-from virtual_network import make_network
+
+from tests.support.cluster.cluster_nodes import PORT, Node, client, running
+from tests.support.cluster.virtual_network import make_network
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
 
@@ -50,7 +52,7 @@ def test_nodes_with_one_configuration_find_their_own_addresses(tmp_path: Path) -
         pytest.skip(f"there can be no network namespaces here: {why}")
     try:
         with running(tmp_path, network, cluster={"bind_addr": ":9100"}) as nodes:
-            found = nodes[1].run(lambda: members(nodes[1]))
+            found = nodes[1].call(lambda: members(nodes[1]))
             assert sorted(found.values()) == [f"{machine.address}:9100" for machine in network.machines]
     finally:
         network.close()
@@ -70,11 +72,11 @@ def test_new_node_with_a_single_peer_replaces_dead_node(make: Callable[..., Node
     assert "there is a store already" in join(new)
     # The log moves from the dead node to the new one, and the dead one no longer counts for a majority.
     keepers = {"node-1", "node-2", "node-4"}
-    until(
+    wait_for(
         lambda: set((second.status().get("log") or {}).get("members", ())) == keepers, "log on the new node"
     )
     removed = b"its node is not a member"
-    until(
+    wait_for(
         lambda: any(removed in node.log.read_bytes() for node in (first, second, new)), "log without the dead"
     )
     first.kill()

@@ -1,10 +1,9 @@
 """The connection of a node to NATS servers that hang: they are suspended and do not close connections."""
 
-import asyncio
 import json
 import shutil
 import signal
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
@@ -12,7 +11,9 @@ from bleepstore_metadata_raft import nats_server
 from bleepstore_metadata_raft.log import LogUnavailable
 from bleepstore_metadata_raft.nats_connection import NatsConnection, close, connect, refuses_password
 from bleepstore_metadata_raft.nats_server import SYSTEM_USER, USER, NatsCluster, NatsServer
-from server_process import free_port
+
+from tests.support.ports import free_port
+from tests.support.waiting import async_wait_for
 
 pytestmark = pytest.mark.anyio
 PASSWORD = "secret"
@@ -64,12 +65,6 @@ def connection(*servers: Server, heard: list[bytes]) -> NatsConnection:
     )
 
 
-async def until(condition: Callable[[], object]) -> None:
-    async with asyncio.timeout(TIMEOUT):
-        while not condition():
-            await asyncio.sleep(0.01)
-
-
 def is_connected(connection: NatsConnection) -> bool:
     try:
         return connection.client.is_connected
@@ -82,15 +77,15 @@ async def test_silent_server_is_replaced_and_used_again_when_it_is_back(servers:
     heard: list[bytes] = []
     node = connection(own, other, heard=heard)
     node.start()
-    await until(lambda: is_connected(node) and node.server == own.address)
+    await async_wait_for(lambda: is_connected(node) and node.server == own.address)
     own.signal(signal.SIGSTOP)
-    await until(lambda: node.server == other.address)
+    await async_wait_for(lambda: node.server == other.address)
     assert is_connected(node)
     own.signal(signal.SIGCONT)
-    await until(lambda: node.server == own.address)
+    await async_wait_for(lambda: node.server == own.address)
     friend = await connect([own.address], user=USER, password=PASSWORD)
     await friend.publish("news", b"is subscribed")
-    await until(lambda: heard == [b"is subscribed"])
+    await async_wait_for(lambda: heard == [b"is subscribed"])
     await close(friend)
     await node.stop()
 
@@ -102,13 +97,13 @@ async def test_server_that_does_not_lead_to_the_log_is_replaced_after_unanswered
     await lonely.start()
     waiting = connection(lonely, heard=[])  # the node would choose the other server until this one answers
     waiting.start()
-    await until(lambda: is_connected(waiting))
+    await async_wait_for(lambda: is_connected(waiting))
     await waiting.stop()
     node = connection(lonely, other, heard=[])
     node.start()
-    await until(lambda: is_connected(node) and node.server == lonely.address)
+    await async_wait_for(lambda: is_connected(node) and node.server == lonely.address)
     # Each unanswered proposal calls ``missed``.
-    await until(lambda: node.missed() or node.server == other.address)
+    await async_wait_for(lambda: node.missed() or node.server == other.address)
     await node.stop()
     await lonely.stop()
 
@@ -116,7 +111,7 @@ async def test_server_that_does_not_lead_to_the_log_is_replaced_after_unanswered
 async def test_only_a_server_with_another_password_refuses_it(servers: list[Server]) -> None:
     address, node = servers[0].address, connection(servers[0], heard=[])
     node.start()
-    await until(lambda: is_connected(node))
+    await async_wait_for(lambda: is_connected(node))
     await node.stop()
     assert await refuses_password(address, user=USER, password="wrong")
     assert not await refuses_password(address, user=USER, password=PASSWORD)
@@ -130,8 +125,8 @@ async def test_output_of_the_server_is_moved_to_a_second_file_when_it_is_long(
     server = Server(tmp_path / "server")
     await server.start()
     output, older = tmp_path / "server" / "server.log", tmp_path / "server" / "server.log.1"
-    await until(lambda: older.exists() and b"Server is ready" in older.read_bytes())
-    await until(lambda: output.stat().st_size == 0)
+    await async_wait_for(lambda: older.exists() and b"Server is ready" in older.read_bytes())
+    await async_wait_for(lambda: output.stat().st_size == 0)
     await server.stop()
     assert output.read_bytes().startswith(b"[")  # it has the last lines, and no gap at its start
 
@@ -139,7 +134,7 @@ async def test_output_of_the_server_is_moved_to_a_second_file_when_it_is_long(
 async def test_log_may_take_the_whole_disk(tmp_path: Path, servers: list[Server]) -> None:
     node = connection(servers[0], heard=[])
     node.start()
-    await until(lambda: is_connected(node))
+    await async_wait_for(lambda: is_connected(node))
     await node.stop()
     client = await connect([servers[0].address], user=SYSTEM_USER, password=PASSWORD)
     answer = await client.request("$SYS.REQ.SERVER.PING.JSZ", b"", timeout=TIMEOUT)

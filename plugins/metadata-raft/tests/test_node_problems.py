@@ -16,8 +16,9 @@ from bleepstore_metadata_raft.log import LogStatus
 from bleepstore_metadata_raft.membership import Member, Membership
 from bleepstore_metadata_raft.other_nodes import OtherMembers, problem_routes
 from bleepstore_metadata_raft.settings import ClusterSettings
-from cluster_commands import cluster, node_id, wait_for_kind, wait_until_green
-from cluster_nodes import running
+
+from tests.support.cluster.cluster_commands import cluster, node_id, wait_for_kind, wait_until_green
+from tests.support.cluster.cluster_nodes import running
 
 SECRET = b"secret"
 LOSS = Problem(kind="lost", subject="it", severity="critical", text="Lost.", remedy="Accept.", is_loss=True)

@@ -4,8 +4,10 @@ import threading
 from collections.abc import Iterator
 
 import pytest
-from cluster_nodes import Node, client, running, until
-from postgres_process import PostgresProcess
+
+from tests.support.cluster.cluster_nodes import Node, client, running
+from tests.support.cluster.postgres_process import PostgresProcess
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
 
@@ -53,7 +55,7 @@ class Writer(threading.Thread):
     def goes_on(self) -> None:
         """Wait until more objects were stored."""
         before = len(self.acknowledged)
-        until(lambda: len(self.acknowledged) > before + 20, "further write")
+        wait_for(lambda: len(self.acknowledged) > before + 20, "further write")
 
     def end(self) -> set[str]:
         self.ending.set()
@@ -87,5 +89,5 @@ def test_either_of_two_nodes_continues_alone(nodes: list[Node]) -> None:
         client(survivor).put_object(**large, Body=victim.name.encode() * 50_000)
         acknowledged = writer.end()
         victim.start()
-        until(lambda node=victim: keys(node) >= acknowledged, "restarted node")  # noqa: B023
+        wait_for(lambda node=victim: keys(node) >= acknowledged, "restarted node")  # noqa: B023
         assert client(victim).get_object(**large)["Body"].read() == victim.name.encode() * 50_000

@@ -9,8 +9,10 @@ from typing import Any
 
 import pytest
 from botocore.exceptions import ClientError
-from cluster_nodes import Node, client, running, until
-from signed_wire import Wire
+
+from tests.support.cluster.cluster_nodes import Node, client, running
+from tests.support.waiting import wait_for
+from tests.support.wire.signed_wire import Wire
 
 pytestmark = pytest.mark.system
 SIZE = 1_000_000
@@ -89,7 +91,7 @@ def test_lifecycle_removes_objects_on_all_nodes(nodes: list[Node]) -> None:
         "Expiration": {"Date": datetime(2026, 1, 1, tzinfo=UTC)},
     }
     three.put_bucket_lifecycle_configuration(Bucket="rules", LifecycleConfiguration={"Rules": [rule]})
-    until(lambda: two.list_objects_v2(Bucket="rules")["KeyCount"] == 1, "removal of what is old")
+    wait_for(lambda: two.list_objects_v2(Bucket="rules")["KeyCount"] == 1, "removal of what is old")
     assert [entry["Key"] for entry in one.list_objects_v2(Bucket="rules")["Contents"]] == ["new"]
 
 
@@ -114,9 +116,9 @@ def test_files_are_read_and_deleted_through_every_node_while_one_is_dead(nodes: 
     content = {key: data for key, data in content.items() if key not in deleted}
     content |= put(two, *(f"after-{number}" for number in range(4)))
     dead.start()
-    until(lambda: read_all(dead) == content, "all that was written meanwhile")
+    wait_for(lambda: read_all(dead) == content, "all that was written meanwhile")
     delete(dead, *content)
-    until(lambda: not any(files(node) for node in nodes), "empty disks")
+    wait_for(lambda: not any(files(node) for node in nodes), "empty disks")
 
 
 def test_node_without_contact_returns_its_objects_and_never_404(
@@ -128,7 +130,7 @@ def test_node_without_contact_returns_its_objects_and_never_404(
     for node in others:
         node.signal(SIGSTOP)
     try:
-        until(
+        wait_for(
             lambda: wire.ask("GET", "/_bleepstore/health/ready", b"").status == 503, "node that is not ready"
         )
         assert wire.ask("GET", "/bucket/known", b"").body == content["known"]
@@ -138,6 +140,6 @@ def test_node_without_contact_returns_its_objects_and_never_404(
     finally:
         for node in others:
             node.signal(SIGCONT)
-    until(lambda: wire.ask("GET", "/_bleepstore/health/ready", b"").status == 200, "node that is ready")
+    wait_for(lambda: wire.ask("GET", "/_bleepstore/health/ready", b"").status == 200, "node that is ready")
     assert wire.ask("GET", "/bucket/unknown", b"").status == 404
     delete(last, "known")

@@ -21,9 +21,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import boto3
-import volume_contents
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
+
+from . import volume_contents
 
 KEY = "minioadmin"
 ENVIRONMENT = {

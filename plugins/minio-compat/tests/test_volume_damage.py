@@ -11,8 +11,9 @@ import msgpack
 import pytest
 from bleepstore_minio_compat.volume.format import Reason, UnreadableError, Volume, xl_meta
 from bleepstore_minio_compat.volume.format.bucket_metadata import parse_bucket
-from recorded_volumes import LATEST, content_or_problem, extract, objects_by_key, packed, unpacked
-from volume_contents import MIB, content
+
+from .recorded_volumes import LATEST, content_or_problem, extract, objects_by_key, packed, unpacked
+from .volume_contents import MIB, content
 
 METADATA = ".minio.sys/buckets/settings/.metadata.bin/xl.meta"
 

@@ -10,7 +10,8 @@ from bleepstore_minio_compat.volume.format import Problem, UnreadableError, Volu
 from bleepstore_minio_compat.volume.format.bucket_metadata import parse_bucket
 from bleepstore_minio_compat.volume.format.records import Location
 from bleepstore_minio_compat.volume.format.version_bodies import parse_versions
-from recorded_volumes import LATEST, content_or_problem, extract, packed, unpacked
+
+from .recorded_volumes import LATEST, content_or_problem, extract, packed, unpacked
 
 SEED = 20250120
 OBJECTS = (

@@ -8,8 +8,9 @@ from datetime import datetime, timedelta
 
 import pytest
 from bleepstore_minio_compat.volume.format import Checksum, Part, Reason, Retention, UnreadableError, Volume
-from recorded_volumes import LATEST, RELEASES, content_or_problem, extract, objects_by_key
-from volume_contents import MIB, ODD_KEYS, UNTIL, UUID_KEY, content
+
+from .recorded_volumes import LATEST, RELEASES, content_or_problem, extract, objects_by_key
+from .volume_contents import MIB, ODD_KEYS, UNTIL, UUID_KEY, content
 
 HEADERS = (
     "content-type",

@@ -5,7 +5,8 @@ import pytest
 from bleepstore_select.locked_database import locked_database, query_error
 from bleepstore_select.query_error import QueryError
 from bleepstore_select.sql.statement_parser import parse
-from select_queries_in_process import HEADER, LIMITS, records
+
+from plugins.select.tests.select_queries_in_process import HEADER, LIMITS, records
 
 WAYS_OUT = {
     "read_csv": "SELECT * FROM read_csv('{folder}/other.csv')",

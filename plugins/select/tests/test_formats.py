@@ -9,7 +9,18 @@ import pyarrow
 import pytest
 from bleepstore_select.query_error import QueryError
 from bleepstore_select.select_request import parse_request
-from select_queries_in_process import DOCUMENT, HEADER, LINES, PARQUET, PLAIN, parquet, records, request, run
+
+from plugins.select.tests.select_queries_in_process import (
+    DOCUMENT,
+    HEADER,
+    LINES,
+    PARQUET,
+    PLAIN,
+    parquet,
+    records,
+    request,
+    run,
+)
 
 ALL = "SELECT * FROM S3Object"
 TABLE = [{"a": "1", "b": "ü"}, {"a": "2", "b": ""}]

@@ -4,7 +4,8 @@ import re
 
 import pyarrow
 import pytest
-from select_queries_in_process import HEADER, LINES, PARQUET, parquet, run
+
+from plugins.select.tests.select_queries_in_process import HEADER, LINES, PARQUET, parquet, run
 
 T = 1798253923856000001
 OBJECTS = {

@@ -10,11 +10,13 @@ from pathlib import Path
 
 import pytest
 from botocore.exceptions import ClientError
-from bystander import Bystander
-from encrypting_server import MODES, EncryptingServer, to_read, wait_for
-from select_queries_in_process import HEADER, LINES, PARQUET, PLAIN, parquet
-from server_process import SECOND, THIRD
-from signed_wire import Unsigned
+
+from plugins.select.tests.select_queries_in_process import HEADER, LINES, PARQUET, PLAIN, parquet
+from tests.support.accounts import SECOND, THIRD
+from tests.support.encryption import MODES, encrypting_server, to_read, upload_in_parts
+from tests.support.waiting import wait_for
+from tests.support.wire.bystander import Bystander
+from tests.support.wire.signed_wire import Unsigned
 
 ALL = "SELECT * FROM S3Object"
 ROWS = b"".join(b"%d,%b\n" % (number, b"x" * 90) for number in range(60_000))
@@ -26,7 +28,7 @@ ENDLESS = {"Key": "endless", "Expression": SLOW, "InputSerialization": PLAIN | {
 
 @contextmanager
 def running(directory, **sections):
-    server = EncryptingServer(directory, **sections)
+    server = encrypting_server(directory, **sections)
     try:
         server.start().s3.create_bucket(Bucket="data")
         server.s3.put_object(Bucket="data", Key="endless", Body=BOMB)
@@ -104,7 +106,7 @@ def test_quoted_line_ends_need_less_memory_than_the_object_has(server):
 
 
 def test_encrypted_object_in_parts_is_read_with_the_key_of_the_client(server):
-    server.upload("data", "object", [ROWS[: 5 << 20], ROWS[5 << 20 :]], "customer")
+    upload_in_parts(server, "data", "object", [ROWS[: 5 << 20], ROWS[5 << 20 :]], "customer")
     assert select(server.s3, **to_read("customer")) == ROWS
     assert error_of(server.s3)["Code"] == "InvalidRequest"
     assert error_of(server.s3, **to_read("other-customer"))["Code"] == "AccessDenied"

@@ -4,7 +4,8 @@ import json
 
 import pytest
 from bleepstore_select.query_error import QueryError
-from select_queries_in_process import DOCUMENT, HEADER, LINES, PLAIN, records, run
+
+from plugins.select.tests.select_queries_in_process import DOCUMENT, HEADER, LINES, PLAIN, records, run
 
 RECORD = b"""{"n": 7, "f": 2.5, "Text": "it's", "none": null, "yes": true, "id": 9007199254740993,
     "list": [1, {"Deep": "x"}], "a/b": 1, "colours": ["red", "blue"],

@@ -2,7 +2,7 @@
 
 A plugin for an earlier version may use such a name, and then replaces the built-in one
 (``specs/plugin-api.md``, "Names"). Names that are not listed are as old as version 1.0. To add a name, list
-it under a version that no release has. ``tests/releases/test_built_in_names.py`` checks this table.
+it under a version that no release has. ``tests/release/releases/test_built_in_names.py`` checks this table.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The examples in the help of the commands of ``cli/plugin.py``. ``tests/pages`` runs them."""
+"""The examples in the help of the commands of ``cli/plugin.py``. ``tests/release/pages`` runs them."""
 
 EXAMPLES = (
     "bleepstore serve ./data  # the directory is created at the first start",

@@ -17,7 +17,8 @@ import pytest
 from bleepstore.testing.server import Server
 from botocore.config import Config
 from botocore.exceptions import ClientError
-from certificates import Authority
+
+from tests.support.certificates import Authority
 
 PATIENCE = 6.0
 FIELD = re.compile(r'"[^"]*"|\[[^\]]*\]|[^ ]+')

@@ -21,7 +21,8 @@ from bleepstore.testing.notifications import (
     TargetFactory,
     new_notification,
 )
-from brokers import PASSWORD, BrokerProcess, rabbitmq
+
+from tests.support.emulators.brokers import PASSWORD, BrokerProcess, rabbitmq
 
 pytestmark = [pytest.mark.system, pytest.mark.timeout(300)]
 

@@ -24,6 +24,8 @@ from bleepstore.settings import EventSettings, Settings
 from bleepstore.upkeep.cleanup import DAY
 from bleepstore.upkeep.event_delivery import delivery as event_delivery
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 
 
@@ -156,11 +158,12 @@ async def test_target_that_was_down_gets_all_messages_by_itself(
     for n in range(40):
         await store.put(bucket, f"{n}")
     async with delivering(services, target):
-        async with asyncio.timeout(60):
-            while len(recorder.tried) < 50 or not any(
-                state.failing_since is not None for state in read_states(services).values()
-            ):
-                await asyncio.sleep(0.001)
+        await async_wait_for(
+            lambda: (
+                len(recorder.tried) >= 50
+                and any(state.failing_since is not None for state in read_states(services).values())
+            )
+        )
         assert len(set(recorder.tried)) == delivery.MESSAGES  # the others are not tried yet
         down = False
         await until_none_wait(services)
@@ -234,9 +237,7 @@ async def test_outage_after_accepted_messages_skips_none(services, store, target
         recorder.answer = fail
         for n in range(20):
             await store.put(bucket, f"{n}")
-        async with asyncio.timeout(60):
-            while len(recorder.tried) < 1000:
-                await asyncio.sleep(0.001)
+        await async_wait_for(lambda: len(recorder.tried) >= 1000)
         recorder.answer = lambda _: None
         await until_none_wait(services)
     assert {*recorder.keys} == {"before", *(f"{n}" for n in range(20))}

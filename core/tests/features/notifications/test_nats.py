@@ -19,9 +19,11 @@ from bleepstore.testing.notifications import (
     TargetFactory,
     new_notification,
 )
-from brokers import PASSWORD, BrokerProcess, nats
 from nats.aio.client import Client
 from nats.aio.msg import Msg
+
+from tests.support.emulators.brokers import PASSWORD, BrokerProcess, nats
+from tests.support.waiting import async_wait_for
 
 SHORT = Duration(1_000)
 
@@ -236,9 +238,7 @@ async def test_subscribers_get_messages_of_users_who_may_only_publish(server, sh
         for _ in range(2):
             await target.deliver(new_notification())
         await target.close()
-    async with asyncio.timeout(60):
-        while len(subscriber.messages) < 4:
-            await asyncio.sleep(0.01)
+    await async_wait_for(lambda: len(subscriber.messages) >= 4)
     await subscriber.client.close()
     assert len({message.id for message in subscriber.messages}) == 4
 

@@ -19,7 +19,8 @@ from bleepstore.testing.notifications import (
     TargetFactory,
     new_notification,
 )
-from brokers import BrokerProcess, moto
+
+from tests.support.emulators.brokers import BrokerProcess, moto
 
 pytestmark = pytest.mark.system
 SECRET_KEY = "secret-of-the-queue"

@@ -8,7 +8,8 @@ import sys
 import pytest
 from bleepstore.features.notifications.settings import SQS, SqsSettings
 from bleepstore.testing.notifications import new_notification
-from faulty_http import Faults, listening
+
+from tests.support.emulators.faulty_http import Faults, listening
 
 pytestmark = pytest.mark.anyio
 

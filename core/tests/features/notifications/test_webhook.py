@@ -16,8 +16,9 @@ from bleepstore.features.notifications.webhook import Webhook
 from bleepstore.notifications import MessageRefused, Notification
 from bleepstore.secret import Secret, SecretUrl
 from bleepstore.settings import Duration, TargetSettings
-from certificates import Authority
-from forward_proxy import PASSWORD, forward_proxy
+
+from tests.support.certificates import Authority
+from tests.support.forward_proxy import PASSWORD, forward_proxy
 
 pytestmark = pytest.mark.anyio
 ACCEPTED = b"HTTP/1.1 204 No Content\r\n\r\n"

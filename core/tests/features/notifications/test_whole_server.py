@@ -6,24 +6,18 @@ import re
 import socket
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from urllib.request import urlopen
 
 import boto3
 import pytest
 from bleepstore.testing import Server
-from warm_command import run_command
+
+from tests.support.commands import run_command
+from tests.support.waiting import wait_for
 
 PATIENCE = 60.0
 PASSWORD = "geheim"
-
-
-def until(condition: Callable[[], object]) -> None:
-    """Wait for a condition."""
-    end = time.monotonic() + PATIENCE
-    while not condition():
-        assert time.monotonic() < end
-        time.sleep(0.01)
 
 
 @pytest.fixture
@@ -76,13 +70,13 @@ def test_dead_target_delays_only_itself_and_the_commands_show_it(server, consume
         client.put_object(Bucket="photos", Key=f"dead-{n}", Body=b"x")
         client.put_object(Bucket="photos", Key=f"jobs-{n}", Body=b"x")
         written = time.monotonic()
-        until(lambda n=n: len(consumer.requests) == n + 1)
+        wait_for(lambda n=n: len(consumer.requests) == n + 1)
         delays.append(time.monotonic() - written)
     assert sorted(delays)[5] < 1
     keys = [json.loads(body)["Records"][0]["s3"]["object"]["key"] for _, _, body in consumer.requests]
     assert keys == [f"jobs-{n}" for n in range(10)]
 
-    until(lambda: "Connection refused" in events(server, "status").stdout)
+    wait_for(lambda: "Connection refused" in events(server, "status").stdout)
     shown = events(server, "status", "--json").stdout
     jobs, dead = json.loads(shown)["targets"]
     assert (jobs["delivered"], jobs["answer"], jobs["failing_since"]) == (10, "accepted", None)
@@ -101,7 +95,7 @@ def test_message_contains_no_header_of_the_request(server, consumer):
     client = client_of(server)
     follow(client, "photos")
     client.put_object(Bucket="photos", Key="jobs", Metadata={"note": "private"}, ContentType="text/private")
-    until(lambda: consumer.requests)
+    wait_for(lambda: consumer.requests)
     ((_, headers, body),) = consumer.requests
     sent = f"{dict(headers)} {body!r}"
     assert [text for text in ("private", "AWS4-HMAC-SHA256", "Boto3") if text in sent] == []
@@ -127,7 +121,7 @@ def test_test_command_uses_the_connection_of_the_events(server, consumer):
     client = client_of(server)
     follow(client, "photos")
     client.put_object(Bucket="photos", Key="jobs")
-    until(lambda: json.loads(events(server, "status", "--json").stdout)["targets"][0]["delivered"])
+    wait_for(lambda: json.loads(events(server, "status", "--json").stdout)["targets"][0]["delivered"])
     assert events(server, "test", "jobs").returncode == 0
     assert (len(consumer.requests), consumer.connections) == (2, 1)
 
@@ -145,7 +139,7 @@ def test_changes_of_annotations_are_delivered(server, consumer):
     client.delete_object_annotation(**note)  # changes nothing, so it has no event
     client.put_object_annotation(**note, AnnotationPayload=b"tabby")
     client.delete_object_annotation(**note)
-    until(lambda: len(consumer.requests) >= 2)
+    wait_for(lambda: len(consumer.requests) >= 2)
     records = [json.loads(body)["Records"][0] for _, _, body in consumer.requests]
     assert [record["eventName"] for record in records] == ["ObjectAnnotation:Put", "ObjectAnnotation:Delete"]
     objects = [record["s3"]["object"] for record in records]

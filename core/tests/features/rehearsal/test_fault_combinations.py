@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 from bleepstore.testing import Server
 from botocore.exceptions import BotoCoreError, ConnectionClosedError, FlexibleChecksumError
-from faulty_server import bucket, keys_in, refusal, s3, server
+
+from core.tests.features.rehearsal.faulty_server import bucket, keys_in, refusal, s3, server
 
 __all__ = ["bucket", "s3", "server"]
 

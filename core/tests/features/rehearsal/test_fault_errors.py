@@ -16,7 +16,8 @@ from bleepstore.features.rehearsal.faults.injection import completed
 from bleepstore.s3 import slow_reply
 from bleepstore.testing import Server
 from botocore.exceptions import ClientError, ConnectionClosedError
-from faulty_server import bucket, client_of, keys_in, quiet_server, refusal, s3
+
+from core.tests.features.rehearsal.faulty_server import bucket, client_of, keys_in, quiet_server, refusal, s3
 
 __all__ = ["bucket", "s3"]
 

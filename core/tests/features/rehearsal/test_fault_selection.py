@@ -11,7 +11,8 @@ import httpx
 import pytest
 from bleepstore.testing import Server
 from botocore.exceptions import ClientError
-from faulty_server import bucket, client_of, keys_in, refusal, s3, server
+
+from core.tests.features.rehearsal.faulty_server import bucket, client_of, keys_in, refusal, s3, server
 
 __all__ = ["bucket", "s3", "server"]
 

@@ -2,24 +2,17 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable
 from typing import Any
 
 from bleepstore.testing import Server
-from faulty_server import bucket, client_of, keys_in, s3, server
+
+from core.tests.features.rehearsal.faulty_server import bucket, client_of, keys_in, s3, server
+from tests.support.waiting import wait_for
 
 __all__ = ["bucket", "s3", "server"]
 
 ACCOUNT = "123456789012"
 OF_OBJECTS = ["GetObject", "HeadObject", "PutObject", "CopyObject", "ListObjectVersions"]
-
-
-def wait_until(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
 
 
 def test_replication_within_the_server(server: Server, s3: Any, bucket: str) -> None:
@@ -30,7 +23,7 @@ def test_replication_within_the_server(server: Server, s3: Any, bucket: str) -> 
     s3.put_bucket_replication(Bucket=bucket, ReplicationConfiguration={"Role": "", "Rules": [rule]})
     with server.fail(OF_OBJECTS, skip=1, required=False) as fault:
         s3.put_object(Bucket=bucket, Key="a", Body=b"a")
-        wait_until(lambda: keys_in(s3, "replicas") == ["a"])
+        wait_for(lambda: keys_in(s3, "replicas") == ["a"])
     assert fault.hits == 0
     assert [request.bucket for request in server.requests(OF_OBJECTS)] == [bucket]
 
@@ -53,6 +46,6 @@ def test_batch_job(server: Server, s3: Any, bucket: str) -> None:
                 "S3JobManifestGenerator": {"SourceBucket": arn, "EnableManifestOutput": False}
             },
         )
-        wait_until(lambda: len(keys_in(s3, bucket)) > 1)
+        wait_for(lambda: len(keys_in(s3, bucket)) > 1)
     assert fault.hits == 0
     assert {request.operation for request in server.requests()} == {"PutObject", "CreateJob", "ListObjectsV2"}

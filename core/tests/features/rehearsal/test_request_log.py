@@ -2,8 +2,7 @@
 
 import json
 import socket
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 from typing import Any
@@ -15,6 +14,8 @@ import pytest
 from bleepstore.testing import Server
 from botocore.config import Config
 from botocore.exceptions import ClientError, ConnectionClosedError
+
+from tests.support.waiting import wait_for
 
 CONFIG = Config(signature_version="s3v4", retries={"total_max_attempts": 1})
 NUMBERS = count()
@@ -33,13 +34,6 @@ class Log:
     def column(self, *names: str, **query: Any) -> list[Any]:
         rows = [tuple(request[name] for name in names) for request in self.page(**query)["requests"]]
         return rows if len(names) > 1 else [value for (value,) in rows]
-
-
-def wait_until(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 30
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
 
 
 def client_of(server: Server, service: str = "s3", *keys: str) -> Any:
@@ -123,7 +117,7 @@ def test_running_request_keeps_its_place_and_has_no_status(s3: Any, bucket: str,
     with socket.create_connection((url.hostname, url.port)) as connection:
         head = f"PUT {url.path}?{url.query} HTTP/1.1\r\nHost: {url.netloc}\r\nContent-Length: 4\r\n\r\n"
         connection.sendall(f"{head}ab".encode())
-        wait_until(lambda: log.column("key") == ["slow"])
+        wait_for(lambda: log.column("key") == ["slow"])
         s3.head_bucket(Bucket=bucket)
         assert log.column("operation", "status") == [("PutObject", None), ("HeadBucket", 200)]
         connection.sendall(b"cd")
@@ -134,8 +128,8 @@ def test_running_request_keeps_its_place_and_has_no_status(s3: Any, bucket: str,
 def test_download_that_client_abandons_has_reason(s3: Any, bucket: str, log: Log) -> None:
     s3.put_object(Bucket=bucket, Key="large", Body=bytes(30_000_000))
     with httpx.stream("GET", presigned(s3, "get_object", bucket, "large")):
-        wait_until(lambda: log.column("sent") == log.column("sent"))  # the buffers are full
-    wait_until(lambda: log.column("reason")[-1] is not None)
+        wait_for(lambda: log.column("sent") == log.column("sent"))  # the buffers are full
+    wait_for(lambda: log.column("reason")[-1] is not None)
     status, sent, reason = log.column("status", "sent", "reason")[-1]
     assert (status, reason) == (200, "The connection was closed before the end of the reply.")
     assert sent < 30_000_000
@@ -186,7 +180,7 @@ def test_download_that_the_client_closes_is_not_listed_as_complete(s3: Any, buck
     size = 30 * 1024 * 1024
     s3.put_object(Bucket=bucket, Key="large", Body=bytes(size))
     s3.get_object(Bucket=bucket, Key="large")["Body"].close()
-    wait_until(lambda: log.column("reason", operation="GetObject") != [None])
+    wait_for(lambda: log.column("reason", operation="GetObject") != [None])
     assert log.column("sent", operation="GetObject") < [size]
 
 
@@ -204,7 +198,7 @@ def test_refusals_have_operation_and_reason(server: Server, s3: Any, bucket: str
         s3.get_object(Bucket=bucket, Key="missing")
     httpx.get(f"{server.endpoint}/{bucket}/old")
     link = presigned(s3, "get_object", bucket, "old", seconds=1)
-    wait_until(lambda: httpx.get(link).status_code == 403)
+    wait_for(lambda: httpx.get(link).status_code == 403)
     wrong, missing, anonymous, *_, expired = log.column("operation", "error", "user", "reason")
     assert wrong[:3] == ("GetObject", "SignatureDoesNotMatch", "-")
     assert "signature" in wrong[3]

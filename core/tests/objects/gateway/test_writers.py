@@ -13,6 +13,8 @@ from bleepstore.shares import ACCOUNT
 from bleepstore.storage import Unavailable
 from bleepstore.testing.memory_upstream import Pause
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 
 
@@ -193,9 +195,7 @@ async def test_client_that_hangs_up_before_reserve_leaves_nothing(server):
     await reached(pause)
     writer.transport.abort()
     pause.resume()
-    async with asyncio.timeout(60):
-        while server.upstream.traces() != ["bucket/key"]:
-            await asyncio.sleep(0.001)
+    await async_wait_for(lambda: server.upstream.traces() == ["bucket/key"])
     await agree(server)
 
 

@@ -15,10 +15,13 @@ from bleepstore.terminal import CommandFailed
 from bleepstore_metadata_raft.cli import cluster_client, remove
 from bleepstore_metadata_raft.cli.status import describe
 from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus
-from cluster_commands import cluster
-from cluster_nodes import Node, client, running, until
-from faults import are_whole
-from server_process import PATIENCE, ServerProcess, free_port
+
+from tests.modes.cluster.faults import are_whole
+from tests.support.cluster.cluster_commands import cluster
+from tests.support.cluster.cluster_nodes import Node, client, running
+from tests.support.ports import free_port
+from tests.support.server import ServerProcess
+from tests.support.waiting import PATIENCE, wait_for
 
 BODIES = {"small": b"small", **{f"large-{number}": os.urandom(100_000 + number) for number in range(10)}}
 
@@ -34,7 +37,7 @@ def patient(monkeypatch: pytest.MonkeyPatch) -> None:
 def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Node]]:
     """Three nodes. The first one was a single server with :data:`BODIES`."""
     folder = tmp_path_factory.mktemp("nodes")
-    server = ServerProcess(folder / "node-1").start()
+    server = ServerProcess(folder / "node-1", forked=False).start()
     s3 = client(server)
     s3.create_bucket(Bucket="bucket")
     for key, body in BODIES.items():
@@ -58,7 +61,7 @@ def test_server_with_its_data_becomes_a_cluster(nodes: list[Node]) -> None:
 
 @pytest.mark.system
 def test_single_server_serves_exported_cluster(nodes: list[Node], tmp_path: Path) -> None:
-    single = ServerProcess(tmp_path / "single")
+    single = ServerProcess(tmp_path / "single", forked=False)
     code, text = cluster(nodes[1], "export", str(single.directory / "data"), "--json")
     assert code == 0, text
     assert json.loads(text)["directory"] == str(single.directory / "data")
@@ -101,7 +104,7 @@ def test_backup_scrub_and_export_next_to_a_node_read_other_nodes_and_report_lost
     assert {path.name for path in (tmp_path / "out/bucket").iterdir()} >= {*BODIES, "lost", "elsewhere"}
     assert main(["scrub", str(tmp_path / "backup"), "--config", str(node.configure())]) == 0
     assert main(["restore", str(tmp_path / "single/data"), str(tmp_path / "backup"), "--verify"]) == 0
-    single = ServerProcess(tmp_path / "single").start()
+    single = ServerProcess(tmp_path / "single", forked=False).start()
     assert read_all(single) == BODIES
     assert single.stop() == 0
     one, other = set(blobs(nodes)) - before
@@ -120,7 +123,7 @@ def test_backup_scrub_and_export_next_to_a_node_read_other_nodes_and_report_lost
 @pytest.mark.system
 def test_dead_node_is_shown_and_removed(nodes: list[Node]) -> None:
     first, second, third = nodes
-    until(lambda: cluster(first, "status")[0] == 0, "cluster in service")
+    wait_for(lambda: cluster(first, "status")[0] == 0, "cluster in service")
     code, text = cluster(first, "remove", "nobody")
     assert (code, "nobody: is not a member" in text) == (2, True), text
     names = {
@@ -134,7 +137,7 @@ def test_dead_node_is_shown_and_removed(nodes: list[Node]) -> None:
     code, text = cluster(second, "status")
     assert (code, "does not answer" in text) == (1, True), text
     assert cluster(second, "remove", name) == (0, f"{name}: removed\n{cluster_client.NO_SPARE}\n")
-    until(lambda: cluster(first, "status")[0] == 0, "cluster of two nodes")
+    wait_for(lambda: cluster(first, "status")[0] == 0, "cluster of two nodes")
     text = cluster(first, "status")[1]
     assert (name in text, cluster_client.NO_SPARE in text) == (False, True), text
     for _ in range(2):  # a service manager restarts it
@@ -144,7 +147,7 @@ def test_dead_node_is_shown_and_removed(nodes: list[Node]) -> None:
         f"{name}: can join; start it with `bleepstore serve`\n",
     )
     third.start()
-    until(lambda: are_whole(nodes), "removed node as a member again")
+    wait_for(lambda: are_whole(nodes), "removed node as a member again")
     text = cluster(first, "status")[1]
     assert (name in text, cluster_client.NO_SPARE in text) == (True, False), text
     assert read_all(third) == BODIES
@@ -183,7 +186,7 @@ def test_copied_disk_of_a_running_node_is_refused(nodes: list[Node], tmp_path: P
     cluster_settings = {**settings, "bind_addr": address}
     copy = Node(tmp_path / "copy", address.partition(":")[0], None, {"cluster": cluster_settings}, {}, None)
     assert f"runs at {settings['bind_addr']} with a copy of this node's disk" in failed_start(copy)
-    until(lambda: are_whole(nodes), "all nodes in service")
+    wait_for(lambda: are_whole(nodes), "all nodes in service")
 
 
 def test_status_without_any_answer_is_an_error(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

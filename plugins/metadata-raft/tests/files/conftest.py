@@ -27,7 +27,8 @@ from bleepstore_metadata_raft.internal_http.tls import client_context, server_co
 from bleepstore_metadata_raft.membership import Member, Membership
 from bleepstore_metadata_raft.node_site import Site
 from bleepstore_metadata_raft.settings import TlsSettings
-from certificates import Authority
+
+from tests.support.certificates import Authority
 
 SECRET = b"the secret of the cluster"
 
@@ -245,9 +246,3 @@ async def rounds(cluster, store, monkeypatch) -> AsyncIterator[Rounds]:
     rounds = Rounds(cluster, store)
     yield rounds
     await rounds.stop("".join(rounds.tasks))
-
-
-async def eventually(condition: Callable[[], bool]) -> None:
-    async with asyncio.timeout(60):
-        while not condition():
-            await asyncio.sleep(0.01)

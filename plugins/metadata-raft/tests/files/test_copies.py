@@ -9,6 +9,8 @@ from bleepstore.testing.storage import StorageFactory, random_bytes
 from bleepstore_metadata_raft.internal_http import client
 from bleepstore_metadata_raft.membership import Member
 
+from tests.support.waiting import async_wait_for
+
 from .conftest import Cluster, Node, names_in
 
 pytestmark = pytest.mark.anyio
@@ -54,13 +56,9 @@ async def test_copy_is_sent_while_the_client_sends(cluster):
     for _ in range(8):
         await staged.write(random_bytes(MIB))
     temporary = cluster[other].disk.temporary(staged.name)
-    async with asyncio.timeout(60):
-        while not temporary.exists() or temporary.stat().st_size < 4 * MIB:
-            await asyncio.sleep(0.001)
+    await async_wait_for(lambda: temporary.exists() and temporary.stat().st_size >= 4 * MIB)
     await staged.discard()
-    async with asyncio.timeout(60):
-        while cluster[other].names():
-            await asyncio.sleep(0.001)
+    await async_wait_for(lambda: not cluster[other].names())
 
 
 async def test_cancelled_write_leaves_nothing_on_any_node(cluster):
@@ -73,9 +71,7 @@ async def test_cancelled_write_leaves_nothing_on_any_node(cluster):
         publishing.cancel()
         await asyncio.wait((publishing,))
         await staged.discard()
-    async with asyncio.timeout(60):
-        while any(node.names() for node in cluster.nodes.values()):
-            await asyncio.sleep(0.01)
+    await async_wait_for(lambda: not any(node.names() for node in cluster.nodes.values()))
 
 
 async def test_node_that_dies_during_a_write_is_replaced_by_the_next(cluster, put, read):
@@ -149,9 +145,7 @@ async def test_one_copy_is_enough_if_sync_is_one(tmp_path, put):
     cluster = Cluster(tmp_path)
     await cluster.add("a", "b", sync=1)
     blob = await put(cluster["a"], b"on both, if possible")
-    async with asyncio.timeout(60):
-        while len(cluster.having(blob)) < 2:
-            await asyncio.sleep(0.001)
+    await async_wait_for(lambda: len(cluster.having(blob)) >= 2)
     await cluster["b"].kill()
     assert cluster.having(await put(cluster["a"], b"alone")) == {"a"}
     await cluster.stop()
@@ -192,9 +186,7 @@ async def test_read_of_damaged_copy_uses_another_copy_and_replaces_it(cluster, p
         file.seek(place)
         file.write(bytes([data[place] ^ 1]))
     assert await read(cluster["a"], blob) == data
-    async with asyncio.timeout(60):
-        while not path.exists() or path.read_bytes()[: len(data)] != data:
-            await asyncio.sleep(0.001)
+    await async_wait_for(lambda: path.exists() and path.read_bytes()[: len(data)] == data)
     assert [path.name for path in (cluster["a"].root / "quarantine").iterdir()] == [blob.name]
 
 

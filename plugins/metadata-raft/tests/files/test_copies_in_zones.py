@@ -10,6 +10,8 @@ from bleepstore_metadata_raft.files.repair import Repair
 from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
 from bleepstore_metadata_raft.node_site import Site
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 NAMES = [f"{ending:032x}" for ending in range(256)]
 
@@ -61,9 +63,9 @@ async def test_writes_through_the_smallest_node_end_on_their_holders_only(cluste
     node.routes |= MemberRequests(RepairSchedule(node.files, store.engine), store.engine, node.root).routes
     assert [node.files.new_name(name) for name in NAMES] == NAMES
     blobs = [await put(node, b"data", name=name) for name in NAMES[:24]]
-    async with asyncio.timeout(60):
-        while any(cluster.having(one) != {*placement.holders(one.name)} for one in blobs):
-            await asyncio.sleep(0.05)
+    await async_wait_for(
+        lambda: not any(cluster.having(one) != {*placement.holders(one.name)} for one in blobs)
+    )
 
 
 async def test_repair_after_new_weights_deletes_no_copy_before_the_holders_have_theirs(cluster, fill, store):

@@ -11,7 +11,9 @@ from bleepstore_metadata_raft.files import repair_schedule
 from bleepstore_metadata_raft.files.copy_count import Progress
 from bleepstore_metadata_raft.files.copy_search import CopySearch
 
-from .conftest import Cluster, Rounds, at_home, eventually
+from tests.support.waiting import async_wait_for
+
+from .conftest import Cluster, Rounds, at_home
 
 pytestmark = pytest.mark.anyio
 
@@ -35,8 +37,8 @@ async def test_removal_is_a_problem_at_once_and_until_all_copies_exist(cluster, 
     with failing_disks(cluster, "ab"):
         gone = cluster.remove("c")
         assert await rounds.problems()
-        await eventually(lambda: all(one.is_current for one in rounds.schedules.values()))
-        await eventually(lambda: any(one.repair.count.fault for one in rounds.schedules.values()))
+        await async_wait_for(lambda: all(one.is_current for one in rounds.schedules.values()))
+        await async_wait_for(lambda: any(one.repair.count.fault for one in rounds.schedules.values()))
         await rounds.until("too-few-copies")
         assert await rounds.gauge("files_with_too_few_copies") == alone
     await rounds.until()
@@ -54,9 +56,9 @@ async def test_old_nodes_free_all_surplus_files_after_a_slow_node_has_joined(clu
         rounds.start("d")
         await rounds.until("files-moving")
         assert await rounds.gauge("files_with_too_few_copies") == 0
-        await eventually(lambda: any(one.repair.count.surplus for one in rounds.schedules.values()))
+        await async_wait_for(lambda: any(one.repair.count.surplus for one in rounds.schedules.values()))
         await asyncio.sleep(0.5)  # the rounds that follow a change of the members are over
-    await eventually(lambda: at_home(cluster, blobs))
+    await async_wait_for(lambda: at_home(cluster, blobs))
 
 
 async def test_disk_that_is_emptied_while_the_node_runs_is_noticed(cluster, fill, rounds):
@@ -81,7 +83,7 @@ async def test_write_with_too_few_copies_is_a_problem_until_the_holder_has_its_c
     rounds, bucket = Rounds(cluster, store), await store.make_bucket()
     rounds.start("ab")
     await rounds.until()
-    await eventually(lambda: not any(cluster[id].files.copies.notes.owed() for id in "ab"))
+    await async_wait_for(lambda: not any(cluster[id].files.copies.notes.owed() for id in "ab"))
     await rounds.until()
     await cluster["b"].kill()  # too short for the log to notice
     blob = await put(cluster["a"], b"only here")
@@ -146,7 +148,7 @@ async def test_drained_node_keeps_its_files_until_others_have_them_and_gets_them
         assert cluster.having(await put(cluster[id], b"new")) == {"a", "b", id}
     cluster.tell()
     rounds.start("abc")
-    await eventually(lambda: at_home(cluster, blobs))
+    await async_wait_for(lambda: at_home(cluster, blobs))
 
 
 async def test_drained_node_keeps_files_if_too_few_other_nodes_remain(cluster, fill, rounds):
@@ -154,7 +156,7 @@ async def test_drained_node_keeps_files_if_too_few_other_nodes_remain(cluster, f
     cluster.tell(draining=("b", "c"))
     rounds.start("abc")
     assert "cannot be drained" in (await rounds.until("node-draining"))["node-draining"]
-    await eventually(lambda: at_home(cluster, blobs))
+    await async_wait_for(lambda: at_home(cluster, blobs))
     assert all(len(cluster.having(blob)) == 2 for blob in blobs)
 
 

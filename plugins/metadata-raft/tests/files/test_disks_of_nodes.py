@@ -14,7 +14,9 @@ from bleepstore_backend_local.moving.mover_lock import mover_lock
 from bleepstore_metadata_raft.files.copy_search import CopySearch
 from bleepstore_metadata_raft.files.repair import Repair
 
-from .conftest import Node, at_home, eventually, names_in
+from tests.support.waiting import async_wait_for
+
+from .conftest import Node, at_home, names_in
 
 pytestmark = pytest.mark.anyio
 
@@ -92,7 +94,7 @@ async def test_files_of_a_forgotten_disk_are_fetched(cluster, fill, rounds, is_s
     await rounds.stop("a" * is_stopped)
     write_list(cluster["a"].root, read_list(cluster["a"].root)[:1])
     rounds.start("a" * is_stopped)
-    await eventually(lambda: at_home(cluster, blobs))
+    await async_wait_for(lambda: at_home(cluster, blobs))
     await rounds.until()
 
 

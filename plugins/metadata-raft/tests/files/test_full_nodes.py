@@ -15,7 +15,9 @@ from bleepstore_metadata_raft.files.repair import Repair
 from bleepstore_metadata_raft.files.write_marks import WriteMarks
 from bleepstore_metadata_raft.node_site import Site
 
-from .conftest import Cluster, Node, at_home, eventually
+from tests.support.waiting import async_wait_for
+
+from .conftest import Cluster, Node, at_home
 
 pytestmark = pytest.mark.anyio
 MIB, GIB = 1024**2, 1024**3
@@ -120,7 +122,7 @@ async def test_write_that_waits_for_one_copy_gets_two_despite_a_full_holder(tmp_
     await cluster.add("a", "b", "c", sync=1)
     with full(cluster, "b"):
         blob = await put(cluster["a"], b"data", name=held_by(cluster, "a", "b")[0])
-        await eventually(lambda: cluster.having(blob) == {"a", "c"})
+        await async_wait_for(lambda: cluster.having(blob) == {"a", "c"})
     await cluster.stop()
 
 
@@ -192,7 +194,7 @@ async def test_full_holder_moves_one_of_two_copies_in_a_zone_to_its_own_zone(clu
     cluster.tell()
     with full(cluster, "c"):
         rounds.start("abcd")
-        await eventually(lambda: all(cluster.having(blob) in ({"a", "d"}, {"b", "d"}) for blob in blobs))
+        await async_wait_for(lambda: all(cluster.having(blob) in ({"a", "d"}, {"b", "d"}) for blob in blobs))
 
 
 async def test_substitute_asks_again_if_a_better_one_was_in_its_own_round(cluster, put, store):
@@ -255,18 +257,18 @@ async def test_repair_keeps_substitutes_quietly_and_moves_them_home(cluster, fil
     rounds.start("abc")
     with full(cluster, "b"):
         blobs = await fill(48)
-        await eventually(lambda: rounds.schedules["b"].repair.count.passed_over > 0)
+        await async_wait_for(lambda: rounds.schedules["b"].repair.count.passed_over > 0)
         for schedule in rounds.schedules.values():
             schedule.recount()
         assert "passed over" in (await rounds.until("node-full"))["node-full"]
-        await eventually(lambda: not any(one.repair.count.surplus for one in rounds.schedules.values()))
+        await async_wait_for(lambda: not any(one.repair.count.surplus for one in rounds.schedules.values()))
         requests = count_requests(cluster["b"])
         await asyncio.sleep(0.5)
         assert requests["POST", "/held"] <= 2  # of rounds that were under way
         assert all(cluster.having(blob) == {"a", "c"} for blob in blobs)
         assert await rounds.gauge("files_with_too_few_copies") == 0
     await rounds.until()
-    await eventually(lambda: at_home(cluster, blobs))
+    await async_wait_for(lambda: at_home(cluster, blobs))
 
 
 async def test_full_holder_creates_substitutes_for_the_copies_of_a_removed_node(cluster, fill, rounds):
@@ -275,7 +277,7 @@ async def test_full_holder_creates_substitutes_for_the_copies_of_a_removed_node(
     rounds.start("abc")
     with full(cluster, "b"):
         await (gone := cluster.remove("d")).kill()
-        await eventually(lambda: all(len(cluster.having(blob)) == 2 for blob in blobs))
+        await async_wait_for(lambda: all(len(cluster.having(blob)) == 2 for blob in blobs))
         await rounds.until("node-full")
     await gone.files.stop()
 
@@ -298,7 +300,7 @@ async def test_drain_ends_although_a_new_holder_is_full(cluster, fill, rounds):
     rounds.start("abcd")
     with full(cluster, "b"):
         cluster.tell(draining=("d",))
-        await eventually(lambda: not cluster["d"].names())
+        await async_wait_for(lambda: not cluster["d"].names())
         await rounds.until("node-full")
         assert all(len(cluster.having(blob)) == 2 for blob in blobs)
 
@@ -310,7 +312,7 @@ async def test_damaged_copy_on_a_full_node_is_replaced_on_another(cluster, fill,
     cluster["a"].path(blob).write_bytes(bytes(cluster["a"].path(blob).stat().st_size))
     with full(cluster, "a", room=-MIB):
         await cluster["a"].files.verify(blob)
-        await eventually(lambda: cluster.having(blob) == {"b", "c"})
+        await async_wait_for(lambda: cluster.having(blob) == {"b", "c"})
 
 
 @pytest.mark.parametrize(

@@ -9,6 +9,8 @@ from bleepstore_metadata_raft.files import repair as room
 from bleepstore_metadata_raft.files.repair import Repair
 from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
 
+from tests.support.waiting import async_wait_for
+
 from .conftest import Cluster, at_home
 
 pytestmark = pytest.mark.anyio
@@ -173,9 +175,7 @@ async def test_files_of_a_removed_node_get_their_second_copy_at_once(cluster, st
     await asyncio.sleep(0.1)  # let the first rounds end
     gone = cluster.remove("c")
     await gone.kill()
-    async with asyncio.timeout(60):
-        while not all(cluster.having(blob) == {"a", "b"} for blob in blobs):
-            await asyncio.sleep(0.01)
+    await async_wait_for(lambda: all(cluster.having(blob) == {"a", "b"} for blob in blobs))
     for task in rounds:
         task.cancel()
     await asyncio.wait(rounds)

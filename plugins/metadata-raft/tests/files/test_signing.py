@@ -14,9 +14,10 @@ from bleepstore_metadata_raft.internal_http.signing import (
     Stamps,
     new_stamp,
 )
-from certificates import Authority
 from hypothesis import given
 from hypothesis import strategies as st
+
+from tests.support.certificates import Authority
 
 from .conftest import SECRET, Cluster, Node
 

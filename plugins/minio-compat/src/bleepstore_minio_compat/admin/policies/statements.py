@@ -1,6 +1,6 @@
 """Translates one statement of MinIO's dialect into statements of IAM.
 
-The rules come from running MinIO (``tests/from_minio/test_setup_scripts.py``). Where the two read a
+The rules come from running MinIO (``tests/features/from_minio/test_setup_scripts.py``). Where the two read a
 statement differently, an allow follows AWS, and a deny covers what it covers at either of them.
 """
 

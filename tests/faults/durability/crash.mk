@@ -1,0 +1,19 @@
+# Servers that are killed, and power that is cut, as often as one likes; `make test-slow` and `make test-system` do a little of both.
+# `make crash BACKEND=aws|gcp|azure`: a gateway is killed, in front of an emulator of that cloud.
+
+BACKEND ?= local
+ROUNDS ?= 500
+CUTS ?= 500
+
+.PHONY: crash
+crash: $(VENV)/.development $(if $(filter local,$(BACKEND)),,emulators)
+	$(BIN)/python -m tests.faults.durability.crashes --backend '$(BACKEND)' --rounds $(ROUNDS)
+	$(if $(filter local,$(BACKEND)),$(BIN)/python -m tests.faults.durability.recording --cuts $(CUTS))
+	$(if $(filter local,$(BACKEND)),$(BIN)/python -m tests.faults.durability.key_rotation --cuts $(CUTS))
+
+# Kills and power cuts while disks are added and drained.
+.PHONY: crash-disks
+crash-disks: ROUNDS = 200
+crash-disks: CUTS = 200
+crash-disks: $(VENV)/.development
+	$(BIN)/python -m tests.faults.durability.disk_crashes --rounds $(ROUNDS) --cuts $(CUTS)

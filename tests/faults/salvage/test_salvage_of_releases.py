@@ -1,0 +1,46 @@
+"""``bleepstore salvage`` with the recorded stores of earlier releases."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from tests.faults.salvage.database_damage import all_rows, zero_page
+from tests.release.releases.fact_comparison import compare
+from tests.release.releases.feature_facts import stored_facts
+from tests.release.releases.feature_store import FeatureStore
+from tests.support.commands import run_command
+from tests.support.releases.archives import RELEASES, archive_of, unpack
+
+REBUILT = {"state", "usage", "overhead"}
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_store_of_release_without_header_keeps_all_rows(release: str, tmp_path: Path) -> None:
+    data, new = unpack(archive_of(release), tmp_path, "data") / "data", tmp_path / "new"
+    before = all_rows(data / "metadata.db")
+    zero_page(data / "metadata.db", 1)
+    done = run_command("salvage", data, new)
+    assert done.returncode == 0, done.stdout + done.stderr
+    after = all_rows(new / "metadata.db")
+    assert before["current"]
+    for table in before.keys() - REBUILT:
+        assert [{name: row[name] for name in before[table][0]} for row in after[table]] == before[table]
+    assert "clean" in run_command("scrub", new).stdout
+
+
+def test_store_with_all_features_reads_the_same_after_salvage(tmp_path: Path) -> None:
+    store = FeatureStore(tmp_path)
+    damaged = shutil.move(store.folder / "data", tmp_path / "damaged")
+    zero_page(damaged / "metadata.db", 1)
+    done = run_command("salvage", damaged, store.folder / "data")
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "Unfinished batch jobs wait for a confirmation" in done.stdout
+    with store.with_failing_targets():
+        facts = stored_facts(store.server, store.manifest)
+    recorded = {name: value for name, value in store.manifest["state"].items() if name != "jobs"}
+    comparison = compare(recorded, facts)
+    assert (comparison.lost, comparison.wider) == ([], set())
+    assert comparison.compared >= 4000

@@ -1,0 +1,127 @@
+"""The scripts of the image, with stand-ins for the programs that they call."""
+
+import shlex
+import subprocess
+
+import pytest
+
+from tests.features.from_minio.image_process import ROOT, Container
+
+pytestmark = pytest.mark.system
+PRINT_ARGUMENTS = '#!/bin/sh\nprintf "%s\\n" "$@"\n'
+FAIL_ONCE = '#!/bin/sh\n[ -e "$TMPDIR/called" ] && exit 0\n: > "$TMPDIR/called"\necho starting\nexit 1\n'
+
+
+def install(container: Container, name: str, script: str) -> None:
+    (container.root / "usr/bin" / name).write_text(script)
+    (container.root / "usr/bin" / name).chmod(0o755)
+
+
+@pytest.fixture
+def container(tmp_path):
+    container = Container(tmp_path)
+    install(container, "bleepstore", PRINT_ARGUMENTS)
+    install(container, "curl", '#!/bin/sh\nprintf "%s\\n" "$@" >> "$TMPDIR/curl"\n')
+    return container
+
+
+def requested(container: Container) -> list[str]:
+    return [word for word in (container.root / "tmp/curl").read_text().splitlines() if "://" in word]
+
+
+@pytest.mark.parametrize(
+    ("command", "arguments"),
+    [
+        ("server /srv --address :80", "/srv --address :80"),
+        ("minio server /srv", "/srv"),
+        ("/usr/bin/minio server /srv", "/srv"),
+        ("/usr/bin/docker-entrypoint.sh server /srv", "/srv"),
+        ("--quiet --certs-dir /tls server /srv", "--quiet --certs-dir /tls /srv"),
+        ("server server", "server"),
+        ("server '/a b/*' ''", "'/a b/*' ''"),
+    ],
+)
+def test_command_line_of_minio_runs_bleepstore_server(container, command, arguments):
+    words = container.run(*shlex.split(command)).stdout.splitlines()
+    assert words == ["server", *shlex.split(arguments)]
+
+
+@pytest.mark.parametrize(
+    ("command", "output"),
+    [
+        ("bleepstore serve server --host ::", "serve server --host ::"),
+        ("bleepstore", ""),
+        ("echo server", "server"),
+        ("--version", "--version"),
+        ("minio --help", "server --help"),
+    ],
+)
+def test_other_commands_run_unchanged(container, command, output):
+    done = container.run(*command.split())
+    assert (done.returncode, done.stdout.split()) == (0, output.split())
+
+
+@pytest.mark.parametrize("buckets", ["", "uploads"])
+def test_variables_of_bitnami_get_a_warning(container, buckets):
+    done = container.execute("docker-entrypoint.sh", "bleepstore", "serve", MINIO_DEFAULT_BUCKETS=buckets)
+    assert (done.returncode, done.stdout) == (0, "serve\n")
+    assert ("#bitnamis-image" in done.stderr) == bool(buckets)
+
+
+def test_exit_code_of_other_command_is_kept(container):
+    assert container.run("sh", "-c", "exit 7").returncode == 7
+
+
+@pytest.mark.parametrize("command", ["gateway s3", "minio gateway nas server", "minio", "--quiet"])
+def test_minio_without_server_is_refused(container, command):
+    done = container.run(*command.split())
+    assert (done.returncode, done.stdout) == (2, "")
+    assert "docs/minio-server.md" in done.stderr
+
+
+def test_mc_ready_waits_until_the_server_is_ready(container):
+    install(container, "bleepstore", FAIL_ONCE)
+    done = container.execute("mc", "ready", "local")
+    assert done.returncode == 0
+    assert done.stdout == "The cluster 'local' is not ready: starting\nThe cluster 'local' is ready\n"
+
+
+@pytest.mark.parametrize("command", ["alias set", "--config-dir /x -q alias set", "config host add"])
+def test_mc_ready_uses_alias_and_keys_are_not_kept(container, command):
+    done = container.execute("mc", *command.split(), "my-s3", "https://s3.test:1/", "team", "a-secret")
+    assert done.returncode == 0, done.stderr
+    assert container.execute("mc", "ready", "--insecure", "my-s3/").returncode == 0
+    assert requested(container) == ["https://s3.test:1/minio/health/ready"] * 2
+    kept = [path.read_text() for path in container.root.glob("[dt]*/**/*") if path.is_file()]
+    assert "a-secret" not in "".join([*kept, done.stdout])
+
+
+def test_mc_ready_uses_mc_host_without_its_keys(container):
+    done = container.execute("mc", "ready", "local", MC_HOST_local="http://team:a@b/c@s3.test:1")
+    assert done.returncode == 0
+    assert requested(container) == ["http://s3.test:1/minio/health/ready"]
+
+
+@pytest.mark.parametrize(
+    ("command", "message"),
+    [
+        ("mb local/images", "this is not MinIO's client"),
+        ("admin user add local shop a-secret", "this is not MinIO's client"),
+        ("", "this is not MinIO's client"),
+        ("ready", "expected an alias"),
+        ("ready other", "the alias 'other' is unknown"),
+        ("alias set ../other http://s3.test", "expected an alias"),
+        ("alias set other a-secret", "expected a URL"),
+    ],
+)
+def test_mc_refuses_other_commands(container, command, message):
+    done = container.execute("mc", *command.split())
+    assert (done.returncode, done.stdout) == (1, "")
+    assert message in done.stderr
+    assert "a-secret" not in done.stderr
+
+
+def test_scripts_are_posix_shell():
+    for script in (ROOT / "packaging/image").iterdir():
+        assert script.read_bytes().startswith(b"#!/bin/sh\n")
+        subprocess.run(["sh", "-n", script], check=True)

@@ -1,0 +1,62 @@
+"""Only the ``sources`` of a target can use it, and tests of targets are limited for each account."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+from bleepstore.features.notifications.targets import TESTS
+
+from tests.support.accounts import SECOND, THIRD
+from tests.support.encryption import refused
+from tests.support.notifications import follow, set_webhook, waiting_events
+from tests.support.waiting import wait_for
+
+
+def test_rule_of_bucket_outside_of_sources_is_refused_without_test_event(server, webhook):
+    set_webhook(server, webhook, sources=["first", "taken", f"{SECOND.access_key}/*"])
+    second, third = server.start().client(SECOND), server.client(THIRD)
+    for s3, bucket in ((server.s3, "unnamed"), (third, "taken"), (third, "third")):
+        for skips in (False, True):
+            with refused(400, "InvalidArgument", "not one of the sources"):
+                follow(s3, bucket, SkipDestinationValidation=skips)
+    assert webhook.tried == []
+    warning = f"notifications.targets.jobs.sources: bucket taken belongs to account {THIRD.access_key}"
+    wait_for(lambda: warning in server.log.read_text())
+    assert server.log.read_text().count(warning) == 1
+    for s3, bucket in ((server.s3, "first"), (second, "second")):
+        follow(s3, bucket)
+        s3.put_object(Bucket=bucket, Key="key")
+        wait_for(lambda bucket=bucket: webhook.keys(bucket) == ["key"])
+
+
+def test_stored_rule_of_bucket_outside_of_sources_delivers_nothing(server, webhook):
+    follow(server.start().s3, "first")
+    follow(server.client(SECOND), "second")
+    set_webhook(server, webhook, sources=["first"])
+    server.restart()
+    for key in "ab":
+        server.client(SECOND).put_object(Bucket="second", Key=key)
+    server.s3.put_object(Bucket="first", Key="key")
+    wait_for(lambda: webhook.keys("first") and not waiting_events(server))
+    assert webhook.keys("second") == []
+    warning = "target jobs gets no events of bucket second"
+    wait_for(lambda: warning in server.log.read_text())
+    assert server.log.read_text().count(warning) == 1
+
+
+def test_test_events_of_one_account_leave_room_for_another(server, webhook):
+    def answer(bucket, key):
+        if bucket != "first":
+            webhook.released.wait()
+        return 200
+
+    webhook.answer = answer
+    clients = [server.start().client(SECOND)]
+    clients += [server.client(SECOND) for _ in range(2 * TESTS)]
+    with ThreadPoolExecutor(len(clients)) as threads:
+        puts = [threads.submit(server.follow, s3, f"second-{n}") for n, s3 in enumerate(clients)]
+        wait_for(lambda: len(server.rows("SELECT id FROM buckets")) == len(clients))
+        wait_for(lambda: len(webhook.tried) >= TESTS)
+        follow(server.s3, "first")
+        tried = len(webhook.tried)
+        webhook.released.set()
+    assert [put.result() for put in puts] == [None] * len(clients)
+    assert tried == TESTS + 1

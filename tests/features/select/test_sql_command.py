@@ -1,0 +1,112 @@
+"""``bleepstore sql`` against a real server."""
+
+import gzip
+import json
+
+import boto3
+import pytest
+
+from tests.support.accounts import FIRST
+from tests.support.commands import run_command
+from tests.support.server import ServerProcess
+from tests.support.shell import environment
+
+OBJECTS = {
+    "cities.csv.gz": gzip.compress("city;people\n#Köln;1000\nPorto\x1b;230\n".encode()),
+    "cities.json": b'[{"city": "Porto", "tags": ["a"]}, {"city": "Faro"}]',
+    "report.csv": "Отчёт\r\n\r\nгород;люди\r\nОмск;9\r\nТула;100\r\nУфа;52\r\n".encode("cp1251"),
+    "late.csv": b"name\n" + b"Ada\n" * 20_000 + "Zoë\n".encode("cp1252"),
+    "numbers": b"".join(b"%d\tx\n" % number for number in range(1500)),
+}
+
+
+def started(directory, **settings):
+    server = ServerProcess(directory, settings=settings)
+    try:
+        session = boto3.session.Session(FIRST.access_key, FIRST.secret_key, region_name=server.region)
+        s3 = session.client("s3", endpoint_url=server.start().url)
+        s3.create_bucket(Bucket="lake")
+        for key, content in OBJECTS.items():
+            s3.put_object(Bucket="lake", Key=key, Body=content)
+        yield server
+    finally:
+        server.kill()
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory):
+    yield from started(tmp_path_factory.mktemp("sql"))
+
+
+@pytest.fixture
+def server_without_select(tmp_path):
+    yield from started(tmp_path, plugins={"disabled": ["select"]})
+
+
+def sql(server, key, *arguments):
+    keys = {"BLEEPSTORE_AUTH_ACCESS_KEY": FIRST.access_key, "BLEEPSTORE_AUTH_SECRET_KEY": FIRST.secret_key}
+    env = {**environment(), **keys, "AWS_ENDPOINT_URL": server.url}
+    return run_command("sql", f"s3://lake/{key}", *arguments, env=env)
+
+
+def test_first_rows_are_an_escaped_table(server):
+    assert sql(server, "cities.csv.gz").stdout == "city       people\n#Köln      1000\nPorto\\x1b  230\n"
+
+
+def test_assumptions_and_text_order_are_reported_on_standard_error(server):
+    result = sql(server, "report.csv", "SELECT MAX(s.люди) FROM S3Object s", "--csv")
+    assumed, note = result.stderr.splitlines()
+    assert result.stdout == "9\n"
+    assert "windows-1251, and the first 2 lines are not part of the table (change with --encoding" in assumed
+    assert ("compared as text" in note, "CAST(s.люди AS INT)" in note) == (True, True)
+
+
+def test_chosen_encoding_and_lines_are_used_without_a_notice(server):
+    options = ("--encoding", "cp1251", "--skip-lines", "4", "--no-header", "--csv")
+    result = sql(server, "report.csv", *options)
+    assert (result.stdout, result.stderr) == ("Тула,100\nУфа,52\n", "")
+
+
+def test_items_of_json_array_are_rows(server):
+    assert sql(server, "cities.json").stdout == 'city   tags\nPorto  ["a"]\nFaro\n'
+
+
+def test_rows_without_values_are_reported(server):
+    result = sql(server, "cities.json", "SELECT s.town FROM S3Object[*][*] s")
+    assert (result.stdout, "2 row(s) have none of the selected values" in result.stderr) == ("", True)
+
+
+def test_programs_get_json_or_csv(server):
+    query = "SELECT s.city FROM S3Object s WHERE CAST(s.people AS INT) < 500"
+    assert json.loads(sql(server, "cities.csv.gz", query, "--json").stdout) == {"city": "Porto\x1b"}
+    assert sql(server, "cities.csv.gz", query, "--csv").stdout == "Porto\x1b\n"
+
+
+def test_options_name_the_format_of_a_long_result(server):
+    options = ("--format", "csv", "--no-header", "--delimiter", "tab")
+    lines = sql(server, "numbers", "SELECT _1 FROM S3Object", *options).stdout.split()
+    assert lines == ["_1", *map(str, range(1000)), "_1", *map(str, range(1000, 1500))]
+
+
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [
+        (("cities.json", "SELECT * FROM S3Object WHERE )"), ("Parse", "line 1, column 30")),
+        (("late.csv", "SELECT COUNT(*) FROM S3Object"), ("near byte 80,007", "--encoding")),
+        (("report.csv", "--encoding", "zlib"), ("zlib is unknown",)),
+        (("report.csv", "--delimiter", "ab"), ("--delimiter",)),
+        (("cities.json", "--skip-lines", "1"), ("are for CSV",)),
+        (("missing.csv",), ("NoSuchKey",)),
+        (("numbers",), ("--format",)),
+        (("",), ("s3://BUCKET/KEY",)),
+    ],
+)
+def test_error_is_one_line(server, arguments, words):
+    result = sql(server, *arguments)
+    assert (result.returncode, result.stdout, result.stderr.count("\n")) == (2, "", 1)
+    assert all(word in result.stderr for word in words), result.stderr
+
+
+def test_server_without_plugin_names_the_package(server_without_select):
+    result = sql(server_without_select, "cities.json")
+    assert (result.returncode, "install the package bleepstore-select" in result.stderr) == (2, True)

@@ -1,0 +1,58 @@
+"""A log that has lost entries stops the nodes, and one command restarts it. See also ``log_start_orders``."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.modes.cluster.shortened_log import (
+    COMMAND,
+    TIMEOUT,
+    check_all_writes,
+    damaged_cluster,
+    restart_log,
+    start,
+    wait_for_result,
+)
+from tests.release.pages.help_examples import shell_of
+from tests.support.status_client import wait_for_problem, wait_until_mended
+from tests.support.waiting import wait_for
+from tests.support.wire.signed_wire import Wire
+
+pytestmark = pytest.mark.system
+
+
+def test_nodes_with_short_log_stop_until_the_command_restarts_it(tmp_path: Path) -> None:
+    with damaged_cluster(tmp_path, "cut") as nodes:
+        intact, damaged, behind = nodes.values()
+        start(damaged, behind)
+        wait_for_result((damaged, behind))
+        for node in damaged, behind:
+            assert COMMAND in wait_for_problem(node, "log-shortened")["remedy"]
+            assert Wire(node).ask("GET", "/_bleepstore/health/ready").status == 503
+        wait_for(lambda: len(damaged.processes) == 1, "end of the log server")
+        code, text = restart_log(behind)
+        assert (code, "may have the latest writes" in text) == (2, True), text
+        start(intact)
+        shell_of(behind).run("cluster restart-log")
+        check_all_writes([intact, damaged, behind])
+        kept = [any(node.directory.rglob("metadata.db-replaced")) for node in (intact, damaged, behind)]
+        assert (sum(kept), kept[2]) == (2, True)
+        wait_until_mended(behind)
+        code, text = restart_log(behind)
+        assert (code, "the log works" in text) == (2, True), text
+
+
+def test_node_that_was_down_follows_the_restarted_log(tmp_path: Path) -> None:
+    with damaged_cluster(tmp_path, "cut") as nodes:
+        intact, damaged, behind = nodes.values()
+        start(damaged, behind)
+        wait_for_result((damaged, behind))
+        code, text = restart_log(damaged, "--force")
+        assert code == 0, text
+        behind.kill()
+        start(behind, intact)
+        wait_for(lambda: all(node["in_service"] for node in intact.status()["nodes"]), "service", TIMEOUT)
+        check_all_writes([intact, damaged, behind])
+        wait_until_mended(intact)

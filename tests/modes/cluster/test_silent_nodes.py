@@ -1,0 +1,31 @@
+"""Writes go on through two nodes while the third is silent, whichever it is."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.modes.cluster.silences import KINDS, LONGEST, create_bucket, silences
+from tests.support.cluster.cluster_nodes import running
+from tests.support.cluster.virtual_network import make_network
+
+pytestmark = pytest.mark.system
+SECONDS = 20.0
+"""Twice as long as writes may wait."""
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_writes_go_on_while_one_node_is_silent(tmp_path: Path, kind: str) -> None:
+    network, why = make_network()
+    if network is None and kind == "cut off":
+        pytest.skip(f"not possible here: {why}")
+    try:
+        with running(tmp_path, network) as nodes:
+            create_bucket(nodes[0])
+            seen = list(silences(nodes, network, kind, SECONDS))
+    finally:
+        if network is not None:
+            network.close()
+    assert len(seen) == len(nodes)
+    assert all(silence.longest < LONGEST for silence in seen), "\n".join(map(str, seen))

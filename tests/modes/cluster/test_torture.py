@@ -1,0 +1,65 @@
+"""Two minutes of ``make torture``: faults of each kind, once, and no promise broken."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.modes.cluster.cluster_clients import Client
+from tests.modes.cluster.faults import DISKS, LINKS, NODES, kill_one, restart
+from tests.modes.cluster.linearizability import violations
+from tests.modes.cluster.porcupine import running_porcupine
+from tests.modes.cluster.torture import torture
+from tests.modes.cluster.traffic import Traffic
+from tests.support.cluster.cluster_nodes import running
+from tests.support.cluster.node_disk import why_no_disk
+from tests.support.cluster.virtual_network import make_network
+
+pytestmark = pytest.mark.system
+SHORT = tuple(fault for fault in NODES if fault not in (kill_one, restart))
+"""Of those, one is a part of the others, and boto3 sees the other in ``test_sdk_through_failures.py``."""
+
+
+@pytest.mark.parametrize("faults", [SHORT, LINKS, DISKS], ids=["nodes", "links", "disks"])
+def test_every_promise_is_kept_while_something_fails(tmp_path: Path, faults: tuple) -> None:
+    network, why = make_network()
+    if faults is DISKS:
+        why = why_no_disk(tmp_path)
+    if why and faults is not SHORT:
+        pytest.skip(f"not possible here: {why}")
+    try:
+        report = torture(
+            tmp_path,
+            network,
+            seconds=1,
+            faults=faults,
+            seed="short",
+            lasts=(1, 4),  # shorter and longer than a silent node stays in service
+            calm=0.5,  # clients go on during the next fault
+            own_disks=faults is DISKS,
+            planted="quick repair",
+        )
+    finally:
+        if network is not None:
+            network.close()
+    assert report.is_good, "\n\n".join(map(str, [report, *report.violations[:3]]))
+
+
+@pytest.mark.parametrize(
+    ("planted", "kinds"),
+    [("early answers", {"stale read"}), ("forgotten writes", {"lost write", "condition", "stale read"})],
+)
+def test_judge_notices_nodes_that_break_a_promise(tmp_path: Path, planted: str, kinds: set[str]) -> None:
+    traffic = Traffic()
+    with running(tmp_path, None, planted=planted) as nodes:
+        clients = [Client(traffic, node, "client") for node in nodes]
+        clients[0].create_bucket()
+        for number in range(60):
+            clients[number % 3].put("key")
+            clients[(number + 1) % 3].read("key", strong=False)
+        for client in clients:
+            client.close()
+    assert kinds & {violation.kind for violation in violations(traffic.history)}, traffic.answers
+    with running_porcupine() as porcupine:
+        assert porcupine.verdicts(traffic.history) == {"key": "failed"}

@@ -1,0 +1,63 @@
+"""A cluster is upgraded node by node, and goes back in the same way; both releases run at once meanwhile."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from bleepstore_backend_local.label_attribute import read_label
+
+from tests.support import stored_versions
+from tests.support.cluster.cluster_nodes import Node, client, running
+from tests.support.encryption import refused
+from tests.support.releases.release_code import environment_of
+
+pytestmark = pytest.mark.system
+WITHOUT_ENCRYPTION = "e4efe20"
+RELEASES = (WITHOUT_ENCRYPTION, "d012972")
+"""The earlier releases with clusters."""
+LARGE = b"large" * 20_000
+"""A file, and no part of the log."""
+
+
+def write_and_read(nodes: list[Node], name: str) -> None:
+    """Write through each node, and read all of it through each."""
+    clients = [client(node) for node in nodes]
+    bodies = {}
+    for number, one in enumerate(clients):
+        for body in (b"small", LARGE):
+            key = f"{name}/{number}/{len(body)}"
+            one.put_object(Bucket="upgraded", Key=key, Body=body)
+            bodies[key] = body
+    for one in clients:
+        for key, body in bodies.items():
+            assert one.get_object(Bucket="upgraded", Key=key)["Body"].read() == body
+        with pytest.raises(one.exceptions.NoSuchKey):
+            one.get_object(Bucket="upgraded", Key="missing")
+
+
+def check_encryption_is_refused(node: Node) -> None:
+    """The nodes of the earlier release would send encrypted bytes to clients."""
+    s3 = stored_versions.client(node)
+    with refused(503, "SlowDown"):
+        s3.put_object(Bucket="upgraded", Key="missing", Body=b"secret", ServerSideEncryption="AES256")
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_nodes_of_two_releases_are_one_store(tmp_path: Path, release: str) -> None:
+    code = environment_of(release, tmp_path / "code")
+    with running(tmp_path, None, codes=[code] * 3) as nodes:
+        assert (tmp_path / "code/core/src/bleepstore/__pycache__").exists(), "the nodes run other code"
+        client(nodes[0]).create_bucket(Bucket="upgraded")
+        for direction, next_code in (("upgrade", {}), ("way back", code)):
+            for node in nodes:
+                write_and_read(nodes, f"{direction} before {node.name}")
+                if (release, direction) == (WITHOUT_ENCRYPTION, "way back") and node is nodes[1]:
+                    check_encryption_is_refused(node)
+                node.stop()
+                node.code = next_code
+                node.start()
+        write_and_read(nodes, "end")
+        for node in nodes:  # the labels that new nodes wrote have survived the way back
+            files = (node.directory / "data/objects/blobs").glob("*/*")
+            assert any(read_label(path, path.name) for path in files), node.name

@@ -1,0 +1,168 @@
+"""Servers that start with the rendered arguments, variables and files."""
+
+from __future__ import annotations
+
+import json
+import os
+import random
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from botocore.exceptions import ClientError
+
+from tests.release.helm.helm_chart import FULL, MINIMAL, NAME, SECRETS, render
+from tests.release.helm.rendered_pod import Pod
+from tests.support.waiting import wait_for
+
+pytestmark = pytest.mark.system
+
+ROOT = tuple(SECRETS["minio"].values())
+APP = ("app", SECRETS["store-keys"]["app"])
+LARGE = os.urandom(200_000)
+"""An object that is a file, and not a part of the metadata."""
+
+
+@pytest.fixture
+def network():
+    return f"127.{random.randint(1, 250)}.{random.randint(0, 250)}"
+
+
+@pytest.fixture
+def start(tmp_path, network):
+    """Starts the pod with a number. ``hosts`` has the last part of the address of each pod."""
+    pods = []
+
+    def start_pod(objects, number, hosts=(1,)):
+        addresses = [f"{network}.{host}" for host in hosts]
+        pods.append(Pod(objects, tmp_path / f"pod-{number}", addresses[number], addresses, number))
+        return pods[-1]
+
+    yield start_pod
+    stop_all(pods)
+
+
+def stop_all(pods):
+    with ThreadPoolExecutor(len(pods)) as threads:
+        list(threads.map(Pod.stop, pods))
+
+
+def bucket_names(pod):
+    return [bucket["Name"] for bucket in pod.s3(*ROOT).list_buckets()["Buckets"]]
+
+
+def is_configured(pod):
+    """Whether the last bucket and the last key exist. A cluster creates them in the background."""
+    try:
+        pod.s3(*ROOT).get_bucket_policy(Bucket="reports")
+        pod.s3("alice-notebook", "secret-of-notebook").list_objects_v2(Bucket="lake")
+    except ClientError:
+        return False
+    return True
+
+
+def assert_users_have_their_rights(pod):
+    pod.s3(*APP).put_object(Bucket="lake", Key="small", Body=b"text")
+    for keys in (("alice-laptop", "secret-of-alice"), ("alice-notebook", "secret-of-notebook")):
+        alice = pod.s3(*keys)
+        assert alice.get_object(Bucket="lake", Key="small")["Body"].read() == b"text"
+        alice.put_object(Bucket="reports", Key="alice/report", Body=b"public")
+        with pytest.raises(ClientError, match="AccessDenied"):
+            alice.put_object(Bucket="reports", Key="bob/report", Body=b"")
+    assert pod.get("s3", "/alice/report", host="reports.s3.example.com").text == "public"
+    assert (
+        pod.get("s3", "/reports/alice/report", host="minio.default.svc.cluster.local:9000").text == "public"
+    )
+    assert pod.s3("tenant", "secret-of-tenant").list_buckets()["Buckets"] == []
+    assert pod.s3(*ROOT).head_object(Bucket="lake", Key="small")["ServerSideEncryption"] == "AES256"
+
+
+def assert_service_monitor_scrapes(objects, pod):
+    monitor = objects[f"ServiceMonitor/{NAME}"]["spec"]
+    (service,) = (
+        document
+        for document in objects.values()
+        if document["kind"] == "Service"
+        and monitor["selector"]["matchLabels"].items() <= document["metadata"]["labels"].items()
+    )
+    assert pod.is_selected(service["spec"]["selector"])
+    assert service["metadata"]["labels"][monitor["jobLabel"]] == "bleepstore"
+    (endpoint,) = monitor["endpoints"]
+    (port,) = (entry["targetPort"] for entry in service["spec"]["ports"] if entry["name"] == endpoint["port"])
+    scheme, entry = endpoint["authorization"]["type"], endpoint["authorization"]["credentials"]
+    authorization = f"{scheme} {SECRETS[entry['name']][entry['key']]}"
+    host = "10.1.2.3:9000"  # a client of this machine that uses a loopback name needs no token
+    assert pod.get(port, endpoint["path"], host=host).is_client_error
+    assert (
+        "bleepstore_problems" in pod.get(port, endpoint["path"], host=host, authorization=authorization).text
+    )
+
+
+def sites(pod):
+    """Zone and weight of the nodes, in the order of their addresses."""
+    nodes = json.loads(pod.execute("bleepstore", "cluster", "status", "--json").stdout)["nodes"]
+    return [(node["zone"], node["weight"]) for node in sorted(nodes, key=lambda node: node["address"])]
+
+
+def test_minimal_values_give_a_server_that_writes_only_to_its_volumes(start):
+    objects = render(MINIMAL)
+    pod = start(objects, 0)
+    pod.wait_until_ready()
+    assert pod.is_selected(objects[f"Service/{NAME}"]["spec"]["selector"])
+    assert pod.is_selected(objects[f"Service/{NAME}-console"]["spec"]["selector"])
+    assert pod.get("console", "/").status_code < 400
+    for arguments in (("user", "add", "bob"), ("status",)):
+        result = pod.execute("bleepstore", *arguments)
+        assert result.returncode == 0, result.stdout + result.stderr
+    assert pod.stop() == 0
+    assert not pod.files_outside_of_volumes()
+    assert "WARNING" not in (pod.folder / "log").read_text()
+
+
+def test_single_server_becomes_a_cluster_and_keeps_objects_when_pods_are_replaced(start):
+    objects = render({**FULL, "replicas": 1})
+    single = start(objects, 0)
+    single.wait_until_ready()
+    assert_users_have_their_rights(single)
+    assert_service_monitor_scrapes(objects, single)
+    assert single.get("console", "/", host="console.example.com").status_code < 400
+    single.s3(*APP).put_object(Bucket="lake", Key="large", Body=LARGE)
+    assert single.stop() == 0
+
+    objects = render(FULL)
+    pods = [start(objects, number, (2, 3, 4)) for number in range(3)]
+    for pod in pods:
+        pod.wait_until_ready()
+    wait_for(lambda: is_configured(pods[2]), "buckets and users")
+    assert pods[2].s3(*APP).get_object(Bucket="lake", Key="large")["Body"].read() == LARGE
+
+    objects, hosts = render({**FULL, "buckets": ["added"]}), [2, 3, 4]
+    for number in (2, 1, 0):
+        assert pods[number].stop() == 0
+        hosts[number] += 10
+        pods[number] = pod = start(objects, number, hosts)
+        pod.wait_until_ready()
+        pod.s3(*APP).put_object(Bucket="lake", Key=f"after-{number}", Body=b"")
+        assert pod.s3(*APP).get_object(Bucket="lake", Key="large")["Body"].read() == LARGE
+    wait_for(lambda: bucket_names(pods[0]) == ["added", "lake", "reports"], "new bucket next to the old ones")
+
+
+def test_new_cluster_forms_and_returns_after_all_pods_got_new_addresses(start):
+    objects = render({**FULL, "zones": ["1", "b", "c"], "weights": [1_000_000, 500_000, 500_000]})
+    pods = [start(objects, number, (1, 2, 3)) for number in range(3)]
+    for pod in pods:
+        pod.wait_until_ready()
+    wait_for(lambda: all(map(is_configured, pods)), "buckets and users")
+    for pod in pods:
+        assert_users_have_their_rights(pod)
+        assert_service_monitor_scrapes(objects, pod)
+    wait_for(lambda: pods[0].execute("bleepstore", "cluster", "status").returncode == 0, "healthy cluster")
+    wait_for(
+        lambda: sites(pods[0]) == [("1", 1_000_000), ("b", 500_000), ("c", 500_000)], "zones and weights"
+    )
+    stop_all(pods)
+    assert not any(pod.files_outside_of_volumes() for pod in pods)
+
+    pods = [start(objects, number, (4, 5, 6)) for number in range(3)]
+    for pod in pods:
+        pod.wait_until_ready()
+    pods[0].s3(*APP).copy_object(Bucket="lake", Key="copy", CopySource="lake/small")

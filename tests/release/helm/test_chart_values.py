@@ -1,0 +1,201 @@
+"""The objects that values give, and the errors for invalid values."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+
+import bleepstore
+import pytest
+import yaml
+
+from tests.release.helm.helm_chart import (
+    CHART,
+    FULL,
+    MINIMAL,
+    NAME,
+    ROOT,
+    TOOLS,
+    HelmFailed,
+    helm,
+    pod_template,
+    render,
+)
+
+pytestmark = pytest.mark.system
+
+VALIDATE_SERVICE_MONITOR = """
+import { ServiceMonitor }
+    from "@kubernetes-models/prometheus-operator/monitoring.coreos.com/v1/ServiceMonitor";
+new ServiceMonitor(JSON.parse(process.argv[1])).validate();
+"""
+INVALID = [
+    ({"image": {}}, "image.repository: is required"),
+    ({"existingSecret": ""}, "existingSecret: is required"),
+    ({"replicas": 2}, "replicas: a cluster of 2"),
+    ({"replicas": 0}, "/replicas"),
+    ({"zones": ["a"]}, "zones: is only for a cluster"),
+    ({"replicas": 3, "weights": [1, 2]}, "weights: has 2 entries, and replicas is 3"),
+    ({"replicas": 3, "weights": [1, 0, 1]}, "/weights/1"),
+    ({"replicas": 3, "zones": ["a", "b", "c d"]}, "/zones/2"),
+    ({"replicas": 3, "zones": ["a", "b", "c"], "zoneLabel": "zone"}, "cannot be used with zoneLabel"),
+    ({"config": {"cluster": {"zone": "a"}}}, "use zones or zoneLabel"),
+    ({"fullnameOverride": "other"}, "fullnameOverride"),
+    ({"persistence": {"enabled": False}}, "persistence.enabled: cannot be false"),
+    ({"persistence": {"existingClaim": "export"}}, f"create the claim with the name data-{NAME}-0"),
+    ({"persistence": {"size": "100GB"}}, "/persistence/size"),
+    ({"extraVolumeMounts": [{"name": "a", "mountPath": "/data/objects"}]}, "would hide the data"),
+    ({"extraVolumes": [{"name": "data", "emptyDir": {}}]}, "the chart has a volume data"),
+    ({"config": {"storage": {"local": {"root_dir": "/tmp"}}}}, "config.storage.local.root_dir: is set by"),
+    ({"config": {"console": {"enabled": False}}}, "use console.enabled"),
+    ({"env": [{"name": "BLEEPSTORE_METADATA_ENGINE", "value": "raft"}]}, "use replicas"),
+    ({"users": [{"access_key": "app", "secret_key": "a-secret"}]}, "users[0]: the secret key of app must be"),
+    (
+        {"users": [{"access_key": "a", "secret": {"key": "a"}, "keys": [{"access_key": "b"}]}]},
+        "key of b must",
+    ),
+    ({"users": ["app:a-secret:read-only"]}, "/users/0"),
+    (
+        {"config": {"auth": {"users": [{"secret_key": "a-secret"}]}}},
+        "config.auth.users.0.secret_key: a secret",
+    ),
+    ({"config": {"notifications": {"targets": {"a": {"url": "amqp://u:a-secret@b"}}}}}, "a.url: a secret"),
+    ({"secrets": {"rootKey": {"name": "keys"}}}, "secrets.rootKey.key: is required"),
+    ({"service": {"name": f"{NAME}-nodes"}}, "the chart has another Service"),
+    ({"ingress": {"s3": {"host": "a.example"}, "console": {"host": "a.example"}}}, "must differ"),
+]
+
+
+@pytest.fixture(scope="module")
+def full():
+    return render(FULL)
+
+
+@pytest.mark.parametrize("values", [None, MINIMAL, FULL], ids=["default", "minimal", "full"])
+def test_lint_finds_nothing(values):
+    assert "0 chart(s) failed" in helm("lint", "--strict", CHART, values=values)
+
+
+def test_chart_has_the_version_of_the_server():
+    chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
+    assert chart["appVersion"] == bleepstore.__version__
+    assert chart["version"].replace("-", "") == bleepstore.__version__  # SemVer writes 0.4.0-rc1
+
+
+@pytest.mark.parametrize(("values", "message"), INVALID, ids=[message for _, message in INVALID])
+def test_invalid_value_is_refused_with_its_name(values, message):
+    with pytest.raises(HelmFailed, match=re.escape(message)) as failure:
+        render({**MINIMAL, **values})
+    assert "a-secret" not in str(failure.value)
+
+
+def test_long_release_name_is_refused_and_not_cut():
+    with pytest.raises(HelmFailed, match="at most 52"):
+        render(MINIMAL, release="a" * 42)
+
+
+def test_chart_creates_no_secret_claim_or_job_and_nothing_random(full):
+    kinds = {document["kind"] for document in full.values()}
+    assert kinds == {
+        "ConfigMap",
+        "Ingress",
+        "PodDisruptionBudget",
+        "Service",
+        "ServiceMonitor",
+        "StatefulSet",
+    }
+    assert render(FULL) == full
+
+
+def test_changed_configuration_replaces_the_pods_and_other_service_name_does_not(full):
+    assert pod_template(render({**FULL, "buckets": ["other"]})) != pod_template(full)
+    assert pod_template(render({**FULL, "service": {"name": "s3"}})) == pod_template(full)
+
+
+def test_cluster_starts_together_on_different_machines_and_loses_one_node_at_a_time(full):
+    spec, pod = full[f"StatefulSet/{NAME}"]["spec"], pod_template(full)
+    assert (spec["podManagementPolicy"], spec["updateStrategy"]) == ("Parallel", {"type": "RollingUpdate"})
+    (term,) = pod["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+    assert term["topologyKey"] == "kubernetes.io/hostname"
+    budget = full[f"PodDisruptionBudget/{NAME}"]["spec"]
+    assert budget["maxUnavailable"] == 1
+    for selector in (term["labelSelector"], budget["selector"]):
+        assert selector["matchLabels"].items() <= pod["metadata"]["labels"].items()
+
+
+def test_changed_zones_replace_the_pods():
+    first, second = (render({**MINIMAL, "replicas": 3, "zones": list(zones)}) for zones in ("abc", "abd"))
+    assert pod_template(first) != pod_template(second)
+
+
+def test_zone_label_becomes_the_zone_and_spreads_the_pods():
+    label = "topology.kubernetes.io/zone"
+    pod = pod_template(render({**MINIMAL, "replicas": 3, "zoneLabel": label}))
+    source = {"fieldRef": {"fieldPath": f"metadata.labels['{label}']"}}
+    assert {"name": "BLEEPSTORE_CLUSTER_ZONE", "valueFrom": source} in pod["spec"]["containers"][0]["env"]
+    (spread,) = pod["spec"]["topologySpreadConstraints"]
+    assert spread["topologyKey"] == label
+    assert spread["labelSelector"]["matchLabels"].items() <= pod["metadata"]["labels"].items()
+
+
+def test_pod_keeps_modes_of_files_and_gets_no_variables_of_services(full):
+    spec = pod_template(full)["spec"]
+    assert spec["securityContext"]["fsGroupChangePolicy"] == "OnRootMismatch"
+    assert spec["containers"][0]["securityContext"]["readOnlyRootFilesystem"] is True
+    assert spec["enableServiceLinks"] is False
+
+
+def test_claims_get_no_label_by_which_tools_prune(full):
+    spec = full[f"StatefulSet/{NAME}"]["spec"]
+    assert spec["volumeClaimTemplates"][0]["metadata"] == {"name": "data"}
+    assert set(spec["selector"]["matchLabels"]) == {"bleepstore/store", "bleepstore/mode"}
+
+
+def test_single_server_has_no_budget_and_its_service_selects_one_pod():
+    objects = render(MINIMAL)
+    assert f"PodDisruptionBudget/{NAME}" not in objects
+    assert f"{NAME}-0" in objects[f"Service/{NAME}"]["spec"]["selector"].values()
+
+
+def test_ingresses_lead_to_ports_of_services(full):
+    routes = {}
+    for name in ("s3", "console"):
+        for rule in full[f"Ingress/{NAME}-{name}"]["spec"]["rules"]:
+            backend = rule["http"]["paths"][0]["backend"]["service"]
+            ports = {
+                port["name"]: port["port"] for port in full[f"Service/{backend['name']}"]["spec"]["ports"]
+            }
+            routes[rule["host"]] = f"{backend['name']}:{ports[backend['port']['name']]}"
+    assert routes == {
+        "s3.example.com": "minio:9000",
+        "*.s3.example.com": "minio:9000",
+        "console.example.com": f"{NAME}-console:9001",
+    }
+
+
+def test_certificate_makes_probes_and_scrapes_use_https():
+    objects = render({**FULL, "config": {"server": {"tls": {"certificate": "/tls/a", "key": "/tls/b"}}}})
+    (container,) = pod_template(objects)["spec"]["containers"]
+    assert {value["httpGet"]["scheme"] for name, value in container.items() if "Probe" in name} == {"HTTPS"}
+    assert objects[f"ServiceMonitor/{NAME}"]["spec"]["endpoints"][0]["scheme"] == "https"
+
+
+def test_service_monitor_matches_the_schema_of_the_operator(full):
+    def errors(document):
+        command = ["node", "--input-type=module", "--eval", VALIDATE_SERVICE_MONITOR, json.dumps(document)]
+        result = subprocess.run(command, cwd=TOOLS, capture_output=True, text=True, check=False)
+        return result.stderr if result.returncode else ""
+
+    monitor = full[f"ServiceMonitor/{NAME}"]
+    assert errors(monitor) == ""
+    assert "interval" in errors(
+        {**monitor, "spec": {**monitor["spec"], "endpoints": [{"interval": "often"}]}}
+    )
+
+
+def test_values_in_the_manual_are_valid():
+    blocks = re.findall(r"^```yaml\n(.*?)^```", (ROOT / "docs/kubernetes.md").read_text(), re.M | re.S)
+    assert blocks
+    for block in blocks:
+        render({**MINIMAL, **json.loads(json.dumps(yaml.safe_load(block), default=str))})

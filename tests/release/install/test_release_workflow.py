@@ -1,0 +1,78 @@
+"""The workflow that publishes a release, as far as it can be tested outside GitHub."""
+
+import os
+import re
+import shutil
+import subprocess
+from typing import Any
+
+import pytest
+import yaml
+from bleepstore import __version__
+
+from tests.release.install.installing import ROOT
+
+FILE = ROOT / ".github" / "workflows" / "release.yml"
+SOURCE = "core/src/bleepstore/__init__.py"
+
+
+@pytest.fixture(scope="module")
+def workflow() -> Any:
+    return yaml.load(FILE.read_text(), yaml.BaseLoader)  # for YAML 1.1, `on` is a boolean
+
+
+def test_workflow_calls_make_targets_that_exist(workflow):
+    steps = [step for job in workflow["jobs"].values() for step in job["steps"]]
+    called = {name for step in steps for name in re.findall(r"\bmake ([\w-]+)", step.get("run", ""))}
+    assert called == {"release-check"}
+    assert called <= set(re.findall(r"^([\w-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE))
+
+
+def test_only_a_person_publishes_and_without_stored_secrets(workflow):
+    assert list(workflow["on"]) == ["workflow_dispatch"]
+    assert workflow["permissions"] == {}
+    assert "secrets." not in FILE.read_text()
+    writing = {name for name, job in workflow["jobs"].items() if "write" in job["permissions"].values()}
+    assert writing == {"python", "image"}
+    assert {workflow["jobs"][name]["environment"] for name in writing} == {"release"}
+
+
+def test_image_is_built_for_arm_with_extras_that_the_dockerfile_installs(workflow):
+    steps = {step.get("uses", "").partition("@")[0]: step for step in workflow["jobs"]["image"]["steps"]}
+    build = steps["docker/build-push-action"]["with"]
+    assert build["platforms"] == "linux/amd64,linux/arm64"
+    assert list(steps).index("docker/setup-qemu-action") < list(steps).index("docker/setup-buildx-action")
+    assert build["build-args"] == "EXTRAS=raft,select"
+    assert "\nARG EXTRAS\n" in (ROOT / "Dockerfile").read_text()
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(
+    ("changed", "message"),
+    [
+        ({}, ""),
+        ({"VERSION": "9.9"}, "the source has another version"),
+        ({"GITHUB_REF": "refs/heads/main"}, f"start this workflow on the tag {__version__}"),
+        ({"IMAGE": ""}, "the repository variable IMAGE is missing"),
+        ({"recorded": "other"}, "tests/release/releases/record.py has not recorded this release"),
+    ],
+)
+def test_workflow_refuses_a_version_that_is_not_prepared(workflow, tmp_path, changed, message):
+    given = {
+        "VERSION": __version__,
+        "GITHUB_REF": f"refs/tags/{__version__}",
+        "IMAGE": "registry.example/team/bleepstore",
+        "recorded": __version__,
+        **changed,
+    }
+    (tmp_path / SOURCE).parent.mkdir(parents=True)
+    shutil.copy(ROOT / SOURCE, tmp_path / SOURCE)
+    recorded = tmp_path / "tests/release/releases" / f"{given.pop('recorded')}.tar.xz"
+    recorded.parent.mkdir(parents=True)
+    recorded.touch()
+    (script,) = (step["run"] for step in workflow["jobs"]["build"]["steps"] if step.get("id") == "version")
+    command = ["bash", "--noprofile", "--norc", "-eo", "pipefail", "-c", script]
+    done = subprocess.run(
+        command, cwd=tmp_path, env={"PATH": os.environ["PATH"], **given}, capture_output=True, text=True
+    )
+    assert (done.returncode, done.stdout.strip()) == ((1, f"::error::{message}") if message else (0, ""))

@@ -1,0 +1,158 @@
+"""The code of ``docs/testing`` works as it stands there, before a move as after it."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import boto3
+import pytest
+import yaml
+from bleepstore.testing import Server
+
+from tests.release.pages.manual_pages import shown
+from tests.support.code_blocks import files, section_of, write
+from tests.support.emulators.aws import EMULATORS
+
+PYTEST = ("-m", "pytest", "-p", "bleepstore.pytest_plugin", "-p", "no:cacheprovider", "-W", "error", "-q")
+CONTAINER = """
+from bleepstore.testing import Server
+
+class MinioContainer(Server):
+    def get_config(self):
+        return {"endpoint": self.endpoint[7:], "access_key": "test", "secret_key": "test"}
+"""
+"""What stands for a container of MinIO."""
+QUEUE = """
+import boto3
+
+def test_queue_is_of_moto(s3):
+    assert boto3.client("sqs", "us-east-1").create_queue(QueueName="jobs")["QueueUrl"]
+"""
+
+
+def run(folder: Path, *arguments: str, status: int = 0, **environ: str) -> str:
+    done = subprocess.run(
+        [sys.executable, *arguments],
+        cwd=folder,
+        env={**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", **environ},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert done.returncode == status, done.stdout + done.stderr
+    return done.stdout
+
+
+@contextmanager
+def served(folder: Path, script: str, **environ: str) -> Iterator[dict[str, str]]:
+    """Run a script that starts a server with ``--json``, and return the line that the server prints."""
+    path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+    environ = {**os.environ, "PATH": path, "TMPDIR": str(folder), **environ}
+    with subprocess.Popen(["sh", "-c", script], env=environ, stdout=subprocess.PIPE) as process:
+        try:
+            yield json.loads(process.stdout.readline())
+        finally:
+            process.terminate()
+
+
+def count_tests(folder: Path) -> int:
+    return sum(file.read_text().count("def test_") for file in folder.glob("test_*.py"))
+
+
+def test_first_page(tmp_path):
+    write(tmp_path, "testing/README.md")
+    assert "2 passed" in run(tmp_path, *PYTEST)
+    run(tmp_path, "try_it.py")
+
+
+@pytest.mark.parametrize("page", ["moto", "localstack", "minio"])
+def test_tests_pass_after_the_move(tmp_path, page):
+    write(tmp_path, f"testing/from-{page}.md", "After")
+    assert "1 passed" in run(tmp_path, *PYTEST)
+
+
+def test_tests_passed_with_localstack(tmp_path):
+    """Which BleepStore stands for."""
+    write(tmp_path, "testing/from-localstack.md", "Before")
+    fixtures = tmp_path / "conftest.py"
+    with Server() as server:
+        fixtures.write_text(fixtures.read_text().replace("http://localhost:4566", server.endpoint))
+        assert "1 passed" in run(tmp_path, *PYTEST)
+
+
+def test_tests_passed_with_minio(tmp_path):
+    write(tmp_path, "testing/from-minio.md", "Before")
+    (tmp_path / "testcontainers").mkdir()
+    (tmp_path / "testcontainers" / "minio.py").write_text(CONTAINER)
+    assert "1 passed" in run(tmp_path, *PYTEST)
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("section", ["Before", "With moto for the other services of AWS"])
+def test_tests_pass_with_moto(tmp_path, section):
+    write(tmp_path, "testing/from-moto.md", section)
+    (tmp_path / "test_queue.py").write_text(QUEUE)
+    (packages,) = EMULATORS.glob("moto/lib/python*/site-packages")
+    assert "2 passed" in run(tmp_path, *PYTEST, PYTHONPATH=str(packages))
+
+
+def test_server_is_where_localstack_was(tmp_path):
+    script = files("testing/from-localstack.md", "Where the address must stay")["serve.sh"]
+    assert "--port 4566" in script
+    with served(tmp_path, script.replace("--port 4566", "--port 0 --json")) as server:
+        keys = {"aws_access_key_id": "test", "aws_secret_access_key": "test"}
+        client = boto3.client("s3", endpoint_url=server["endpoint"], region_name="us-east-1", **keys)
+        assert [bucket["Name"] for bucket in client.list_buckets()["Buckets"]] == ["thumbnails"]
+
+
+def test_recipes_of_faults_holds_and_requests_pass(tmp_path):
+    write(tmp_path, "../README.md", "An S3 server for tests")
+    write(tmp_path, "testing/faults.md")
+    write(tmp_path, "testing/holds-and-requests.md", "A race of conditional writes", "Count requests")
+    assert f"\n{count_tests(tmp_path)} passed" in run(tmp_path, *PYTEST)
+
+
+def test_recipes_of_time_and_cold_storage_pass(tmp_path):
+    write(tmp_path, "testing/time-and-cold-storage.md")
+    assert f"\n{count_tests(tmp_path)} passed" in run(tmp_path, *PYTEST)
+
+
+def test_failed_tests_print_the_output_on_the_page(tmp_path):
+    section = ("testing/holds-and-requests.md", "The output of a failed test")
+    write(tmp_path, *section)
+    output = run(tmp_path, *PYTEST, "--tb=short", status=1)
+    assert "\n2 failed" in output
+    of_key, of_pattern = re.findall(r"^```text\n(.*?)^```$", section_of(*section), re.MULTILINE | re.DOTALL)
+    assert shown(of_key, output), output
+    assert shown(of_pattern, output), output
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("start", ["serve.sh", "compose.yaml"])
+def test_curl_sets_a_fault_and_lists_its_request(tmp_path, start):
+    """For the compose file, the server gets its variables and runs without a container."""
+    page = files("testing/other-languages.md")
+    script, environ = page["serve.sh"], {}
+    if start == "compose.yaml":
+        script = script.replace(" --for-tests", "")
+        environ = yaml.safe_load(page[start])["services"]["s3"]["environment"]
+    with served(tmp_path, script, **environ) as server:
+        variables = {
+            "PATH": os.environ["PATH"],
+            "AWS_ENDPOINT_URL": server["endpoint"],
+            "AWS_REGION": server["region"],
+            "AWS_ACCESS_KEY_ID": server["access_key"],
+            "AWS_SECRET_ACCESS_KEY": server["secret_key"],
+        }
+        output = subprocess.check_output(["sh", "-ec", page["throttle.sh"]], env=variables, text=True)
+    fault, error, listed = re.split(r"(<\?xml.*</Error>)", output, flags=re.DOTALL)
+    requests, end = json.JSONDecoder().raw_decode(listed.lstrip())
+    (removed,) = json.loads(listed.lstrip()[end:])["faults"]
+    assert "<Code>SlowDown</Code>" in error
+    assert [request["operation"] for request in requests["requests"]] == ["ListBuckets"]
+    assert (removed["id"], removed["hits"]) == (json.loads(fault)["id"], 1)

@@ -1,0 +1,42 @@
+"""``--for-tests`` refuses the stores of the last release, and that release refuses a store for tests."""
+
+import pytest
+from bleepstore.metadata.rehearsal_commands import REHEARSAL_LEVEL
+
+from tests.support.releases.release_code import environment_of
+from tests.support.server import ServerProcess
+
+PLAIN = {"console": {"enabled": False}}
+FOR_TESTS = {**PLAIN, "server": {"for_tests": True}}
+
+
+@pytest.fixture(scope="module")
+def code(tmp_path_factory):
+    return environment_of("d012972", tmp_path_factory.mktemp("code"))
+
+
+@pytest.fixture
+def server(tmp_path):
+    server = ServerProcess(tmp_path / "server")
+    try:
+        yield server
+    finally:
+        server.kill()
+
+
+def start_and_stop(server, code, settings):
+    server.code, server.settings = code, settings
+    assert server.start().stop() == 0
+
+
+def test_last_release_refuses_a_store_for_tests(server, code):
+    start_and_stop(server, {}, FOR_TESTS)
+    with pytest.raises(RuntimeError, match=f"needs feature level {REHEARSAL_LEVEL}"):
+        start_and_stop(server, code, PLAIN)
+
+
+def test_store_of_the_last_release_is_refused_and_still_opens_there(server, code):
+    start_and_stop(server, code, PLAIN)
+    with pytest.raises(RuntimeError, match="this store was not created for tests"):
+        start_and_stop(server, {}, FOR_TESTS)
+    start_and_stop(server, code, PLAIN)

@@ -1,8 +1,0 @@
-# Random damages of metadata.db, for scrub and salvage. `make test-slow` runs the first five.
-
-COUNT ?= 100
-FIRST_SEED ?= 0
-
-.PHONY: damages
-damages: $(VENV)/.tests
-	$(BIN)/python tests/salvage/damages.py --count $(COUNT) --first $(FIRST_SEED)

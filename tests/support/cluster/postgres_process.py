@@ -1,0 +1,90 @@
+"""A PostgreSQL server of this machine's, as a process of its own: started, killed, started again."""
+
+from __future__ import annotations
+
+import atexit
+import os
+import shutil
+import subprocess
+import time
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+from tempfile import mkdtemp
+
+from tests.support.ports import free_port
+from tests.support.repository import ROOT
+from tests.support.waiting import PATIENCE
+
+TOOLS = ROOT / ".tools/system/bin"
+# It refuses to run as root, and takes another user's number for that of another user.
+AS_USER = ("unshare", "--user", "--map-user=1000") if os.geteuid() == 0 else ()
+
+
+class PostgresProcess:
+    """One server with one database, in a folder of its own."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self.port = free_port()
+        self.process: subprocess.Popen[bytes] | None = None
+
+    @property
+    def dsn(self) -> str:
+        """How clients find it."""
+        return f"postgresql://bleepstore@127.0.0.1:{self.port}/postgres"
+
+    def start(self) -> None:
+        """Start it, and wait until it answers."""
+        data = self.directory / "data"
+        if not data.exists():
+            shutil.copytree(_new_database(), data)
+        command = (_program("postgres"), "-D", str(data), "-p", str(self.port), "-k", str(self.directory))
+        deadline = time.monotonic() + PATIENCE
+        while not self._answers():
+            assert time.monotonic() < deadline, self.log.read_text()[-8000:]
+            if self.process is None or self.process.poll() is not None:  # while processes of the last one end
+                with self.log.open("ab") as log:
+                    self.process = subprocess.Popen(
+                        (*AS_USER, *command, "-c", "jit=off"), stdout=log, stderr=log, start_new_session=True
+                    )
+            time.sleep(0.05)
+
+    @property
+    def log(self) -> Path:
+        """All that it printed."""
+        return self.directory / "log"
+
+    def _answers(self) -> bool:
+        """The file's eighth line tells what clients have to expect."""
+        if self.process is None or self.process.poll() is not None:
+            return False
+        with suppress(OSError, IndexError):
+            lines = (self.directory / "data/postmaster.pid").read_text().splitlines()
+            return lines[0] == str(self.process.pid) and lines[7].strip() == "ready"
+        return False
+
+    def kill(self) -> None:
+        """SIGKILL; the processes of its connections end by themselves."""
+        if self.process is not None:
+            self.process.kill()
+            self.process.wait(PATIENCE)
+
+
+@cache
+def _new_database() -> Path:
+    """An empty one, made once in a process: that takes some seconds, and a copy none."""
+    folder = Path(mkdtemp(prefix="postgres-"))
+    atexit.register(shutil.rmtree, folder)
+    options = ("-U", "bleepstore", "-A", "trust", "--no-locale", "-N")
+    subprocess.run(
+        (*AS_USER, _program("initdb"), "-D", str(folder), *options), check=True, stdout=subprocess.DEVNULL
+    )
+    return folder
+
+
+def _program(name: str) -> str:
+    beside = TOOLS / name
+    found = str(beside) if beside.exists() else shutil.which(name)
+    assert found, f"there is no {name}: run `make system-tools`"
+    return found

@@ -1,0 +1,1 @@
+"""Services that replace clouds, brokers and key services in tests."""

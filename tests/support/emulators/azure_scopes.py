@@ -1,0 +1,83 @@
+"""The emulator of Azure behind ``faulty_http``, which adds encryption scopes and Put Blob From URL.
+
+It was written from the REST reference. It encrypts nothing: it records the scope of each blob, and refuses
+blocks and commits whose scope differs from that of the earlier blocks.
+"""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from urllib.parse import urlsplit
+
+from azure.storage.blob import BlobClient, ContentSettings
+
+from tests.support.emulators.azurite import ACCOUNT, KEY
+from tests.support.emulators.faulty_http import Answer, Faults, Request, ask, error_of, listening
+
+SCOPE = "scope1"
+"""The only scope of the account."""
+HEADER = "x-ms-encryption-scope"
+
+
+@dataclass
+class Scopes(Faults):
+    blobs: dict[str, str | None] = field(default_factory=dict)
+    """The scope of each blob, by its path."""
+    blocks: dict[str, str | None] = field(default_factory=dict)
+    """The scope of the uncommitted blocks of each blob."""
+
+
+@contextmanager
+def with_scopes(endpoint: str) -> Iterator[Scopes]:
+    """Start the proxy before the emulator."""
+    place = urlsplit(endpoint)
+    with listening(Scopes(_ask, place.netloc), place.path) as scopes:
+        yield scopes
+
+
+def _ask(request: Request) -> Answer:
+    scopes, path = request.faults, urlsplit(request.target).path
+    assert isinstance(scopes, Scopes)
+    scope, operation = request.headers.get(HEADER), request.query.get("comp")
+    if scope not in (None, SCOPE):
+        return _error(400, "InvalidEncryptionScope")
+    if operation in ("block", "blocklist") and scopes.blocks.get(path, scope) != scope:
+        return _error(409, "BlobUsesCustomerSpecifiedEncryption")
+    if request.method == "DELETE" and path in scopes.blocks and path not in scopes.blobs:
+        return _error(404, "BlobNotFound")
+    from_url = {"x-ms-copy-source", "x-ms-blob-type"} <= request.headers.keys()
+    status, headers, body = _put_blob_from_url(request) if from_url else ask(request)
+    if status < 300 and request.method == "PUT":
+        if operation == "block":
+            scopes.blocks[path] = scope
+        elif operation in (None, "blocklist"):
+            scopes.blocks.pop(path, None)
+            scopes.blobs[path] = scope
+    if status < 300 and (recorded := scopes.blobs.get(path)):
+        headers[HEADER] = recorded
+    return status, headers, body
+
+
+def _error(status: int, code: str) -> Answer:
+    return error_of(status, code, x_ms_error_code=code)
+
+
+def _put_blob_from_url(request: Request) -> Answer:
+    """Read the source with the signature in its URL, and write it under the precondition of the request."""
+    headers, emulator = request.headers, f"http://{request.faults.upstream}"
+    url = urlsplit(headers["x-ms-copy-source"])
+    with BlobClient.from_blob_url(f"{emulator}{url.path}?{url.query}") as source:
+        data = source.download_blob().readall()
+    credential = {"account_name": ACCOUNT, "account_key": KEY}
+    with BlobClient.from_blob_url(f"{emulator}{urlsplit(request.target).path}", credential) as target:
+        etag = target.get_blob_properties().etag if target.exists() else None
+        if headers.get("if-match", etag) != etag or (etag and "if-none-match" in headers):
+            return _error(412, "ConditionNotMet")
+        prefix = "x-ms-meta-"
+        done = target.upload_blob(
+            data,
+            overwrite=True,
+            content_settings=ContentSettings(content_type=headers["x-ms-blob-content-type"]),
+            metadata={name[len(prefix) :]: headers[name] for name in headers if name.startswith(prefix)},
+        )
+    return 201, {"etag": done["etag"]}, b""

@@ -1,0 +1,208 @@
+"""Servers that start without the time that imports take: forked from a process that has imported all.
+
+Everything after the imports is as the ``bleepstore`` command does it, in a quarter of the time.
+``ServerProcess`` starts in this way, unless it has ``forked=False``.
+
+Run as a program this forks: each line of its input is a request, each of its output the answer.
+"""
+
+from __future__ import annotations
+
+import atexit
+import functools
+import gc
+import importlib
+import json
+import os
+import signal
+import subprocess
+import sys
+import threading
+import traceback
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from importlib.metadata import entry_points
+from pathlib import Path
+from typing import Any
+
+from tests.support.repository import ROOT
+from tests.support.shell import environment
+from tests.support.waiting import PATIENCE, wait_for
+
+IMPORTED = (
+    *(
+        "bleepstore.app.application",
+        "bleepstore.cli.main",
+        "bleepstore.cli.serve",
+        "bleepstore.config.loader",
+        "bleepstore.server.logs",
+        "bleepstore.server.http_server",
+        "bleepstore.server.startup",
+    ),
+    *("bleepstore.s3.plugin", "bleepstore.s3.table", "bleepstore.sqlite.engine", "bleepstore.upkeep.cleanup"),
+    *("bleepstore.admin_calls", "bleepstore.auth.acl_authorizer", "bleepstore.monitoring.access_log"),
+    *("bleepstore.features.lifecycle.task", "bleepstore.sqlite.snapshot", "bleepstore_backend_local.backend"),
+    *("aiosqlite", "encodings.idna", "uvloop", "yaml"),
+)
+"""What a server imports when it starts."""
+CHOSEN = {
+    "aws": ("bleepstore_backend_aws.backend", "boto3"),
+    "gcp": ("bleepstore_backend_gcp.backend", "google.cloud.storage"),
+    "azure": ("bleepstore_backend_azure.backend",),
+    "raft": ("bleepstore_metadata_raft.engine", "bleepstore_metadata_raft.files.tasks"),
+}
+"""What it imports besides, by its storage backend and its metadata engine."""
+
+SHORT_LOG = """
+from bleepstore.sqlite import checkpoints
+checkpoints.LOG_PAGES, checkpoints.INTERVAL = 40, 0.002
+"""
+"""To be run in a server before it starts: the metadata's log is folded all the time, and begins anew after
+some commits. No test lives long enough for one of 16 MiB."""
+
+
+class Warm:
+    """The process that forks; end it with ``close``."""
+
+    def __init__(self, more: Mapping[str, str] | None = None, prelude: str = "") -> None:
+        """``more``: of the environment. ``prelude``: Python that is run after the imports."""
+        self._lock = threading.Lock()
+        self._process = subprocess.Popen(
+            [sys.executable, "-P", "-m", __name__, prelude],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            env={**environment(), "PYTHONPATH": os.pathsep.join([*sys.path, str(ROOT)]), **(more or {})},
+        )
+
+    def ask(self, request: str, *arguments: object) -> Any:
+        """One request of :func:`serve_forks`."""
+        assert self._process.stdin is not None
+        assert self._process.stdout is not None
+        with self._lock:
+            self._process.stdin.write(json.dumps([request, *arguments]).encode() + b"\n")
+            self._process.stdin.flush()
+            return json.loads(self._process.stdout.readline())
+
+    def close(self) -> None:
+        """Fork no more. What was forked and lives has the output open, and is not waited for."""
+        assert self._process.stdin is not None
+        assert self._process.stdout is not None
+        self._process.stdin.close()
+        self._process.wait()
+        self._process.stdout.close()
+
+
+@functools.cache
+def shared_warm() -> Warm:
+    """The one of this process, for servers that need nothing of their own before the imports."""
+    warm = Warm()
+    atexit.register(warm.close)
+    return warm
+
+
+class _Forked:
+    """As much of Popen as ServerProcess uses."""
+
+    def __init__(self, warm: Warm, pid: int) -> None:
+        self._warm = warm
+        self.pid = pid
+        self.returncode: int | None = None
+
+    def poll(self) -> int | None:
+        if self.returncode is None:
+            self.returncode = self._warm.ask("poll", self.pid)
+        return self.returncode
+
+    def wait(self, timeout: float = PATIENCE) -> int:
+        try:
+            wait_for(lambda: self.poll() is not None, timeout=timeout)
+        except TimeoutError:
+            raise subprocess.TimeoutExpired("bleepstore", timeout) from None
+        assert self.returncode is not None
+        return self.returncode
+
+    def send_signal(self, number: int) -> None:
+        if self.poll() is None:
+            os.kill(self.pid, number)
+
+    def terminate(self) -> None:
+        self.send_signal(signal.SIGTERM)
+
+    def kill(self) -> None:
+        self.send_signal(signal.SIGKILL)
+
+
+def fork(
+    log: Path,
+    arguments: Sequence[str],
+    environ: Mapping[str, str],
+    prelude: str,
+    warm: Warm | None = None,
+    imported: Sequence[str] = (),
+) -> Any:
+    """Start a ``bleepstore`` command with its output in ``log``. The result works like a Popen.
+
+    ``imported``: modules that the forking process imports first, and keeps for later commands.
+    """
+    warm = warm or shared_warm()
+    return _Forked(warm, warm.ask("fork", str(log), arguments, dict(environ), prelude, imported))
+
+
+def _fork(
+    log: str, arguments: Sequence[str], environ: Mapping[str, str], prelude: str, imported: Sequence[str]
+) -> int:
+    for name in imported:
+        importlib.import_module(name)
+    pid = os.fork()
+    if pid:
+        with suppress(PermissionError):  # it has done that already, and more
+            os.setpgid(pid, pid)
+        return pid
+    code = 1
+    try:
+        os.setpgid(0, 0)  # so that one signal reaches every worker, from the first moment on
+        with Path(log).open("ab", buffering=0) as file, Path("/dev/null").open("rb") as nothing:
+            os.dup2(nothing.fileno(), 0)
+            os.dup2(file.fileno(), 1)
+            os.dup2(file.fileno(), 2)
+        os.environ.update(environ)
+        sys.path[:0] = filter(None, environ.get("PYTHONPATH", "").split(os.pathsep))
+        exec(prelude, {})
+        from bleepstore.cli.main import main
+
+        code = main(arguments)
+    except SystemExit as ended:  # argparse ends like this
+        code = ended.code if isinstance(ended.code, int) else int(ended.code is not None)
+    except BaseException:
+        traceback.print_exc()
+    finally:
+        try:
+            sys.stdout.flush()
+            sys.stderr.flush()
+        finally:
+            os._exit(code)
+
+
+def _poll(pid: int) -> int | None:
+    found, status = os.waitpid(pid, os.WNOHANG)
+    return os.waitstatus_to_exitcode(status) if found else None
+
+
+def serve_forks() -> None:
+    """Answer requests: ``fork`` a server (see ``_fork``), ``poll PID`` whether and how it has ended."""
+    for name in IMPORTED:
+        importlib.import_module(name)
+    for plugin in entry_points(group="bleepstore"):
+        plugin.load()
+    exec(sys.argv[1], {})
+    gc.freeze()  # else each server would write to all of it
+    out = os.fdopen(os.dup(1), "w")
+    for line in sys.stdin:
+        request, *arguments = json.loads(line)
+        answer = _fork(*arguments) if request == "fork" else _poll(*arguments)
+        out.write(json.dumps(answer) + "\n")
+        out.flush()
+
+
+if __name__ == "__main__":
+    serve_forks()

@@ -1,0 +1,1 @@
+"""The archives and the code of earlier releases."""

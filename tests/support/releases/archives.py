@@ -1,0 +1,100 @@
+"""The recorded releases: what each archive in ``tests/release/releases`` holds.
+
+| in ``NAME.tar.xz`` | |
+|---|---|
+| ``data/``, ``data.key`` | a store as the release left it, and the key file that belongs to it |
+| ``manifest.json`` | what clients read from that store, and what is needed to continue its work |
+| ``plugins/`` | distributions: both that ``bleepstore plugin new`` writes, and the example with every hook |
+| ``api-snapshot.json`` | the published modules (``schemas/api_snapshot.py``) |
+| ``bleepstore.schema.json`` | the JSON Schema of the configuration |
+| ``admin-api.openapi.yaml`` | the routes below ``/_bleepstore/`` |
+| ``command-lines.txt`` | every command and option |
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import sqlite3
+import tarfile
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from tests.support.accounts import Account
+from tests.support.releases.store_clients import ACCOUNTS
+from tests.support.repository import ROOT
+
+FOLDER = ROOT / "tests/release/releases"
+SUFFIX = ".tar.xz"
+RELEASES = sorted(path.name.removesuffix(SUFFIX) for path in FOLDER.glob(f"*{SUFFIX}"))
+
+FIRST, *OTHERS = (Account(*keys) for keys in ACCOUNTS.values())
+SETTINGS: Mapping[str, Any] = {
+    "auth": {
+        "email": "first@example.com",
+        "users": [
+            {
+                "access_key": OTHERS[0].access_key,
+                "secret_key": OTHERS[0].secret_key,
+                "email": "alice@example.com",
+                "display_name": "Alice",
+            },
+            {
+                "access_key": OTHERS[1].access_key,
+                "secret_key": OTHERS[1].secret_key,
+                "email": "bob@example.com",
+            },
+        ],
+    },
+    "buckets": ["configured"],
+    "upkeep": {"upload_expiry_days": 36500},  # or unfinished uploads are removed a week after the recording
+}
+"""The configuration of the server that recorded a store, and of those that open it."""
+
+
+def archive_of(name: str) -> Path:
+    """The archive of a release."""
+    return FOLDER / f"{name}{SUFFIX}"
+
+
+def unpack(archive: Path, folder: Path, *parts: str) -> Path:
+    """Write these parts of an archive, or all, into a folder. Returns the folder."""
+    with tarfile.open(archive) as packed:
+        members = [one for one in packed if not parts or one.name.partition("/")[0] in parts]
+        packed.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
+        packed.extractall(folder, members)
+    return folder
+
+
+def read(name: str, part: str) -> str:
+    """The text of one file of a release."""
+    with tarfile.open(archive_of(name)) as packed:
+        file = packed.extractfile(part)
+        assert file is not None
+        return file.read().decode()
+
+
+def read_json(name: str, part: str) -> Any:
+    """One JSON document of a release."""
+    return json.loads(read(name, part))
+
+
+def feature_level_of(database: Path) -> int:
+    """The feature level that a store needs."""
+    with contextlib.closing(sqlite3.connect(database)) as connection:
+        row = connection.execute("SELECT feature_level FROM state").fetchone()
+    return int(row[0])
+
+
+def pack(folder: Path, archive: Path, parts: Sequence[str]) -> None:
+    """Write parts of a folder into an archive, without the names of its owner."""
+
+    def anonymous(member: tarfile.TarInfo) -> tarfile.TarInfo:
+        member.uid = member.gid = 0
+        member.uname = member.gname = ""
+        return member
+
+    with tarfile.open(archive, "w:xz") as packed:
+        for part in parts:
+            packed.add(folder / part, part, filter=anonymous)

@@ -1,0 +1,62 @@
+"""The skips that CI accepts. Any other skip fails a run of `again.py`.
+
+A skip belongs here only if the machine or the tested part cannot run the test. It does not belong here if a
+program is missing that the Makefile installs. The published kits skip tests of capabilities that a plugin or
+a server does not have: BleepStore's own must not lose one unnoticed, so only the examples have entries.
+"""
+
+from __future__ import annotations
+
+from fnmatch import fnmatchcase
+from typing import NamedTuple
+
+
+class Skip(NamedTuple):
+    """Both patterns are those of a shell."""
+
+    test: str
+    message: str
+    reason: str
+
+
+NOT_LINUX = "other systems than Linux do not have what the test measures"
+NO_NETWORK = "network namespaces need root, /dev/net/tun and programs of the system"
+ALLOWED = (
+    Skip("*", "reads /proc", NOT_LINUX),
+    Skip("*", "no /proc", NOT_LINUX),
+    Skip("*", "only Linux lists the open files", NOT_LINUX),
+    Skip("*", "other systems have no priorities of threads", NOT_LINUX),
+    Skip("*", "other systems are not asked", NOT_LINUX),
+    Skip(
+        "tests/protocol/connections/test_ipv6.py::*", "the kernel has no ::1*", "many containers have no IPv6"
+    ),
+    Skip("plugins/metadata-raft/tests/*", "there can be no network namespaces here: *", NO_NETWORK),
+    Skip("tests/modes/cluster/test_silent_nodes.py::*cut off*", "not possible here: *", NO_NETWORK),
+    Skip("tests/modes/cluster/test_torture.py::*links*", "not possible here: *", NO_NETWORK),
+    Skip(
+        "tests/modes/cluster/test_torture.py::*disks*",
+        "not possible here: *",
+        "a node's own disk needs mounts",
+    ),
+    Skip("tests/*", "file systems cannot be mounted here: *", "loop devices need root"),
+    Skip(
+        "tests/faults/disks/*", "files of another user need root", "only root can change the owner of a file"
+    ),
+    Skip("*", "the code of release * needs git and a clone *", "shallow clones and archives have no history"),
+    Skip("*::TestKeyFolder::*", "the class has no fixture named outage", "the example uses no service"),
+    Skip("*::TestOutbox::*", "the broker accepts messages of any size", "the example writes to a folder"),
+    Skip(
+        "tests/protocol/clients/test_terraform_provider.py::*",
+        "the provider is large: *",
+        "`make test-terraform` is not a part of CI",
+    ),
+    Skip(
+        "tests/protocol/clients/test_terraform_provider.py::*",
+        "the provider reaches ACCOUNT.localhost *",
+        "this works only without TLS",
+    ),
+)
+
+
+def is_allowed(test: str, message: str) -> bool:
+    return any(fnmatchcase(test, skip.test) and fnmatchcase(message, skip.message) for skip in ALLOWED)

@@ -1,0 +1,27 @@
+# Programs of the system that tests drive: a real browser with its driver, a real reverse proxy, a database,
+# Prometheus, GoAccess, and a load generator for benchmarks. Each is started as .tools/system/bin/NAME;
+# tests/support/system.sh says where they come from.
+
+SYSTEM := .tools/system
+
+.PHONY: system-tools
+system-tools: $(SYSTEM)/.installed
+
+$(SYSTEM)/.installed: tests/support/system.mk tests/support/system.sh
+	@sh tests/support/system.sh $(CURDIR)/$(SYSTEM)
+	@touch $@
+
+# $(call from_conda_forge,FOLDER,WHAT): programs as conda-forge builds them, in FOLDER/bin.
+MAMBA ?= $(shell command -v micromamba || command -v mamba)
+define from_conda_forge
+	@test -n "$(MAMBA)" || { echo "$(1): these programs come from conda-forge: install micromamba" >&2; exit 1; }
+	rm -rf $(1)
+	$(MAMBA) create --yes --quiet --prefix $(abspath $(1)) --channel conda-forge $(2) > /dev/null
+endef
+
+# A Python built with profile-guided and link-time optimisation, as those that most people install. Many machines
+# for continuous integration have one that was compiled without.
+OPTIMISED := .tools/python
+$(OPTIMISED)/.installed: tests/support/system.mk
+	$(call from_conda_forge,$(OPTIMISED),python=3.11)
+	@touch $@

@@ -1,0 +1,1 @@
+"""Clients that send requests exactly as a test writes them."""

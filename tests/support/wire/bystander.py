@@ -1,0 +1,74 @@
+"""Measures how long the requests of one account wait while another account keeps the server busy."""
+
+from __future__ import annotations
+
+import os
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from tests.support.accounts import THIRD
+from tests.support.server import ServerProcess
+from tests.support.wire.raw_http import request_bytes
+from tests.support.wire.signed_wire import Wire
+
+LONGEST_WAIT = 0.2
+"""Seconds for which a request may wait for the work of another account."""
+ATTEMPTS = 3
+
+
+class Bystander:
+    """The third account, which reads an object and lists its bucket."""
+
+    def __init__(self, server: ServerProcess) -> None:
+        self.wire = Wire(server, THIRD)
+        assert self.wire.ask("PUT", "/bystander", b"").status == 200
+        assert self.wire.ask("PUT", "/bystander/key", b"1,2\n").status == 200
+
+    def longest_wait(self, work: Callable[[], object]) -> float:
+        """The seconds that the slowest request took during ``work``.
+
+        On Linux, only time counts in which the server had a processor, because tests run on busy machines.
+        """
+        ended = threading.Event()
+        with ThreadPoolExecutor(1) as threads:
+            waits = threads.submit(self._ask_until, ended)
+            try:
+                work()
+            finally:
+                ended.set()
+            return max(waits.result())
+
+    def check(self, work: Callable[[], object]) -> None:
+        """Fail if requests wait too long in each of several runs of ``work``."""
+        waits: list[float] = []
+        while len(waits) < ATTEMPTS:
+            waits.append(self.longest_wait(work))
+            if waits[-1] < LONGEST_WAIT:
+                return
+        raise AssertionError(f"another account waited {', '.join(f'{wait:.2f}' for wait in waits)} s")
+
+    def _ask_until(self, ended: threading.Event) -> list[float]:
+        targets = ("/bystander/key", "/bystander?list-type=2")
+        requests = [request_bytes("GET", one, self.wire.signed("GET", one).headers) for one in targets]
+        waits: list[float] = []
+        with self.wire.connect() as connection:
+            while True:
+                is_last = ended.wait(0.002)
+                for request in requests:
+                    begun, used = time.monotonic(), self._processor_time()
+                    connection.send(request)
+                    assert connection.reply().status == 200
+                    waits.append(min(time.monotonic() - begun, self._processor_time() - used))
+                if is_last:
+                    return waits
+
+    def _processor_time(self) -> float:
+        assert self.wire.server.process is not None
+        try:
+            fields = Path(f"/proc/{self.wire.server.process.pid}/stat").read_text().rpartition(")")[2].split()
+        except FileNotFoundError:
+            return time.monotonic()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
