@@ -121,13 +121,13 @@ class Server:
         assert found is not None, self.out
         return int(found[1])
 
-    def wait_for(self, condition: Callable[[], Any], what: str) -> Any:
-        """Wait until the condition returns a true value. Returns that value."""
+    def wait_with_output(self, condition: Callable[[], Any], what: str) -> Any:
+        """Like ``wait_for``, but the error contains the output of the server."""
         return wait_for(condition, lambda: f"no {what} in {PATIENCE} s: {self.out}{self.err}")
 
     def ready(self) -> "Server":
         """Wait for the whole banner."""
-        self.wait_for(lambda: "Ctrl-C" in self.out or self.process.poll() is not None, "banner")
+        self.wait_with_output(lambda: "Ctrl-C" in self.out or self.process.poll() is not None, "banner")
         assert self.process.poll() is None, self.err
         return self
 
@@ -142,6 +142,7 @@ def launch(tmp_path: Path) -> Iterator[Callable[..., Server]]:
     """``launch(*ARGUMENTS, environ={...})``: start a server on a free port without waiting for it.
 
     ``through``: a command that runs the server command in its arguments. Without it, the server is forked.
+    ``prelude``: Python that a forked server runs before it starts.
     """
     with _servers_in(tmp_path) as start:
         yield start
@@ -172,6 +173,7 @@ def _servers_in(place: Path) -> Iterator[Callable[..., Server]]:
         port: int = 0,
         through: Sequence[str] = (),
         stdin: int = subprocess.DEVNULL,
+        prelude: str = "",
     ) -> Server:
         folder = place / f"server-{len(servers)}"
         folder.mkdir()
@@ -180,7 +182,9 @@ def _servers_in(place: Path) -> Iterator[Callable[..., Server]]:
         command, variables = ["serve", "--port", str(port), *arguments], {**kept, **(environ or {})}
         with (folder / "out").open("w") as out, (folder / "err").open("w") as err:
             if not through:
-                process = fork(folder / "out", command, variables, INSIDE.format(folder=str(folder)))
+                process = fork(
+                    folder / "out", command, variables, INSIDE.format(folder=str(folder)) + prelude
+                )
             else:
                 process = subprocess.Popen(
                     [*through, sys.executable, "-m", "bleepstore", *command],

@@ -349,7 +349,7 @@ def test_json_option_prints_endpoint_and_keys(launch, tmp_path):
     text = "auth: {access_key: team, secret_key: s3cr3t-x}\nserver: {region: eu-west-1}\n"
     (tmp_path / "c.yaml").write_text(text)
     server = launch("--config", str(tmp_path / "c.yaml"), "--json", "--console-address", "off")
-    server.wait_for(lambda: "\n" in server.out, "line")
+    server.wait_with_output(lambda: "\n" in server.out, "line")
     assert server.out.count("\n") == 1
     endpoint = json.loads(server.out)["endpoint"]
     assert main(["health", endpoint]) == 0

@@ -113,7 +113,7 @@ def test_console_of_a_killed_worker_is_taken_over_by_another(start):
             return int(page(console)) != first
         return False
 
-    server.wait_for(answered_by_another, "console in another worker")
+    server.wait_with_output(answered_by_another, "console in another worker")
     assert server.end() == 0
 
 

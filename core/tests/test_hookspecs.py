@@ -264,9 +264,11 @@ async def test_reply_observers_are_told_of_every_reply(serve, tmp_path):
 
 async def test_background_tasks_run_beside_requests(serve):
     async with serve(example={"inbox": "inbox"}) as (_, client):
-        async with asyncio.timeout(60):
-            while (await client.head("/inbox")).status_code != 200:
-                await asyncio.sleep(0.01)
+
+        async def bucket_exists() -> bool:
+            return (await client.head("/inbox")).status_code == 200
+
+        await async_wait_for(bucket_exists)
 
 
 async def test_problems_of_a_plugin_are_in_the_status_while_they_last(serve, tmp_path):

@@ -11,7 +11,7 @@ from bleepstore.metadata import MetadataBusy, MetadataOutage
 from bleepstore.plugin import BackgroundTask
 from bleepstore.storage import Unavailable
 
-from tests.support.waiting import async_wait_for
+from tests.support.waiting import PATIENCE, async_wait_for
 
 pytestmark = pytest.mark.anyio
 
@@ -84,7 +84,7 @@ async def test_failed_task_is_logged_and_started_again(caplog):
 
     runner = BackgroundRunner([BackgroundTask(name="fragile", run=work)], services(writer=True), delay=0)
     runner.start()
-    await asyncio.wait_for(again.wait(), 60)
+    await asyncio.wait_for(again.wait(), PATIENCE)
     await runner.stop()
     assert runs == 2
     assert "fragile" in caplog.text
@@ -102,7 +102,7 @@ async def test_unavailable_upstream_is_one_log_line_for_each_attempt(caplog):
 
     runner = BackgroundRunner([BackgroundTask(name="patient", run=work)], services(writer=True), delay=0)
     runner.start()
-    await asyncio.wait_for(again.wait(), 5)
+    await asyncio.wait_for(again.wait(), PATIENCE)
     await runner.stop()
     assert [record.getMessage() for record in caplog.records] == [
         "background task patient failed and starts again in 0 s: upstream is down"

@@ -14,6 +14,8 @@ from bleepstore.secret import Secret
 from bleepstore.settings import GroupSettings, IamUserSettings, MetadataSettings, Settings
 from bleepstore.sqlite.engine import SqliteEngine
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 
 APP = IamUserSettings(access_key="app", secret_key=Secret("app-secret"), groups=("readers",))
@@ -52,9 +54,11 @@ async def test_full_disk_is_a_problem_and_users_are_applied_when_it_has_room(app
     assert await services.users.key("app") is None
     assert "users-not-applied" in await problem_kinds(services)
     monkeypatch.undo()
-    async with asyncio.timeout(60):
-        while "users-not-applied" in await problem_kinds(services):
-            await asyncio.sleep(0.01)
+
+    async def users_are_applied() -> bool:
+        return "users-not-applied" not in await problem_kinds(services)
+
+    await async_wait_for(users_are_applied)
     assert await services.users.key("app") is not None
 
 

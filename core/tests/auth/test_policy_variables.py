@@ -13,8 +13,8 @@ from bleepstore.http.wildcards import LONG_TEXT
 from hypothesis import given
 from hypothesis import strategies as st
 
-EXPRESSIONS = {"a": "a", "}": "}", "*": ".*", "?": ".", "${*}": r"\*", "${?}": r"\?", "${$}": r"\$"}
-PARTS = st.lists(st.sampled_from(list(EXPRESSIONS)), max_size=6)
+LITERALS = {"${*}": "*", "${?}": "?", "${$}": "$"}
+PARTS = st.lists(st.sampled_from(["a", "}", "*", "?", *LITERALS]), max_size=6)
 TEXTS = st.text("a*?$}", max_size=6)
 ALLOW = {"Effect": "Allow", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::b/*"}
 
@@ -23,10 +23,21 @@ def document(version="2012-10-17", **changes):
     return json.dumps({**({"Version": version} if version else {}), "Statement": ALLOW | changes})
 
 
+def matches(parts, text):
+    """The definition. A regular expression would backtrack for minutes on several ``*`` and a long text."""
+    ends = {0}
+    for part in parts:
+        if part == "*":
+            ends = set(range(min(ends), len(text) + 1)) if ends else ends
+        else:
+            literal = LITERALS.get(part, part)
+            ends = {end + 1 for end in ends if end < len(text) and (part == "?" or text[end] == literal)}
+    return len(text) in ends
+
+
 @given(PARTS, TEXTS, st.sampled_from(["", "b" * LONG_TEXT]))
-def test_pattern_matches_as_its_regular_expression(parts, text, padding):
-    expression = "".join(EXPRESSIONS[part] for part in parts) + padding
-    expected = re.fullmatch(expression, text + padding) is not None
+def test_pattern_matches_as_the_definition(parts, text, padding):
+    expected = matches([*parts, *padding], text + padding)
     assert pattern_of("".join(parts) + padding).matches(text + padding) is expected
 
 

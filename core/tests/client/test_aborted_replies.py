@@ -13,6 +13,8 @@ from bleepstore.client import AsgiTransport, Client, ClientError, HttpTransport,
 from bleepstore.client.transport import REPLY_ABORTED, UNREACHABLE
 from bleepstore.secret import Secret
 
+from tests.support.waiting import PATIENCE
+
 pytestmark = pytest.mark.anyio
 
 SECRET = Secret("secret")
@@ -169,7 +171,7 @@ async def test_application_notices_that_the_caller_has_left() -> None:
 
     async with await Client(AsgiTransport(application), "key", SECRET).request("GET", "/"):
         assert not noticed.is_set()
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(PATIENCE):
         await noticed.wait()
 
 

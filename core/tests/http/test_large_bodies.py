@@ -20,6 +20,7 @@ from bleepstore.http.receiver import MIN_IN_PLACE, Receiver
 from bleepstore.storage.piece_memory import PieceMemory
 
 from tests.support.certificates import Authority
+from tests.support.waiting import async_wait_for
 
 pytestmark = pytest.mark.anyio
 HEAD = b"PUT /k HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n"
@@ -85,8 +86,7 @@ async def test_client_that_leaves_within_a_body_ends_its_request(serve: Any, sen
         await writer.drain()
         writer.close()
         await ended.wait()
-        while wire.state.connections or wire.state.tasks:
-            await asyncio.sleep(0.01)
+        await async_wait_for(lambda: not wire.state.connections and (not wire.state.tasks))
 
 
 async def test_client_that_stops_within_a_body_is_timed_out(serve: Any) -> None:
@@ -109,8 +109,7 @@ async def test_body_of_a_request_that_waits_for_another(serve: Any) -> None:
     async with serve(answer) as wire, asyncio.timeout(60):
         reader, writer = await wire.connect()
         writer.write(first + HEAD % SIZE + b"\r\n" + DATA + END)
-        while not wire.state.tasks:
-            await asyncio.sleep(0.01)
+        await async_wait_for(lambda: wire.state.tasks)
         go_on.set()
         raw = await reader.read()
         writer.close()
@@ -238,8 +237,7 @@ async def test_closed_connection_leaves_nothing_for_the_garbage_collector(
     try:
         async with serve(digest) as wire, asyncio.timeout(60):
             await wire.send(HEAD % SIZE + b"\r\n" + DATA + END)
-            while wire.state.connections or wire.state.tasks:
-                await asyncio.sleep(0.01)
+            await async_wait_for(lambda: not wire.state.connections and (not wire.state.tasks))
             await asyncio.sleep(0.01)
             assert [connection() for connection in connections] == [None]
     finally:

@@ -11,6 +11,8 @@ from bleepstore.settings import LimitSettings, ServerSettings, Settings
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 
 
@@ -281,8 +283,7 @@ async def test_lingering_close_times_out(serve: Any) -> None:
         reader, writer = await wire.connect()
         writer.write(b"PUT /k HTTP/1.1\r\n" + HOST + b"Content-Length: 50000000\r\n\r\n")
         await reader.readuntil(b"no")
-        while wire.state.connections:
-            await asyncio.sleep(0.01)
+        await async_wait_for(lambda: not wire.state.connections)
         writer.close()
 
 
@@ -397,8 +398,7 @@ async def test_connection_of_a_client_that_does_not_read_is_closed(serve: Any) -
         writer.write(b"GET / HTTP/1.1\r\n" + HOST + b"\r\n")
         while not wire.state.connections:
             await asyncio.sleep(0)
-        while wire.state.connections:
-            await asyncio.sleep(0.01)
+        await async_wait_for(lambda: not wire.state.connections)
         writer.close()
 
 

@@ -28,10 +28,9 @@ from bleepstore.sqlite.directory_locks import TOKEN
 from bleepstore.sqlite.plugin import SqliteSettings
 from bleepstore_backend_local.plugin import LocalSettings
 
-from tests.support.waiting import async_wait_for
+from tests.support.waiting import PATIENCE, async_wait_for
 
 pytestmark = pytest.mark.anyio
-PATIENCE = 120.0
 
 
 @pytest.fixture

@@ -47,4 +47,4 @@ def test_date_header_follows_the_clock_on_both_ports(launch):
         dates = [parse_http_date(headers_of_reply(port)["Date"]) for port in ports]
         return all(start < date <= time.time() * 1000 for date in dates)
 
-    server.wait_for(are_renewed, "later date")
+    server.wait_with_output(are_renewed, "later date")

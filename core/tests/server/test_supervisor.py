@@ -29,6 +29,7 @@ from bleepstore.server.worker_limits import SERVER_EXIT_TIMEOUT, WORKER_EXIT_TIM
 from bleepstore.settings import ServerSettings
 
 from tests.support.certificates import Authority
+from tests.support.waiting import PATIENCE
 
 WORKERS = pytest.mark.parametrize("workers", ["1", "2"])
 SIGNALS = pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
@@ -192,7 +193,7 @@ def test_running_request_is_answered_after_sigterm(launch, workers):
                 pass  # the socket was closed while this connection was in its backlog
             return False
 
-        server.wait_for(refuses, "end of listening")
+        server.wait_with_output(refuses, "end of listening")
         assert server.process.poll() is None
         connection.sendall(b"bytes")
         reply = http.client.HTTPResponse(connection)
@@ -254,7 +255,7 @@ def test_second_ctrl_c_does_not_wait_for_requests(launch):
             server.process.send_signal(signal.SIGINT)
             return server.process.poll() is not None
 
-        server.wait_for(ended, "end")
+        server.wait_with_output(ended, "end")
     assert server.process.returncode == 0
 
 
@@ -272,18 +273,26 @@ def new_certificate(folder: Path) -> dict[str, str]:
     }
 
 
+PATIENT_TLS = """
+import functools, uvloop
+for name in ("create_server", "connect_accepted_socket"):
+    method = functools.partialmethod(getattr(uvloop.Loop, name), ssl_shutdown_timeout=3600)
+    setattr(uvloop.Loop, name, method)
+"""
+
+
 @WORKERS
 def test_idle_tls_connection_does_not_delay_the_shutdown(launch, certificate, workers):
-    """asyncio waits 30 seconds for a TLS client that does not answer the close."""
+    """The event loop waits for a TLS client that does not answer the close: 30 seconds, here an hour."""
     environ = {**certificate, "BLEEPSTORE_SERVER_SHUTDOWN_GRACE": "300"}
-    server = launch("data", "--workers", workers, environ=environ).ready()
+    server = launch("data", "--workers", workers, environ=environ, prelude=PATIENT_TLS).ready()
     context = ssl._create_unverified_context()
     idle = http.client.HTTPSConnection("127.0.0.1", server.port, timeout=60, context=context)
     with contextlib.closing(idle):
         idle.request("GET", "/")
         idle.getresponse().read()
         server.process.send_signal(signal.SIGTERM)
-        assert server.process.wait(25) == 0
+        assert server.process.wait(PATIENCE) == 0
     assert server.complaints == ""
 
 
@@ -324,15 +333,19 @@ def test_sighup_reloads_the_certificate_and_logs_changed_settings(launch, certif
     second = write(new_certificate(tmp_path / "new"))
     configure(200)
     server.process.send_signal(signal.SIGHUP)
-    server.wait_for(lambda: server.err.count("has reloaded the certificate") == int(workers), "reload")
-    server.wait_for(
+    server.wait_with_output(
+        lambda: server.err.count("has reloaded the certificate") == int(workers), "reload"
+    )
+    server.wait_with_output(
         lambda: "to apply changed settings: server.keep_alive\n" in server.err, "name of the setting"
     )
     assert served() == {second} != {first}
 
     key.write_text("no key")
     server.process.send_signal(signal.SIGHUP)
-    server.wait_for(lambda: server.err.count("keeps using the old certificate") == int(workers), "refusal")
+    server.wait_with_output(
+        lambda: server.err.count("keeps using the old certificate") == int(workers), "refusal"
+    )
     assert served() == {second}
     assert server.end() == 0
 
@@ -359,7 +372,7 @@ def test_killed_worker_is_replaced(launch):
         now = children(server.process.pid)
         return len(now) == 2 and before[0] not in now
 
-    server.wait_for(replaced, "new worker")
+    server.wait_with_output(replaced, "new worker")
     assert f"worker {before[0]} exited with code -9; starting another" in server.err
     answered(server.port).close()
     assert server.end() == 0
@@ -406,17 +419,21 @@ def test_failed_replacement_of_a_worker_is_retried(launch):
     # The lock of the store refuses the first replacement, and the system the second.
     lock.write_text("another server 1")
     os.kill(children(supervisor)[0], signal.SIGKILL)
-    server.wait_for(lambda: "already in use by another BleepStore server" in server.err, "refused worker")
+    server.wait_with_output(
+        lambda: "already in use by another BleepStore server" in server.err, "refused worker"
+    )
     answered(server.port).close()
     limits = resource.prlimit(supervisor, resource.RLIMIT_NOFILE)
     resource.prlimit(supervisor, resource.RLIMIT_NOFILE, (3, limits[1]))
-    server.wait_for(lambda: "cannot start a worker: Too many open files" in server.err, "refused pipe")
+    server.wait_with_output(
+        lambda: "cannot start a worker: Too many open files" in server.err, "refused pipe"
+    )
     answered(server.port).close()
 
     resource.prlimit(supervisor, resource.RLIMIT_NOFILE, limits)
     lock.write_text(owner)
     os.kill(children(supervisor)[0], signal.SIGKILL)  # the second of the first workers
-    server.wait_for(lambda: len(children(supervisor)) == 2, "new workers")
+    server.wait_with_output(lambda: len(children(supervisor)) == 2, "new workers")
     answered(server.port).close()
     assert server.end() == 0
 
@@ -433,7 +450,7 @@ def test_inherited_child_processes_are_reaped(launch, workers):
         if Path(f"/proc/{child}/cmdline").read_bytes().endswith(b"signal.pause()\0")
     )
     os.kill(pausing, signal.SIGKILL)
-    server.wait_for(lambda: pausing not in children(server.process.pid), "end of the zombie")
+    server.wait_with_output(lambda: pausing not in children(server.process.pid), "end of the zombie")
     answered(server.port).close()
     assert server.end() == 0
     assert server.complaints == ""
@@ -444,7 +461,7 @@ def test_workers_exit_when_the_supervisor_is_killed(launch):
     workers = children(server.process.pid)
     server.process.kill()
     server.process.wait()
-    server.wait_for(lambda: not any(is_alive(pid) for pid in workers), "end of the workers")
+    server.wait_with_output(lambda: not any(is_alive(pid) for pid in workers), "end of the workers")
 
 
 def test_start_waits_for_running_requests_of_a_killed_server(launch):
@@ -455,7 +472,7 @@ def test_start_waits_for_running_requests_of_a_killed_server(launch):
         first.process.kill()
         first.process.wait()
         second = launch(str(first.folder / "data"), port=first.port)
-        second.wait_for(lambda: "waiting until their requests are finished" in second.err, "line")
+        second.wait_with_output(lambda: "waiting until their requests are finished" in second.err, "line")
         (worker,) = re.findall(r"server that has died \(pid (\d+)", second.err)
         assert is_alive(int(worker))
         connection.sendall(b"bytes")
@@ -469,7 +486,7 @@ def test_start_waits_for_running_requests_of_a_killed_server(launch):
 def test_signal_during_the_start_stops_the_server(launch, workers, number):
     server = launch("data", "--workers", workers)
     data = server.folder / "data"
-    server.wait_for((data / "metadata.db").exists, "database")  # the engines start
+    server.wait_with_output((data / "metadata.db").exists, "database")  # the engines start
     assert server.end(number) in (0, -number)
     assert "Traceback" not in server.err
     assert launch(str(data)).ready().end() == 0

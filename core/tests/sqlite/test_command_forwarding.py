@@ -25,9 +25,9 @@ from bleepstore.sqlite import command_forwarding as remote
 from bleepstore.sqlite.command_forwarding import HEAD, SUBMITTED, CommandClient, CommandServer
 from bleepstore.sqlite.packing import pack
 
-pytestmark = pytest.mark.anyio
+from tests.support.waiting import PATIENCE
 
-PATIENCE = 60.0
+pytestmark = pytest.mark.anyio
 
 
 @pytest.fixture(params=[False, True], ids=["asyncio", "uvloop"])
@@ -71,7 +71,7 @@ class Submit:
         else:
             self.answers[number].set_result(self.outcome)
 
-    async def wait_for(self, count: int) -> None:
+    async def wait_for_commands(self, count: int) -> None:
         async with asyncio.timeout(PATIENCE):
             while len(self.seen) < count:
                 self.came.clear()
@@ -165,7 +165,7 @@ async def test_replies_find_their_callers_in_any_order(connect: Any, submit: Sub
     submit.held = True
     clients = [await connect(), await connect()]
     futures = [clients[number % 2].submit(command(number)) for number in range(100)]
-    await submit.wait_for(100)
+    await submit.wait_for_commands(100)
     for at, given in reversed(list(enumerate(submit.seen))):
         submit.outcome = given.at
         submit.settle(at)
@@ -240,11 +240,11 @@ async def test_commands_that_wait_for_replies_have_a_bound(
     first = client.submit(large)
     with pytest.raises(MetadataBusy):
         client.submit(large)
-    await submit.wait_for(1)
+    await submit.wait_for_commands(1)
     submit.settle(0)
     await outcome(first)
     second = client.submit(large)
-    await submit.wait_for(2)
+    await submit.wait_for_commands(2)
     submit.settle(1)
     assert await outcome(second) is None
     assert len(submit.seen) == 2
@@ -265,7 +265,7 @@ async def test_late_command_holds_the_writer_until_every_worker_has_sent_what_it
     for number in (2, 3):
         payload = packed(command(number), ago=60)
         writer.write(HEAD.pack(len(payload), number) + payload)
-    await submit.wait_for(3)
+    await submit.wait_for_commands(3)
     (until,) = held
     assert not until.done()
     size, number = HEAD.unpack(await asyncio.wait_for(reader.readexactly(HEAD.size), PATIENCE))
@@ -324,7 +324,7 @@ async def test_command_that_is_not_answered_is_given_up(connect: Any, submit: Su
     assert not future.done()
     client.give_up(monotonic())
     assert isinstance(await outcome(future), MetadataOutage)
-    await submit.wait_for(1)
+    await submit.wait_for_commands(1)
     submit.settle(0)
 
 
@@ -337,7 +337,7 @@ async def test_writer_that_stops_answers_what_was_sent(
     submit.held = True
     client = await connect()
     futures = [client.submit(command(number)) for number in range(10)]
-    await submit.wait_for(10)
+    await submit.wait_for_commands(10)
     stopping = asyncio.ensure_future(server.stop())
     async with asyncio.timeout(PATIENCE):
         while client.open:
@@ -365,7 +365,7 @@ async def test_worker_that_ignores_the_stop_is_disconnected(
     reader, writer = await asyncio.open_unix_connection(tmp_path / "socket")
     payload = packed(command())
     writer.write(HEAD.pack(len(payload), 1) + payload)
-    await submit.wait_for(1)
+    await submit.wait_for_commands(1)
     await asyncio.wait_for(server.stop(0.01), PATIENCE)
     writer.close()
     await asyncio.wait_for(reader.read(), PATIENCE)
@@ -391,7 +391,7 @@ async def test_command_without_a_reply_has_an_unknown_outcome_and_is_not_sent_ag
     submit.held = True
     client = await CommandClient.connect(tmp_path / "socket")
     future = client.submit(command())
-    await submit.wait_for(1)
+    await submit.wait_for_commands(1)
     for worker in list(server.workers):
         worker.transport.abort()
     assert isinstance(await outcome(future), MetadataUnavailable)
@@ -406,7 +406,7 @@ async def test_worker_that_stops_waits_for_its_replies(connect: Any, submit: Sub
     client = await connect()
     future = client.submit(command())
     closing = asyncio.ensure_future(client.close())
-    await submit.wait_for(1)
+    await submit.wait_for_commands(1)
     submit.settle(0)
     await asyncio.wait_for(closing, PATIENCE)
     assert await outcome(future) is None

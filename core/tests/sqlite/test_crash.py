@@ -13,11 +13,10 @@ from bleepstore.sqlite import engine as engine_module
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.testing.metadata import Store
 
-from tests.support.waiting import async_wait_for
+from tests.support.waiting import PATIENCE, async_wait_for
 
 pytestmark = pytest.mark.anyio
 
-PATIENCE = 120.0
 PROCESS = Path(__file__).with_name("process.py")
 
 

@@ -14,8 +14,6 @@ from tests.support.waiting import async_wait_for
 
 pytestmark = pytest.mark.anyio
 
-PATIENCE = 120.0
-
 
 def store_of(engine: SqliteEngine) -> Store:
     store = Store(lambda: engine)

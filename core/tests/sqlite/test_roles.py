@@ -13,11 +13,9 @@ from bleepstore.sqlite.command_forwarding import CommandServer
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.testing.metadata import Store
 
-from tests.support.waiting import async_wait_for
+from tests.support.waiting import PATIENCE, async_wait_for
 
 pytestmark = pytest.mark.anyio
-
-PATIENCE = 120.0
 
 
 def store_of(engine: SqliteEngine) -> Store:

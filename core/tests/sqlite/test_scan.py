@@ -11,6 +11,8 @@ from bleepstore.metadata import Search
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.sqlite.scan import NICENESS, Scan
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 
 
@@ -26,8 +28,7 @@ async def test_scan_that_is_cancelled_while_it_opens_leaves_no_thread(tmp_path: 
 
     scanning = asyncio.create_task(SlowScan(tmp_path / "metadata.db").known(["a"]))
     await asyncio.sleep(0)
-    while threading.active_count() == 1:
-        await asyncio.sleep(0.01)
+    await async_wait_for(lambda: threading.active_count() != 1)
     scanning.cancel()
     for _ in range(10):
         await asyncio.sleep(0)

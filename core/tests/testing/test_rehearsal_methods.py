@@ -13,10 +13,10 @@ from bleepstore.testing import Server
 from bleepstore.testing.rehearsing import obstacle_in
 from botocore.exceptions import ClientError
 
+from tests.support.waiting import PATIENCE
+
 s3_server, s3_client = pytest_plugin.s3_server, pytest_plugin.s3_client
 bleepstore_settings = pytest_plugin.bleepstore_settings
-
-PATIENCE = 120.0
 
 
 @pytest.fixture

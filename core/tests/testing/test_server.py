@@ -13,13 +13,10 @@ import pytest
 from bleepstore import pytest_plugin
 from bleepstore.testing import Server
 
-from tests.support.waiting import wait_for
+from tests.support.waiting import PATIENCE, wait_for
 
 s3_server, s3_client, s3_bucket = pytest_plugin.s3_server, pytest_plugin.s3_client, pytest_plugin.s3_bucket
 bleepstore_settings, s3_events = pytest_plugin.bleepstore_settings, pytest_plugin.s3_events
-
-PATIENCE = 120.0
-"""Seconds that anything awaited may take before a test fails."""
 
 
 def names(client) -> list[str]:
@@ -46,7 +43,7 @@ def test_events_of_the_bucket_are_collected(s3_server, s3_bucket, s3_client, s3_
     s3_client.put_object(Bucket=s3_bucket, Key="a b", Body=b"x")
     s3_client.delete_object(Bucket=s3_bucket, Key="a b")
     assert [event["eventName"] for event in s3_events] == ["ObjectCreated:Put", "ObjectRemoved:Delete"]
-    created = s3_events.wait("s3:ObjectCreated:*", key="a b")
+    created = s3_events.wait("s3:ObjectCreated:*", key="a b", timeout=PATIENCE)
     assert created["s3"]["object"]["size"] == 1
     assert created["requestParameters"]["sourceIPAddress"] == "127.0.0.1"
     assert "QueueConfigurations" not in s3_client.get_bucket_notification_configuration(Bucket=s3_bucket)

@@ -11,6 +11,8 @@ import pytest
 from bleepstore.metadata import Reason, Refused
 from bleepstore.metadata.commands import CreateBucket, DeleteObject
 
+from tests.support.waiting import wait_for
+
 
 @pytest.fixture
 def tree(tmp_path: Path) -> Path:
@@ -81,8 +83,9 @@ def test_older_file_of_the_same_size_is_noticed_in_front_of_s3(cloud, upstream, 
     older.write_bytes(bytes(reversed(song.read_bytes())))
     os.utime(older, (1_000_000_000, 1_000_000_000))
     imported = cloud.row("music", "song").modified
-    while time.time() * 1000 < imported + 100:  # times of files have a resolution of some milliseconds
-        time.sleep(0.01)
+    wait_for(
+        lambda: time.time() * 1000 >= imported + 100
+    )  # times of files have a resolution of some milliseconds
     song.chmod(0o600)
     assert count in cloud.run("import", tree).out
     older.replace(song)

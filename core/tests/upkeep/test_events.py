@@ -2,7 +2,7 @@
 
 import asyncio
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
 
@@ -14,6 +14,8 @@ from bleepstore.settings import EventSettings
 from bleepstore.upkeep import event_delivery
 from bleepstore.upkeep.cleanup import DAY
 from bleepstore.upkeep.event_delivery import delivery, drop_surplus_events
+
+from tests.support.waiting import async_wait_for
 
 pytestmark = pytest.mark.anyio
 
@@ -27,21 +29,14 @@ class Sink(EventSink):
         self.offered: list[list[str]] = []
         self.taken: list[str] = []
         self.seqs: list[int] = []
-        self.changed = asyncio.Condition()
 
     async def deliver(self, events: Sequence[Event]) -> None:
-        async with self.changed:
-            self.offered.append([event.key for event in events])
-            self.changed.notify_all()
-            if self.refusals:
-                self.refusals -= 1
-                raise ConnectionError("nobody listens")
-            self.taken += [event.key for event in events]
-            self.seqs += [event.seq for event in events]
-
-    async def until(self, condition: Callable[[], bool]) -> None:
-        async with self.changed, asyncio.timeout(60):
-            await self.changed.wait_for(condition)
+        self.offered.append([event.key for event in events])
+        if self.refusals:
+            self.refusals -= 1
+            raise ConnectionError("nobody listens")
+        self.taken += [event.key for event in events]
+        self.seqs += [event.seq for event in events]
 
 
 class Hanging(EventSink):
@@ -77,7 +72,7 @@ async def test_events_come_in_order_with_what_happened(services, store, bucket):
         await store.put(bucket, f"key-{n}")
     await store.delete(bucket, "key-3")
     async with delivering(services, sink):
-        await sink.until(lambda: len(sink.taken) == 6)
+        await async_wait_for(lambda: len(sink.taken) == 6)
     assert sink.taken == ["key-0", "key-1", "key-2", "key-3", "key-4", "key-3"]
     assert sink.seqs == sorted(set(sink.seqs))
 
@@ -88,7 +83,7 @@ async def test_changes_of_a_running_server_are_delivered(services, store, bucket
     async with delivering(services, sink):
         for n in range(3):
             await store.put(bucket, f"key-{n}")
-            await sink.until(lambda n=n: len(sink.taken) == n + 1)
+            await async_wait_for(lambda n=n: len(sink.taken) == n + 1)
 
 
 async def test_events_that_a_sink_refused_are_delivered_again(services, store, bucket, caplog):
@@ -96,7 +91,7 @@ async def test_events_that_a_sink_refused_are_delivered_again(services, store, b
     await followed(services, sink)
     await store.put(bucket, "key")
     async with delivering(services, sink):
-        await sink.until(lambda: sink.taken != [])
+        await async_wait_for(lambda: sink.taken != [])
     assert sink.offered == [["key"]] * 3
     assert "nobody listens" in caplog.text
 
@@ -106,12 +101,12 @@ async def test_delivered_events_are_not_repeated_after_a_restart(services, store
     await followed(services, sink)
     await store.put(bucket, "before")
     async with delivering(services, sink):
-        await sink.until(lambda: sink.taken == ["before"])
+        await async_wait_for(lambda: sink.taken == ["before"])
         while await store.engine.events(sink.name, 1):
             await asyncio.sleep(0)
     await store.put(bucket, "while nobody looked")
     async with delivering(services, sink):
-        await sink.until(lambda: len(sink.taken) == 2)
+        await async_wait_for(lambda: len(sink.taken) == 2)
     assert sink.taken == ["before", "while nobody looked"]
 
 
@@ -122,7 +117,7 @@ async def test_many_events_come_in_batches(services, store, bucket, monkeypatch)
     for n in range(5):
         await store.put(bucket, f"{n}")
     async with delivering(services, sink):
-        await sink.until(lambda: len(sink.taken) == 5)
+        await async_wait_for(lambda: len(sink.taken) == 5)
     assert sink.offered == [["0", "1"], ["2", "3"], ["4"]]
 
 
@@ -131,8 +126,8 @@ async def test_slow_sink_does_not_delay_the_others(services, store, bucket):
     await followed(services, good, bad, hanging)
     async with delivering(services, hanging, bad, good):
         await store.put(bucket, "key")
-        await good.until(lambda: good.taken == ["key"])
-        await bad.until(lambda: len(bad.offered) > 1)
+        await async_wait_for(lambda: good.taken == ["key"])
+        await async_wait_for(lambda: len(bad.offered) > 1)
     assert [event.key for event in await store.engine.events("bad", 10)] == ["key"]
 
 
@@ -167,7 +162,7 @@ async def test_sink_that_is_behind_loses_its_oldest_events_and_the_log_counts_th
         await store.put(bucket, f"{n}")
     bounded = replace(services, settings=replace(services.settings, events=EventSettings(most=3)))
     async with delivering(bounded, hanging, good), asyncio.timeout(60):
-        await good.until(lambda: len(good.taken) == 8)
+        await async_wait_for(lambda: len(good.taken) == 8)
         while not any(record.levelno == logging.ERROR for record in caplog.records):
             await asyncio.sleep(0)
     errors = [record.getMessage() for record in caplog.records if record.levelno == logging.ERROR]

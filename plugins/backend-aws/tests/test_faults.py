@@ -4,11 +4,12 @@ import asyncio
 import base64
 import hashlib
 import socket
-import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
+import urllib3
 from bleepstore.storage import (
     AccessRefused,
     BackendFailed,
@@ -325,16 +326,16 @@ async def test_a_silent_service_is_unavailable_within_seconds_and_recovers(
 ) -> None:
     blob = await put(storage)
     faults.arm(silent, times=1000)
-    before = time.monotonic()
     calls = (
         storage.stat(blob.name),
         storage.open(blob),
         storage.delete(blob.name, token=blob.token),
         put(storage, b"new"),
     )
-    for outcome in await asyncio.gather(*calls, return_exceptions=True):
+    async with asyncio.timeout(60):  # expires if the SDK uses its default timeout
+        results = await asyncio.gather(*calls, return_exceptions=True)
+    for outcome in results:
         assert isinstance(outcome, Unavailable)
-    assert time.monotonic() - before < 30
     faults.disarm()
     faults.released.set()
     assert await read(blob) == SMALL
@@ -354,11 +355,12 @@ async def test_a_dead_service_is_unavailable_at_once_and_a_start_says_so(
 ) -> None:
     with socket.socket() as dead:
         dead.bind(("127.0.0.1", 0))  # it never listens
-        storage = make(endpoint_url=f"http://127.0.0.1:{dead.getsockname()[1]}")
-        before = time.monotonic()
+        storage = make(endpoint_url=f"http://127.0.0.1:{dead.getsockname()[1]}", attempts=ATTEMPTS)
+        connect = Mock(wraps=urllib3.util.connection.create_connection)
+        monkeypatch.setattr(urllib3.util.connection, "create_connection", connect)
         with pytest.raises(Unavailable):
             await storage.start(STORE, fresh=True)
-        assert time.monotonic() - before < 20
+        assert 0 < connect.call_count <= ATTEMPTS
         await storage.stop()
 
 

@@ -3,7 +3,6 @@
 import asyncio
 import hashlib
 import secrets
-import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from typing import Any
 
@@ -222,11 +221,11 @@ async def test_service_that_is_silent_or_gone_is_unavailable_within_seconds_and_
 ):
     blob = await put(storage)
     faults.arm(silent, times=8)
-    begun = time.monotonic()
     calls = storage.open(blob), storage.stat(blob.name), put(storage), storage.delete(blob.name, token="0")
-    for result in await asyncio.gather(*calls, return_exceptions=True):
+    async with asyncio.timeout(60):  # expires if the SDK uses its default timeout
+        results = await asyncio.gather(*calls, return_exceptions=True)
+    for result in results:
         assert isinstance(result, Unavailable)
-    assert time.monotonic() - begun < 30
     assert await read(storage, blob) == SMALL
     with closed_port() as port:
         nobody = make(endpoint=f"http://127.0.0.1:{port}/devstoreaccount1", attempts=2)

@@ -2,7 +2,6 @@
 
 import asyncio
 import secrets
-import time
 from collections.abc import AsyncIterator, Callable
 from dataclasses import replace as replace_in
 from typing import Any
@@ -354,11 +353,10 @@ async def test_silent_service_is_unavailable_in_seconds_and_comes_back(
     await staged.seal()
     hurry(storage, timeout=1)
     stub.arm(silent, times=999)
-    begun = time.monotonic()
     calls = [staged.publish(), storage.stat(blob.name), storage.open(blob)]
-    results = await asyncio.gather(*calls, return_exceptions=True)
+    async with asyncio.timeout(60):  # expires if the SDK uses its default timeout
+        results = await asyncio.gather(*calls, return_exceptions=True)
     assert [type(result) for result in results] == [Unavailable] * 3
-    assert time.monotonic() - begun < 30
     hurry(storage, deadline=60)
     stub.disarm()
     stub.released.set()

@@ -21,11 +21,12 @@ from bleepstore_backend_local.backup import blobs as backup_blobs
 from bleepstore_backend_local.file_removal import MIB, FileRemover
 from bleepstore_backend_local.reading import LocalReader
 
+from tests.support.waiting import PATIENCE
+
 pytestmark = [pytest.mark.anyio, pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")]
 
 DATA = secrets.token_bytes(3 * MIB + 5)
 ALL_STEPS = [MIB * half // 2 for half in range(6, 0, -1)]
-PATIENCE = 30
 
 
 class Steps:

@@ -2,7 +2,6 @@
 
 import html
 import re
-import time
 from types import SimpleNamespace
 
 import boto3
@@ -10,38 +9,36 @@ import httpx
 import pytest
 
 from tests.support.accounts import FIRST
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import wait_for
 
 
 @pytest.fixture
-def wait_for(console):
-    """``wait_for(TEXT, **QUERY)``: the page of the activity as soon as it has this text."""
+def page_with(console):
+    """``page_with(TEXT, **QUERY)``: the page of the activity as soon as it has this text."""
     console.get("/activity")  # until somebody looks, the server records only a sample of its requests
 
-    def wait_for(text: str, **query: str) -> str:
-        end = time.monotonic() + PATIENCE
-        while True:
-            reply = console.get("/activity", params=query)
-            assert reply.status_code == 200, reply.text
-            page = html.unescape(reply.text)
-            if text in page:
-                return page
-            assert time.monotonic() < end, page
+    def read_page(query: dict[str, str]) -> str:
+        reply = console.get("/activity", params=query)
+        assert reply.status_code == 200, reply.text
+        return html.unescape(reply.text)
 
-    return wait_for
+    def page_with(text: str, **query: str) -> str:
+        return wait_for(lambda: page if text in (page := read_page(query)) else "", lambda: read_page(query))
+
+    return page_with
 
 
-def test_refused_request_has_the_rule(server, wait_for, s3, bucket):
+def test_refused_request_has_the_rule(server, page_with, s3, bucket):
     s3.put_object(Bucket=bucket, Key="secret.txt", Body=b"")
     assert httpx.get(f"{server.url}/{bucket}/secret.txt", trust_env=False).status_code == 403
-    page = wait_for(f"{bucket}/secret.txt", **{"in": bucket, "errors": "1"})
+    page = page_with(f"{bucket}/secret.txt", **{"in": bucket, "errors": "1"})
     assert "neither a policy nor an ACL allows s3:GetObject" in page
     assert "PutObject" not in page
     (request,) = set(re.findall(r"request=([0-9A-F]+)", page))
-    assert "<details open>" in wait_for(request, request=request)
+    assert "<details open>" in page_with(request, request=request)
 
 
-def test_request_with_temporary_credentials_has_the_session_next_to_the_user(server, wait_for, bucket):
+def test_request_with_temporary_credentials_has_the_session_next_to_the_user(server, page_with, bucket):
     aws = boto3.session.Session(FIRST.access_key, FIRST.secret_key, region_name=server.region)
     role = {"RoleArn": "arn:aws:iam::123456789012:role/any", "RoleSessionName": "job-1"}
     keys = aws.client("sts", endpoint_url=server.url).assume_role(**role)["Credentials"]
@@ -51,30 +48,30 @@ def test_request_with_temporary_credentials_has_the_session_next_to_the_user(ser
         "aws_session_token": keys["SessionToken"],
     }
     aws.client("s3", endpoint_url=server.url, **temporary).put_object(Bucket=bucket, Key="k", Body=b"")
-    page = wait_for(f"{bucket}/k", **{"in": bucket})
+    page = page_with(f"{bucket}/k", **{"in": bucket})
     assert re.findall(r'<td class="user">\S+ <span class="soft">(.*?)<', page) == ["(session job-1)"]
 
 
-def test_request_that_is_not_recorded_is_reported(wait_for):
-    wait_for("no longer has the request ABC", request="ABC")
+def test_request_that_is_not_recorded_is_reported(page_with):
+    page_with("no longer has the request ABC", request="ABC")
 
 
-def test_filter_by_user_hides_other_requests(wait_for, s3, bucket):
+def test_filter_by_user_hides_other_requests(page_with, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"")
-    wait_for(f"{bucket}/k")
-    assert f"{bucket}/k" not in wait_for("No request matches.", by="alice")
+    page_with(f"{bucket}/k")
+    assert f"{bucket}/k" not in page_with("No request matches.", by="alice")
 
 
-def test_requests_of_the_console_are_hidden_until_their_box_is_ticked(console, wait_for, s3, bucket):
+def test_requests_of_the_console_are_hidden_until_their_box_is_ticked(console, page_with, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"")
     console.get(f"/buckets/{bucket}/settings")
-    wait_for("GetBucketTagging ", **{"in": bucket, "console": "1"})
-    assert "GetBucketTagging " not in wait_for(f"{bucket}/k", **{"in": bucket})
+    page_with("GetBucketTagging ", **{"in": bucket, "console": "1"})
+    assert "GetBucketTagging " not in page_with(f"{bucket}/k", **{"in": bucket})
 
 
-def test_script_gets_only_requests_after_its_position(console, wait_for, s3, bucket):
+def test_script_gets_only_requests_after_its_position(console, page_with, s3, bucket):
     s3.put_object(Bucket=bucket, Key="before", Body=b"")
-    page = wait_for(f"{bucket}/before", **{"in": bucket})
+    page = page_with(f"{bucket}/before", **{"in": bucket})
     (after,) = re.findall(r'data-after="([^"]+)"', page)
     s3.put_object(Bucket=bucket, Key="<b>after", Body=b"")
     reply = console.get("/activity/new", params={"after": after, "in": bucket}).json()
@@ -97,8 +94,8 @@ def test_user_without_the_right_gets_an_explanation(server, sign_in):
     assert (reply.status_code, "You may not do this" in reply.text) == (403, True)
 
 
-def test_absent_settings_that_the_console_reads_are_not_errors(console, bucket, wait_for):
+def test_absent_settings_that_the_console_reads_are_not_errors(console, bucket, page_with):
     query = {"in": bucket, "console": 1}
     console.get(f"/buckets/{bucket}/settings")
-    assert 'class="failed"' not in wait_for("NoSuchTagSet", **query)
+    assert 'class="failed"' not in page_with("NoSuchTagSet", **query)
     assert "NoSuchTagSet" not in console.get("/activity", params={**query, "errors": 1}).text

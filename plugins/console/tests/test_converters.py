@@ -10,7 +10,7 @@ from bleepstore.client import ClientError
 from bleepstore_console.converters import pool as pools
 from bleepstore_console.converters.pool import MAX_OWN_PROCESSES, ConverterPool
 
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PATIENCE, async_wait_for
 
 MODULE = """
 import json, os
@@ -70,8 +70,7 @@ def test_idle_process_ends(pool, monkeypatch):
     async def wait_for_end():
         async with asyncio.timeout(PATIENCE):
             pid = (await convert(pool))["pid"]
-            while is_running(pid):
-                await asyncio.sleep(0.01)
+            await async_wait_for(lambda: not is_running(pid))
         assert (await convert(pool))["pid"] != pid
 
     asyncio.run(wait_for_end())

@@ -3,7 +3,6 @@
 import html
 import json
 import re
-import time
 from urllib.parse import urlencode
 
 import pytest
@@ -12,7 +11,7 @@ from tests.support.accounts import FIRST, SECOND, Account
 from tests.support.iam_policies import allow, policy
 from tests.support.query_calls import connect
 from tests.support.server import ServerProcess
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import wait_for
 
 TAG = {"action": "add-tags", "added_tags": "kind = photo"}
 
@@ -27,12 +26,10 @@ def tags(s3, bucket, key):
 
 
 def page_at(console, job: str, stage: str) -> str:
-    end = time.monotonic() + PATIENCE
-    while (now := console.get(job, headers={"accept": "application/json"}).json()["jobs"][0])[
-        "stage"
-    ] != stage:
-        assert time.monotonic() < end, now
-        time.sleep(0.02)
+    def state() -> dict:
+        return console.get(job, headers={"accept": "application/json"}).json()["jobs"][0]
+
+    wait_for(lambda: state()["stage"] == stage, state)
     return html.unescape(console.get(job).text)
 
 

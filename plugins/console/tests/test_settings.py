@@ -7,14 +7,13 @@ import re
 import threading
 from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from time import monotonic
 
 import pytest
 from botocore.exceptions import ClientError
 
 from tests.support.accounts import FIRST, Account
 from tests.support.server import ServerProcess
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PATIENCE, wait_for
 
 
 @pytest.fixture
@@ -253,9 +252,8 @@ def test_notification_shows_the_last_delivery(tmp_path, sign_in):
             assert "objects created: only names that end with .jpg" in text
             assert console.put("/buckets/images/file?key=cat.jpg", content=b"meow").is_success
             received.get(timeout=PATIENCE)
-            deadline = monotonic() + PATIENCE
-            while "Last delivery just now: accepted" not in (text := console.get(path).text):
-                assert monotonic() < deadline, text
+            accepted = "Last delivery just now: accepted"
+            wait_for(lambda: accepted in console.get(path).text, lambda: console.get(path).text)
             (id,) = re.findall('name="id" value="([^"]+)"', text)
             console.post(path, data={"do": "delete", "id": id})
             assert "No program is notified" in console.get(path).text

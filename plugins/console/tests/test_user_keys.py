@@ -4,7 +4,6 @@ import html
 import json
 import re
 import shlex
-import time
 import uuid
 from datetime import UTC, datetime, timedelta
 
@@ -16,6 +15,7 @@ from botocore.exceptions import ClientError
 
 from tests.support.accounts import FIRST, Account
 from tests.support.server import ServerProcess
+from tests.support.waiting import wait_for
 
 SECRET = "chosen-secret-4711"
 LATER = "2099-01-31T12:00"
@@ -292,8 +292,7 @@ def test_expired_key_ends_the_sign_in_and_its_links(console, sign_in, add_user, 
         except AssertionError:
             if datetime.now(UTC) < end:
                 raise
-    while datetime.now(UTC) <= end:
-        time.sleep(0.05)
+    wait_for(lambda: datetime.now(UTC) > end)
     replies = [visitors.pop("share").post(f"/buckets/{bucket}/share", data={"key": "k"})]
     replies += [visitor.get(path) for path, visitor in visitors.items()]
     assert all("your access key has expired" in next_page(visitors["/"], reply) for reply in replies)

@@ -36,10 +36,9 @@ from bleepstore_metadata_raft.node_identity import identity_path, removal_path, 
 from bleepstore_metadata_raft.replica import Replica
 from bleepstore_metadata_raft.settings import ClusterSettings
 
-from tests.support.waiting import async_wait_for
+from tests.support.waiting import PATIENCE, async_wait_for
 
 pytestmark = pytest.mark.anyio
-TIMEOUT = 60.0
 
 
 LEVEL = schema.FEATURE_LEVEL
@@ -136,7 +135,7 @@ async def test_commands_share_an_entry_while_another_entry_is_under_way(nodes: A
 async def test_clients_answered_together_share_the_next_entry(
     nodes: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(writer, "RETURN_DELAY", TIMEOUT)
+    monkeypatch.setattr(writer, "RETURN_DELAY", PATIENCE)
     store = await nodes("one")
     bucket = await store.make_bucket()
     commands = store.engine._writer
@@ -309,7 +308,7 @@ async def test_member_starts_if_other_nodes_do_not_answer(nodes: Any, memory_log
     bucket = await store.make_bucket()
     await store.close()
     memory_log.reachable = False
-    async with asyncio.timeout(TIMEOUT):
+    async with asyncio.timeout(PATIENCE):
         await store.open()
     assert await store.engine.bucket("bucket") == bucket
     memory_log.reachable = True

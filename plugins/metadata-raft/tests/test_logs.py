@@ -16,10 +16,9 @@ from nats.aio.client import Client as NatsClient
 
 from tests.support.cluster.postgres_process import PostgresProcess
 from tests.support.ports import free_port
-from tests.support.waiting import async_wait_for
+from tests.support.waiting import PATIENCE, async_wait_for
 
 pytestmark = pytest.mark.anyio
-TIMEOUT = 60.0
 
 
 class Memory:
@@ -78,7 +77,7 @@ class Postgres(Memory):
 def patient(monkeypatch: pytest.MonkeyPatch) -> None:
     """Longer timeouts for a busy disk. Nodes repeat proposals, but these tests do not."""
     for log in nats_log, postgres_log:
-        monkeypatch.setattr(log, "TIMEOUT", TIMEOUT / 4)
+        monkeypatch.setattr(log, "TIMEOUT", PATIENCE / 4)
 
 
 @pytest.fixture(params=[Memory, Nats, pytest.param(Postgres, marks=pytest.mark.system)])
@@ -95,28 +94,29 @@ async def clients(server: Memory) -> AsyncIterator[list[Log]]:
     two = [server.client(), server.client()]
     for log in two:
         await log.start()
-        await until_it_answers(log)
+        await wait_for_answer(log)
     yield two
     for log in two:
         await log.stop()
 
 
-async def until_it_answers(log: Log) -> None:
-    async with asyncio.timeout(TIMEOUT):
-        reading = asyncio.create_task(read(log, 0, 1))  # a follower creates the log if it is missing
-        while True:
-            with contextlib.suppress(LogUnavailable):
-                await log.status()
-                break
-            await asyncio.sleep(0.05)
-        reading.cancel()
-        await asyncio.wait((reading,))
+async def wait_for_answer(log: Log) -> None:
+    async def answers() -> bool:
+        with contextlib.suppress(LogUnavailable):
+            await log.status()
+            return True
+        return False
+
+    reading = asyncio.create_task(read(log, 0, 1))  # a follower creates the log if it is missing
+    await async_wait_for(answers)
+    reading.cancel()
+    await asyncio.wait((reading,))
 
 
 async def read(log: Log, after: int, count: int) -> list[tuple[int, bytes]]:
     """At least this many entries."""
     found: list[tuple[int, bytes]] = []
-    async with asyncio.timeout(TIMEOUT):
+    async with asyncio.timeout(PATIENCE):
         async with contextlib.aclosing(log.follow(after)) as following:
             async for entries in following:
                 found += entries
@@ -127,11 +127,14 @@ async def read(log: Log, after: int, count: int) -> list[tuple[int, bytes]]:
 
 async def insist(log: Log, entry: bytes) -> None:
     """Propose an entry until the log answers, as a node does."""
-    async with asyncio.timeout(TIMEOUT):
-        while True:
-            with contextlib.suppress(LogUnavailable):
-                return await log.propose(entry.decode(), entry)
-            await asyncio.sleep(0.05)
+
+    async def is_accepted() -> bool:
+        with contextlib.suppress(LogUnavailable):
+            await log.propose(entry.decode(), entry)
+            return True
+        return False
+
+    await async_wait_for(is_accepted)
 
 
 async def test_all_followers_read_entries_in_the_same_order_without_gaps(clients: list[Log]) -> None:
@@ -151,13 +154,13 @@ async def test_all_followers_read_entries_in_the_same_order_without_gaps(clients
 async def test_nats_follower_does_not_read_entries_that_were_sent_to_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(nats_log, "SILENCE", TIMEOUT)
+    monkeypatch.setattr(nats_log, "SILENCE", PATIENCE)
     server = Nats(tmp_path, None)
     await server.start()
     clients = [server.client(), server.client()]
     for log in clients:
         await log.start()
-        await until_it_answers(log)
+        await wait_for_answer(log)
     async with contextlib.aclosing(clients[1].follow(0)) as following:
         await clients[0].propose("one", b"one")
         assert await anext(following) == [(1, b"one")]
@@ -196,7 +199,7 @@ async def test_reading_truncated_entries_raises_log_truncated(clients: list[Log]
 async def test_messages_reach_all_nodes(clients: list[Log]) -> None:
     heard: list[bytes] = []
     clients[1].set_receiver(heard.append)
-    async with asyncio.timeout(TIMEOUT):
+    async with asyncio.timeout(PATIENCE):
         while not heard:  # a message may be lost
             await clients[0].send(b"\0\xff")
             await asyncio.sleep(0.05)
@@ -228,7 +231,7 @@ async def test_entries_waiting_for_postgres_are_appended_in_one_transaction(tmp_
     await server.start()
     log = PostgresLog(server.process.dsn)
     await log.start()
-    await until_it_answers(log)
+    await wait_for_answer(log)
     await asyncio.gather(*(log.propose(str(number), b"%d" % number) for number in range(50)))
     ((transactions,),) = await log._fetch(
         "SELECT count(DISTINCT xmin::text) FROM bleepstore_log WHERE index > 0"
@@ -246,7 +249,7 @@ async def test_postgres_table_with_lost_entries_is_detected(tmp_path: Path) -> N
     await server.start()
     log = server.client()
     await log.start()
-    await until_it_answers(log)
+    await wait_for_answer(log)
     await log.propose("1", b"1")
     with pytest.raises(LogShortened):
         await read(log, 2, 1)
@@ -297,7 +300,7 @@ async def test_cancelled_follower_always_ends(clients: list[Log]) -> None:
         for _ in range(steps):
             await asyncio.sleep(0.0002)
         following.cancel()
-        async with asyncio.timeout(TIMEOUT):
+        async with asyncio.timeout(PATIENCE):
             await asyncio.wait((following,))
 
 
@@ -341,7 +344,7 @@ async def test_nats_client_gets_messages_after_first_connection_failed(
         impostor.close()
         await server.start()
         await other.start()
-        async with asyncio.timeout(TIMEOUT):
+        async with asyncio.timeout(PATIENCE):
             while not heard.is_set():
                 await other.send(b"")
                 await asyncio.sleep(0.01)

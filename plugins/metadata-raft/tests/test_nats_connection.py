@@ -13,11 +13,10 @@ from bleepstore_metadata_raft.nats_connection import NatsConnection, close, conn
 from bleepstore_metadata_raft.nats_server import SYSTEM_USER, USER, NatsCluster, NatsServer
 
 from tests.support.ports import free_port
-from tests.support.waiting import async_wait_for
+from tests.support.waiting import PATIENCE, async_wait_for
 
 pytestmark = pytest.mark.anyio
 PASSWORD = "secret"
-TIMEOUT = 60.0
 
 
 class Server(NatsServer):
@@ -137,6 +136,6 @@ async def test_log_may_take_the_whole_disk(tmp_path: Path, servers: list[Server]
     await async_wait_for(lambda: is_connected(node))
     await node.stop()
     client = await connect([servers[0].address], user=SYSTEM_USER, password=PASSWORD)
-    answer = await client.request("$SYS.REQ.SERVER.PING.JSZ", b"", timeout=TIMEOUT)
+    answer = await client.request("$SYS.REQ.SERVER.PING.JSZ", b"", timeout=PATIENCE)
     await close(client)
     assert json.loads(answer.data)["data"]["config"]["max_storage"] > shutil.disk_usage(tmp_path).total

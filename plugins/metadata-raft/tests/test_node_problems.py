@@ -19,6 +19,7 @@ from bleepstore_metadata_raft.settings import ClusterSettings
 
 from tests.support.cluster.cluster_commands import cluster, node_id, wait_for_kind, wait_until_green
 from tests.support.cluster.cluster_nodes import running
+from tests.support.waiting import async_wait_for
 
 SECRET = b"secret"
 LOSS = Problem(kind="lost", subject="it", severity="critical", text="Lost.", remedy="Accept.", is_loss=True)
@@ -72,21 +73,23 @@ async def test_node_reports_full_disk_end_of_service_and_stop(tmp_path: Path, me
     engine._log = memory_log
     await engine.start()
 
-    async def wait_for(*ids: str) -> None:
+    async def wait_for_problems(*ids: str) -> None:
         services: Any = SimpleNamespace(metadata=engine)
-        async with asyncio.timeout(60):
-            while tuple(problem.id for problem in await node_problems.service_problems(services)) != ids:
-                await asyncio.sleep(0.01)
+
+        async def are_expected() -> bool:
+            return tuple(problem.id for problem in await node_problems.service_problems(services)) == ids
+
+        await async_wait_for(are_expected)
 
     try:
         memory_log.fault = "no space left on device"
-        await wait_for("node-refuses-writes:disk")
+        await wait_for_problems("node-refuses-writes:disk")
         memory_log.fault = ""
-        await wait_for()
+        await wait_for_problems()
         engine.log_writer.service.leave()
-        await wait_for("node-out-of-service")
+        await wait_for_problems("node-out-of-service")
         memory_log.append(b"not an entry")
-        await wait_for("node-stopped")
+        await wait_for_problems("node-stopped")
     finally:
         await engine.stop()
 

@@ -24,6 +24,8 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
+from tests.support.waiting import wait_for
+
 from . import volume_contents
 
 KEY = "minioadmin"
@@ -40,14 +42,15 @@ ENVIRONMENT = {
 }
 
 
-def wait_for(condition):
-    deadline = time.monotonic() + 90
-    while True:
+def wait_for_server(condition):
+    """A request that fails counts as a false condition."""
+
+    def is_met():
         with suppress(BotoCoreError, ClientError):
-            if condition():
-                return
-        assert time.monotonic() < deadline
-        time.sleep(0.1)
+            return condition()
+        return False
+
+    wait_for(is_met)
 
 
 def add_md5(request, **_):
@@ -79,7 +82,7 @@ def running(program, work, *arguments, authority=None):
     environment = {**ENVIRONMENT, "HOME": str(work)}
     with subprocess.Popen(command, cwd=work, env=environment, stdout=subprocess.DEVNULL) as process:
         try:
-            wait_for(s3.list_buckets)
+            wait_for_server(s3.list_buckets)
             yield s3
         finally:
             process.kill()
@@ -106,7 +109,7 @@ def write_with_remote(s3, program, mc_program, work):
         keys = ("--access-key", KEY, "--secret-key", KEY)
         mc("ilm", "tier", "add", "minio", "minio", "COLD", "--endpoint", url, "--bucket", "cold", *keys)
         mc("ilm", "rule", "add", "minio/tiered", "--transition-days", "0", "--transition-tier", "COLD")
-        doomed = volume_contents.write_for_remote(s3, wait_for)
+        doomed = volume_contents.write_for_remote(s3, wait_for_server)
         mc("replicate", "resync", "start", "minio/replicated", "--remote-bucket", replication_target(s3))
         time.sleep(2)  # the resync leaves its mark only in xl.meta
     for bucket, key, version in doomed:
@@ -186,7 +189,7 @@ def record(mc_program, archive, programs, work):
         recorded = answers(s3, ("plain", "versioned", "locked", "replicated", "from-mkdir"))
     (work / "answers.json").write_text(json.dumps(recorded, indent=1))
     with running(first, work, "drive{1...4}") as s3:
-        wait_for(lambda: s3.create_bucket(Bucket="plain"))
+        wait_for_server(lambda: s3.create_bucket(Bucket="plain"))
         s3.put_object(Bucket="plain", Key="small", Body=b"small")
     (work / "drive1").rename(work / "drive-of-four")
     with tarfile.open(archive, "w:xz") as tar:

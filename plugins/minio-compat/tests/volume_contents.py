@@ -184,11 +184,11 @@ def write_with_tls(s3):
     put(s3, "plain", "checksums/trailer", ChecksumAlgorithm="CRC32")  # boto3 uses a trailer with TLS
 
 
-def write_for_remote(s3, wait_for):
+def write_for_remote(s3, wait_for_server):
     """Returns the versions to delete while the other server is stopped."""
 
     def wait_for_header(bucket, key, name, value):
-        wait_for(lambda: value in s3.head_object(Bucket=bucket, Key=key).get(name, ""))
+        wait_for_server(lambda: value in s3.head_object(Bucket=bucket, Key=key).get(name, ""))
 
     put_parts(s3, "replicated", "parts", {1: 3})
     versions = {

@@ -134,7 +134,7 @@ def lost(request: Request) -> None:
 
 def silent(request: Request) -> None:
     """Do not respond."""
-    request.faults.released.wait(60)
+    request.faults.released.wait(3600)
     request.cut()
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import re
 import socket
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -19,8 +18,8 @@ from botocore.config import Config
 from botocore.exceptions import ClientError
 
 from tests.support.certificates import Authority
+from tests.support.waiting import wait_for
 
-PATIENCE = 6.0
 FIELD = re.compile(r'"[^"]*"|\[[^\]]*\]|[^ ]+')
 """How programs split a line: https://docs.aws.amazon.com/AmazonS3/latest/userguide/LogFormat.html"""
 FIELDS = [
@@ -74,16 +73,11 @@ def read_log(s3: Any, bucket: str = "logs", prefix: str = "") -> list[dict[str, 
     return [dict(zip(FIELDS, line, strict=True)) for line in lines]
 
 
-def wait_for(s3: Any, condition: Callable[[dict[str, str]], bool], **options: str) -> dict[str, str]:
+def wait_for_line(s3: Any, condition: Callable[[dict[str, str]], bool], **options: str) -> dict[str, str]:
     """The first line that matches the condition."""
-    end = time.monotonic() + PATIENCE
-    while True:
-        lines = read_log(s3, **options)
-        for line in lines:
-            if condition(line):
-                return line
-        assert time.monotonic() < end, lines
-        time.sleep(0.05)
+    return wait_for(
+        lambda: next(filter(condition, read_log(s3, **options)), {}), lambda: read_log(s3, **options)
+    )
 
 
 def test_line_has_all_fields_of_aws_in_order(s3: Any) -> None:
@@ -92,7 +86,7 @@ def test_line_has_all_fields_of_aws_in_order(s3: Any) -> None:
     reply = s3.get_object(Bucket="photos", Key="a b/ü")
     request, host = (reply["ResponseMetadata"][name] for name in ("RequestId", "HostId"))
     owner = s3.list_buckets()["Owner"]["ID"]
-    line = wait_for(s3, lambda line: line["request"] == request)
+    line = wait_for_line(s3, lambda line: line["request"] == request)
     assert re.fullmatch(r"\[\d\d/[A-Z][a-z][a-z]/\d{4}:\d\d:\d\d:\d\d \+0000\]", line.pop("time"))
     assert line.pop("agent").startswith('"Boto3/')
     assert line.pop("total").isdigit()
@@ -132,7 +126,7 @@ def test_line_has_tls_version_and_cipher(tmp_path: Path) -> None:
         s3.create_bucket(Bucket="logs")
         enable(s3, "logs")
         s3.put_object(Bucket="logs", Key="key")
-        line = wait_for(s3, lambda line: line["key"] == "key")
+        line = wait_for_line(s3, lambda line: line["key"] == "key")
     assert (line["tls"], line["cipher"]) == ("TLSv1.3", "TLS_AES_256_GCM_SHA384")
 
 
@@ -142,9 +136,9 @@ def test_refused_requests_are_logged(s3: Any, server: Server) -> None:
         s3.get_object(Bucket="photos", Key="none")
     with pytest.raises(ClientError):
         client(server, secret="wrong").get_object(Bucket="photos", Key="key")
-    line = wait_for(s3, lambda line: line["error"] == "NoSuchKey")
+    line = wait_for_line(s3, lambda line: line["error"] == "NoSuchKey")
     assert (line["status"], line["key"], line["size"]) == ("404", "none", "-")
-    line = wait_for(s3, lambda line: line["error"] == "SignatureDoesNotMatch")
+    line = wait_for_line(s3, lambda line: line["error"] == "SignatureDoesNotMatch")
     assert (line["status"], line["requester"], line["operation"]) == ("403", "-", "REST.GET.OBJECT")
 
 
@@ -166,13 +160,13 @@ def test_client_cannot_end_a_field_or_a_line(s3: Any, server: Server) -> None:
     key = 'x" 200\n\r\x7f [y] ü'
     url = s3.generate_presigned_url("put_object", Params={"Bucket": "photos", "Key": key})
     assert send(server, f"PUT {url.removeprefix(server.endpoint)}").startswith(b"HTTP/1.1 200 ")
-    line = wait_for(s3, lambda line: line["operation"] == "REST.PUT.OBJECT")
+    line = wait_for_line(s3, lambda line: line["operation"] == "REST.PUT.OBJECT")
     assert unquote(line["key"]) == key
     assert line["referer"] == line["agent"] == '"a%22 200 - %22b\\ %FC"'
     assert line["authentication"] == "QueryString"
     assert "Signature=REDACTED" in line["uri"]
     assert send(server, 'GET /photos/"200"?versionId="-"').startswith(b"HTTP/1.1 40")
-    line = wait_for(s3, lambda line: line["operation"] == "REST.GET.OBJECT")
+    line = wait_for_line(s3, lambda line: line["operation"] == "REST.GET.OBJECT")
     assert line["uri"] == '"GET /photos/%22200%22?versionId=%22-%22 HTTP/1.1"'
     assert line["version"] == "%22-%22"
 
@@ -181,7 +175,7 @@ def test_each_deleted_key_has_a_line(s3: Any) -> None:
     """Wire trap 138"""
     objects = [{"Key": "one"}, {"Key": "two", "VersionId": "null"}, {"Key": "three", "Size": 1}]
     s3.delete_objects(Bucket="photos", Delete={"Objects": objects})
-    request = wait_for(s3, lambda line: line["operation"] == "REST.POST.MULTI_OBJECT_DELETE")["request"]
+    request = wait_for_line(s3, lambda line: line["operation"] == "REST.POST.MULTI_OBJECT_DELETE")["request"]
     lines = [line for line in read_log(s3) if line["operation"] == "BATCH.DELETE.OBJECT"]
     found = sorted((line["key"], line["version"], line["status"], line["error"]) for line in lines)
     assert found == [
@@ -196,9 +190,9 @@ def test_copy_has_a_line_for_its_source(s3: Any) -> None:
     s3.put_object(Bucket="photos", Key="source", Body=b"123")
     s3.copy_object(Bucket="logs", Key="other", CopySource="photos/source")
     s3.copy_object(Bucket="photos", Key="copy", CopySource="photos/source")
-    source = wait_for(s3, lambda line: line["operation"] == "REST.COPY.OBJECT_GET", prefix="log/")
+    source = wait_for_line(s3, lambda line: line["operation"] == "REST.COPY.OBJECT_GET", prefix="log/")
     assert (source["bucket"], source["key"], source["size"]) == ("photos", "source", "3")
-    copy = wait_for(s3, lambda line: line["operation"] == "REST.COPY.OBJECT", prefix="log/")
+    copy = wait_for_line(s3, lambda line: line["operation"] == "REST.COPY.OBJECT", prefix="log/")
     assert (copy["bucket"], copy["key"], copy["size"]) == ("photos", "copy", "3")
 
 
@@ -206,7 +200,7 @@ def test_form_upload_is_logged_as_a_write_of_its_object(s3: Any) -> None:
     form = s3.generate_presigned_post("photos", "form")
     reply = httpx.post(form["url"], data=form["fields"], files={"file": b"12345"}, trust_env=False)
     assert reply.status_code == 204
-    line = wait_for(s3, lambda line: line["key"] == "form")
+    line = wait_for_line(s3, lambda line: line["key"] == "form")
     assert (line["operation"], line["size"]) == ("REST.POST.OBJECT", "5")
 
 
@@ -214,7 +208,7 @@ def test_partitioned_names_have_account_region_bucket_and_date(s3: Any) -> None:
     """Wire trap 155"""
     enable(s3, TargetObjectKeyFormat={"PartitionedPrefix": {"PartitionDateSource": "EventTime"}})
     s3.put_object(Bucket="photos", Key="key")
-    wait_for(s3, lambda line: line["key"] == "key")
+    wait_for_line(s3, lambda line: line["key"] == "key")
     keys = [one["Key"] for one in s3.list_objects_v2(Bucket="logs")["Contents"]]
     day = r"(\d{4})/(\d\d)/(\d\d)/\1-\2-\3"
     assert any(
@@ -225,7 +219,7 @@ def test_partitioned_names_have_account_region_bucket_and_date(s3: Any) -> None:
 def test_names_have_prefix_and_time(s3: Any) -> None:
     """Wire trap 155"""
     s3.get_bucket_logging(Bucket="photos")
-    wait_for(s3, lambda line: line["operation"] == "REST.GET.LOGGING_STATUS")
+    wait_for_line(s3, lambda line: line["operation"] == "REST.GET.LOGGING_STATUS")
     keys = [one["Key"] for one in s3.list_objects_v2(Bucket="logs")["Contents"]]
     assert any(re.fullmatch(r"log/\d{4}(-\d\d){5}-[0-9A-F]{16}", key) for key in keys)
 
@@ -234,9 +228,9 @@ def test_bucket_that_logs_into_itself_does_not_log_these_writes(s3: Any) -> None
     """Wire trap 139"""
     enable(s3, "logs", "logs", "own/")
     s3.put_object(Bucket="logs", Key="of-a-client")
-    wait_for(s3, lambda line: line["key"] == "of-a-client", prefix="own/")
+    wait_for_line(s3, lambda line: line["key"] == "of-a-client", prefix="own/")
     s3.put_object(Bucket="logs", Key="last")
-    wait_for(s3, lambda line: line["key"] == "last", prefix="own/")
+    wait_for_line(s3, lambda line: line["key"] == "last", prefix="own/")
     written = {line["key"] for line in read_log(s3, prefix="own/") if line["operation"] == "REST.PUT.OBJECT"}
     assert written == {"of-a-client", "last"}
 
@@ -249,7 +243,7 @@ def test_empty_status_turns_the_log_off(s3: Any) -> None:
     s3.put_object(Bucket="logs", Key="unseen")
     enable(s3)
     s3.put_object(Bucket="photos", Key="seen")
-    wait_for(s3, lambda line: line["key"] == "seen")
+    wait_for_line(s3, lambda line: line["key"] == "seen")
     lines = read_log(s3, prefix="log/")
     assert "unseen" not in {line["key"] for line in lines}
     assert "REST.PUT.LOGGING_STATUS" in {
@@ -263,7 +257,7 @@ def test_grants_become_the_acl_of_log_objects(s3: Any) -> None:
     returned = s3.get_bucket_logging(Bucket="photos")["LoggingEnabled"]
     assert returned["TargetGrants"] == [{"Grantee": {"Type": "Group", "URI": group}, "Permission": "READ"}]
     s3.put_object(Bucket="photos", Key="key")
-    wait_for(s3, lambda line: line["key"] == "key")
+    wait_for_line(s3, lambda line: line["key"] == "key")
     keys = [one["Key"] for one in s3.list_objects_v2(Bucket="logs")["Contents"]]
     grants = [one for key in keys for one in s3.get_object_acl(Bucket="logs", Key=key)["Grants"]]
     assert (group, "READ") in {(one["Grantee"].get("URI"), one["Permission"]) for one in grants}

@@ -61,12 +61,14 @@ def test_killed_server_keeps_lines_older_than_a_second(serve: Any) -> None:
     for number in range(20):
         s3.put_object(Bucket="photos", Key=f"key-{number}")
     files = first.folder / FOLDER
-    first.wait_for(lambda: files.is_dir() and len(read(next(files.iterdir()))[0]) == 20, "lines in the file")
+    first.wait_with_output(
+        lambda: files.is_dir() and len(read(next(files.iterdir()))[0]) == 20, "lines in the file"
+    )
     first.end(signal.SIGKILL)
     second, s3 = serve(str(first.folder / "data"), interval="1h")
-    lines = second.wait_for(lambda: logged(s3), "log object")
+    lines = second.wait_with_output(lambda: logged(s3), "log object")
     assert [re.findall(r"key-\d+", line)[0] for line in lines] == [f"key-{number}" for number in range(20)]
-    second.wait_for(lambda: not any(files.iterdir()), "delivered file")
+    second.wait_with_output(lambda: not any(files.iterdir()), "delivered file")
 
 
 def test_stopped_server_loses_no_line(serve: Any) -> None:
@@ -76,7 +78,7 @@ def test_stopped_server_loses_no_line(serve: Any) -> None:
     s3.put_object(Bucket="photos", Key="last")
     assert first.end() == 0
     second, s3 = serve(str(first.folder / "data"))
-    lines = second.wait_for(lambda: logged(s3), "log object")
+    lines = second.wait_with_output(lambda: logged(s3), "log object")
     assert [line.split()[8] for line in lines] == ["early", "last"]
 
 
@@ -94,7 +96,7 @@ def test_lines_that_the_target_refuses_are_dropped_and_counted(
     else:
         s3.put_object(Bucket="logs", Key="the only one")
     s3.put_object(Bucket="photos", Key="key")
-    server.wait_for(lambda: "dropped 1 lines of access logs: bucket logs " in server.err, "error")
+    server.wait_with_output(lambda: "dropped 1 lines of access logs: bucket logs " in server.err, "error")
     assert s3.head_object(Bucket="photos", Key="key")["ContentLength"] == 0
     with urlopen(f"http://127.0.0.1:{server.port}/_bleepstore/metrics") as page:
         assert re.search(r"\nbleepstore_dropped_log_lines_total [12]\.0\n", page.read().decode())

@@ -25,6 +25,8 @@ from bleepstore.upkeep import used_documents
 from bleepstore.upkeep.reports import daily_schedule
 from bleepstore.xml.configuration_set import dump
 
+from tests.support.waiting import PATIENCE, async_wait_for
+
 pytestmark = pytest.mark.anyio
 KEY = "daily/bucket/{}/storage-class-analysis.csv"
 PHOTOS = "<Filter><And><Prefix>photos/</Prefix><Tag><Key>team</Key><Value>a</Value></Tag></And></Filter>"
@@ -138,17 +140,19 @@ async def test_refused_exports_are_one_problem_until_corrected(
     await configure(**{f"id-{n}": element(f"id-{n}", "", "missing") for n in range(5)})
     failing, task = FailingWork.of(services), asyncio.create_task(AnalyticsSchedule(services).run())
     try:
-        async with asyncio.timeout(50):
-            while not (problems := await failing.problems()):
-                await asyncio.sleep(0.01)
+        async with asyncio.timeout(PATIENCE):
+            problems = await async_wait_for(failing.problems)
             assert [problem.kind for problem in problems] == ["analytics-failing"]
             assert (
                 "id-2 of bucket: the destination bucket missing does not exist; and 2 more"
                 in problems[0].text
             )
             await store.make_bucket("missing")
-            while await failing.problems():
-                await asyncio.sleep(0.01)
+
+            async def has_no_problem() -> bool:
+                return not await failing.problems()
+
+            await async_wait_for(has_no_problem)
     finally:
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)
@@ -193,7 +197,7 @@ async def test_first_configuration_of_a_store_is_exported_at_midnight(
     watched = replace(services, clock=lambda: readings.put_nowait(store.now) or store.now)
     waiting = asyncio.create_task(analytics_plugin.plugin.wait_for_work(watched))
     await configure(all=element("all"))
-    async with asyncio.timeout(50):
+    async with asyncio.timeout(PATIENCE):
         for _ in range(3):
             await readings.get()
         assert not waiting.done()

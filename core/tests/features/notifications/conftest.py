@@ -1,6 +1,5 @@
 """A store whose buckets tell the target ``jobs`` everything, and targets that the tests control."""
 
-import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator
 from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -37,7 +36,6 @@ class Recorder(NotificationTarget):
         self.tried: list[str] = []
         self.accepted: list[Notification] = []
         self.answer: Callable[[Notification], Any] = lambda _: None
-        self.changed = asyncio.Condition()
         self.closed = False
 
     @property
@@ -49,19 +47,13 @@ class Recorder(NotificationTarget):
         waiting = self.answer(notification)
         if waiting is not None:
             await waiting
-        async with self.changed:
-            self.accepted.append(notification)
-            self.changed.notify_all()
+        self.accepted.append(notification)
 
     async def check(self) -> None:
         """Always works."""
 
     async def close(self) -> None:
         self.closed = True
-
-    async def until(self, condition: Callable[[], bool]) -> None:
-        async with self.changed, asyncio.timeout(60):
-            await self.changed.wait_for(condition)
 
 
 @pytest.fixture

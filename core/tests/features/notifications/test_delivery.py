@@ -56,10 +56,12 @@ async def waiting(services: Any, name: str = "notifications.jobs") -> int:
     return found.get(name, -1)
 
 
-async def until_none_wait(services: Any) -> None:
-    async with asyncio.timeout(60):
-        while await waiting(services):
-            await asyncio.sleep(0.001)
+async def wait_for_empty_backlog(services: Any) -> None:
+
+    async def is_drained() -> bool:
+        return not await waiting(services)
+
+    await async_wait_for(is_drained)
 
 
 def logged(caplog: Any) -> list[str]:
@@ -73,7 +75,7 @@ async def test_matching_events_arrive_and_the_cursor_passes_all(
     for key in ("a.jpg", "b.txt", "c.jpg", "d.txt"):
         await store.put(bucket, key)
     async with delivering(services, target):
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
     assert recorder.keys == ["a.jpg", "c.jpg"]
     (record,) = json.loads(recorder.accepted[0].body)["Records"]
     assert record["eventName"] == "ObjectCreated:Put"
@@ -87,7 +89,7 @@ async def test_message_ids_differ_from_those_of_other_stores(services, store, ta
     await store.put(bucket, "key")
     (event,) = await services.metadata.events("notifications.jobs", 10)
     async with delivering(services, target):
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
     assert recorder.accepted[0].id == f"{event.seq:016X}-{event.at:X}"
 
 
@@ -97,7 +99,7 @@ async def test_imported_objects_send_no_messages(services, store, target, record
     await store.put(bucket, "imported", origin=None)
     await store.put(bucket, "uploaded")
     async with delivering(services, target):
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
     assert recorder.keys == ["uploaded"]
 
 
@@ -110,11 +112,11 @@ async def test_messages_about_one_key_are_in_order_and_other_keys_do_not_wait(
     for key in ("slow", "slow", "slow", "fast"):
         await store.put(bucket, key)
     async with delivering(services, target):
-        await recorder.until(lambda: recorder.keys == ["fast"])
+        await async_wait_for(lambda: recorder.keys == ["fast"])
         assert recorder.tried.count("slow") == 1
         assert await waiting(services) == 4
         release.set()
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
     slow = [message.id for message in recorder.accepted if message.key == "slow"]
     assert len(slow) == 3
     assert slow == sorted(slow)
@@ -138,7 +140,7 @@ async def test_number_of_messages_at_the_same_time_is_limited(services, store, t
     for n in range(3 * delivery.MESSAGES):
         await store.put(bucket, f"{n}")
     async with delivering(services, target):
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
     assert most == delivery.MESSAGES
     assert len(recorder.accepted) == 3 * delivery.MESSAGES
 
@@ -166,7 +168,7 @@ async def test_target_that_was_down_gets_all_messages_by_itself(
         )
         assert len(set(recorder.tried)) == delivery.MESSAGES  # the others are not tried yet
         down = False
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
     assert sorted(recorder.keys, key=int) == [f"{n}" for n in range(40)]
     messages = logged(caplog)
     assert messages[0] == "notification target jobs does not work, will try again: nobody listens"
@@ -189,7 +191,7 @@ async def test_refused_message_is_skipped_after_ten_attempts(
     for key in ("wrong", "right", "right"):
         await store.put(bucket, key)
     async with delivering(services, target):
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
     assert recorder.keys == ["right", "right"]
     assert recorder.tried.count("wrong") == 10
     assert logged(caplog) == [
@@ -217,7 +219,7 @@ async def test_message_that_always_fails_is_skipped_if_the_target_accepts_others
     for key in keys:
         await store.put(bucket, key)
     async with delivering(services, target):
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
     assert set(recorder.keys) == {key for key in keys if not key.startswith("wrong")}
     skipped = [line for line in logged(caplog) if "skipped" in line]
     assert len(skipped) == read_states(services)["jobs"].refused == 8
@@ -229,7 +231,7 @@ async def test_outage_after_accepted_messages_skips_none(services, store, target
     bucket = await make_bucket()
     async with delivering(services, target):
         await store.put(bucket, "before")
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
 
         def fail(_: Any) -> None:
             raise ConnectionError("HTTP 500")
@@ -239,7 +241,7 @@ async def test_outage_after_accepted_messages_skips_none(services, store, target
             await store.put(bucket, f"{n}")
         await async_wait_for(lambda: len(recorder.tried) >= 1000)
         recorder.answer = lambda _: None
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
     assert {*recorder.keys} == {"before", *(f"{n}" for n in range(20))}
 
 
@@ -252,7 +254,7 @@ async def test_live_target_does_not_wait_for_a_dead_one(services, store, target,
     async with delivering(services, dead, target):
         for n in range(20):
             await store.put(bucket, f"{n}")
-            await recorder.until(lambda n=n: len(recorder.accepted) == n + 1)
+            await async_wait_for(lambda n=n: len(recorder.accepted) == n + 1)
     assert read_states(services)["dead"].answer == "the certificate is invalid"
 
 
@@ -266,12 +268,15 @@ async def test_messages_that_were_not_finished_are_delivered_after_a_restart(
     for n in range(6):
         await store.put(bucket, f"{n}")
     async with delivering(services, target):
-        await recorder.until(lambda: len(recorder.accepted) == 5)
-        while await waiting(services) > 3:
-            await asyncio.sleep(0.001)
+        await async_wait_for(lambda: len(recorder.accepted) == 5)
+
+        async def at_most_three_wait() -> bool:
+            return await waiting(services) <= 3
+
+        await async_wait_for(at_most_three_wait)
     recorder.answer = lambda _: None
     async with delivering(services, target):
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
     assert sorted(recorder.keys) == ["0", "1", "2", "3", "4", "4", "5", "5"]
 
 
@@ -279,10 +284,10 @@ async def test_last_events_of_a_deleted_bucket_arrive(services, store, target, r
     bucket = await make_bucket()
     async with delivering(services, target):
         await store.put(bucket, "key")
-        await recorder.until(lambda: len(recorder.accepted) == 1)
+        await async_wait_for(lambda: len(recorder.accepted) == 1)
         await store.delete(bucket, "key")
         await store.apply(DeleteBucket, bucket=bucket.id)
-        await recorder.until(lambda: len(recorder.accepted) == 2)
+        await async_wait_for(lambda: len(recorder.accepted) == 2)
     assert recorder.accepted[1].event == "s3:ObjectRemoved:Delete"
 
 
@@ -298,7 +303,7 @@ async def test_events_of_deleted_buckets_arrive_after_a_restart(
     for key in ("new", "new.jpg"):
         await store.put(again, key)
     async with delivering(services, target):
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
     assert sorted(recorder.keys) == ["new.jpg", "old", "old"]
     assert await services.metadata.notified_bucket(bucket.name, 0) is None
 
@@ -313,7 +318,7 @@ async def test_waiting_events_get_the_rules_of_their_time(services, store, targe
     await store.apply(PutBucketDocument, bucket=bucket.id, name="notification", body=document)
     await store.put(bucket, "after")
     async with delivering(services, target):
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
     assert sorted(recorder.keys) == ["after", "before"]
 
 
@@ -331,7 +336,7 @@ async def test_oldest_events_of_a_dead_target_are_dropped_and_counted(
         await store.put(bucket, f"{n}")
     bounded = replace(services, settings=replace(services.settings, events=EventSettings(most=3)))
     async with delivering(bounded, target):
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
         assert read_states(services)["jobs"].dropped == 7
     assert {*recorder.keys} == {"7", "8", "9"}
 
@@ -344,13 +349,16 @@ async def test_removed_target_keeps_its_events_for_some_days(services, store, ta
         await store.put(bucket, "while it was not")
     assert await waiting(services) == 2
     async with delivering(services, target):
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
     assert sorted(recorder.keys) == ["while it was configured", "while it was not"]
     await store.put(bucket, "too old")
     store.now += 8 * DAY
     async with delivering(without), asyncio.timeout(60):
-        while await waiting(services) >= 0:
-            await asyncio.sleep(0.001)
+
+        async def cursor_is_deleted() -> bool:
+            return await waiting(services) < 0
+
+        await async_wait_for(cursor_is_deleted)
 
 
 @pytest.mark.parametrize("engine", ["reads ahead", "has only the required reads"])
@@ -374,7 +382,7 @@ async def test_accounts_lose_no_event_and_keep_their_order_through_restarts(
                 bucket, key = chance.choice(buckets), chance.choice("abc")
                 written.setdefault((bucket.name, key), []).append((await store.put(bucket, key)).seq)
     async with delivering(services, target):
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
     arrived = {}
     for message in recorder.accepted:
         arrived.setdefault((message.bucket, message.key), {})[int(message.id[:16], 16)] = None
@@ -391,7 +399,7 @@ async def test_message_that_the_client_of_a_target_cancels_is_sent_again(
     recorder.answer = answer
     await store.put(await make_bucket(), "key")
     async with delivering(services, target):
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
     assert recorder.keys == ["key"]
 
 
@@ -423,10 +431,11 @@ async def test_account_within_its_share_keeps_its_old_events(
     recorder.answer = lambda _: works.wait()
     bounded = replace(services, settings=replace(services.settings, events=EventSettings(most=4)))
     async with delivering(bounded, target), asyncio.timeout(60):
-        while sum(state.dropped for state in read_states(services).values()) < 12 - len(kept):
-            await asyncio.sleep(0.001)
+        await async_wait_for(
+            lambda: sum(state.dropped for state in read_states(services).values()) >= 12 - len(kept)
+        )
         works.set()
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
     assert sorted(recorder.keys) == sorted(kept)
     assert read_states(services)["jobs"].dropped == 12 - len(kept)
 
@@ -441,11 +450,11 @@ async def test_long_outage_of_a_webhook_loses_no_event(
     failures = 2 * len(keys) * delivery.SUSPECT_FAILURES
     async with delivering(services, replace(target, spec=WEBHOOK, options=options)):
         await store.put(bucket, "before")
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
         consumer.answers = [(status, b"")] * failures
         for key in keys:
             await store.put(bucket, key)
-        await until_none_wait(services)
+        await wait_for_empty_backlog(services)
     state = read_states(services)["jobs"]
     assert (consumer.answers, state.delivered, state.refused) == ([], 1 + len(keys), 0)
 
@@ -461,8 +470,7 @@ async def test_stop_with_waiting_messages_about_one_key_raises_nothing(
     for key in ["same"] * 30 + ["last"]:
         await store.put(bucket, key)
     async with delivering(services, target), asyncio.timeout(60):
-        while "last" not in recorder.tried:
-            await asyncio.sleep(0.001)
+        await async_wait_for(lambda: "last" in recorder.tried)
     assert errors == []
     assert await waiting(services) == 31
 
@@ -489,12 +497,16 @@ async def test_full_disk_neither_stops_nor_repeats_deliveries(
     task = asyncio.create_task(event_delivery([TargetSink(target), Sink()], interval=0.01).run(services))
     try:
         async with asyncio.timeout(60):
-            while not task.done() and not (len(refused) > 30 and batches and len(recorder.keys) >= 2):
-                await asyncio.sleep(0.001)
+            await async_wait_for(
+                lambda: task.done() or (len(refused) > 30 and batches and (len(recorder.keys) >= 2))
+            )
             assert not task.done()
             monkeypatch.delattr(services.metadata, "apply")
-            while await waiting(services) or await waiting(services, "plugin"):
-                await asyncio.sleep(0.001)
+
+            async def both_are_drained() -> bool:
+                return not await waiting(services) and (not await waiting(services, "plugin"))
+
+            await async_wait_for(both_are_drained)
     finally:
         task.cancel()
         await asyncio.wait((task,))

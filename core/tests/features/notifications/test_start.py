@@ -9,6 +9,8 @@ from bleepstore.metadata.commands import FollowEvents
 from bleepstore.settings import NotificationSettings, Settings
 from bleepstore.sqlite.engine import SqliteEngine
 
+from tests.support.waiting import async_wait_for
+
 
 @pytest.mark.anyio
 async def test_server_starts_on_a_full_disk_and_adds_the_sink_later(target, tmp_path, monkeypatch):
@@ -24,5 +26,4 @@ async def test_server_starts_on_a_full_disk_and_adds_the_sink_later(target, tmp_
     async with app.lifespan(), asyncio.timeout(60):
         assert await app.services.metadata.event_backlogs() == []
         monkeypatch.setattr(SqliteEngine, "apply", apply)
-        while not await app.services.metadata.event_backlogs():
-            await asyncio.sleep(0.01)
+        await async_wait_for(lambda: app.services.metadata.event_backlogs())

@@ -19,6 +19,7 @@ from bleepstore.settings import Duration, TargetSettings
 
 from tests.support.certificates import Authority
 from tests.support.forward_proxy import PASSWORD, forward_proxy
+from tests.support.waiting import async_wait_for
 
 pytestmark = pytest.mark.anyio
 ACCEPTED = b"HTTP/1.1 204 No Content\r\n\r\n"
@@ -124,8 +125,7 @@ async def test_endless_answer_is_cut_and_bare_line_feeds_are_accepted():
 async def test_close_interrupts_a_request_without_answer():
     async with scripted(b"") as (webhook, requests), asyncio.timeout(60):
         delivery = asyncio.create_task(webhook.deliver(MESSAGE))
-        while not requests:
-            await asyncio.sleep(0.01)
+        await async_wait_for(lambda: requests)
         await webhook.close()
         with pytest.raises(TimeoutError):
             await delivery

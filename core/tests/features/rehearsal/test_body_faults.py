@@ -15,6 +15,8 @@ from bleepstore.testing import Server
 from botocore.config import Config
 from botocore.exceptions import ClientError, FlexibleChecksumError, IncompleteReadError
 
+from tests.support.waiting import PATIENCE, wait_for
+
 MIB = 1024 * 1024
 SMALL, LARGE = random.Random(1).randbytes(300), random.Random(2).randbytes(12 * MIB)
 ENCRYPTED = {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": "one"}
@@ -127,7 +129,7 @@ def test_stalled_download_continues_after_release(server, s3, key, start, offset
     with server.fail("GetObject", stall=offset) as fault:
         body = get(s3, key, start)["Body"]
         first = body.read(offset) if offset else b""
-        fault.wait()
+        fault.wait(timeout=PATIENCE)
         fault.release()
         assert first + body.read() == OBJECTS[key][start:]
 
@@ -135,10 +137,9 @@ def test_stalled_download_continues_after_release(server, s3, key, start, offset
 def test_stall_ends_with_removal_or_hang_up(server, s3):
     with server.fail("GetObject", stall=10) as fault:
         kept, dropped = get(s3, "small")["Body"], get(s3, "small")["Body"]
-        fault.wait(2)
+        fault.wait(2, timeout=PATIENCE)
         dropped.close()
-        while waiting(server, fault) == 2:
-            time.sleep(0.01)
+        wait_for(lambda: waiting(server, fault) != 2)
         assert waiting(server, fault) == 1
     assert kept.read() == SMALL
 
@@ -149,7 +150,7 @@ def test_stop_aborts_a_stalled_reply():
         s3.put_object(Bucket="read", Key="small", Body=SMALL)
         fault = server.fail(stall=10)
         body = get(s3, "small")["Body"]
-        fault.wait()
+        fault.wait(timeout=PATIENCE)
         server._process.terminate()
         assert read_until_cut(body) == SMALL[:10]
         assert server._process.wait(60) == 0
@@ -189,8 +190,7 @@ def test_log_has_no_error_for_cut_replies_and_warns_of_an_unused_offset(capfd):
             read_until_cut(get(s3, "large")["Body"])
         with server.fail(stall=0) as fault:
             get(s3, "large")["Body"].close()
-            while waiting(server, fault):
-                time.sleep(0.01)
+            wait_for(lambda: not waiting(server, fault))
         with server.fail(truncate=len(LARGE), delay=0.001):
             assert get(s3, "large")["Body"].read() == LARGE
     (line,) = capfd.readouterr().err.splitlines()
@@ -232,8 +232,7 @@ def test_removal_lifts_the_bandwidth_limit_of_running_requests(server, s3, bucke
     with ThreadPoolExecutor() as pool, server.fail(bandwidth=1) as fault:
         body = get(s3, "large")["Body"]
         upload = pool.submit(s3.put_object, Bucket=bucket, Key="k", Body=LARGE[:MIB])
-        while fault.hits < 2:
-            time.sleep(0.01)
+        wait_for(lambda: fault.hits >= 2)
         assert not upload.done()
     assert body.read() == LARGE
     assert upload.result()["ETag"]

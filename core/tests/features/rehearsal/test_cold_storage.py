@@ -3,7 +3,6 @@
 import json
 import re
 import sqlite3
-import time
 import urllib.error
 import urllib.request
 from contextlib import closing, contextmanager
@@ -18,6 +17,8 @@ from bleepstore.testing import Server
 from bleepstore.testing.events import Events
 from botocore.config import Config
 from botocore.exceptions import ClientError
+
+from tests.support.waiting import wait_for
 
 RUNNING = 'ongoing-request="true"'
 STATUS = {"OptionalObjectAttributes": ["RestoreStatus"]}
@@ -359,10 +360,8 @@ def test_batch_job_restores_objects_and_copies_only_restored_ones(bucket, server
                 Operation=operation,
                 ManifestGenerator={"S3JobManifestGenerator": generator},
             )["JobId"]
-            end = time.monotonic() + 60
-            while "TerminationDate" not in (state := control.describe_job(**account, JobId=job)["Job"]):
-                assert time.monotonic() < end
-                time.sleep(0.05)
+            wait_for(lambda: "TerminationDate" in control.describe_job(**account, JobId=job)["Job"])
+            state = control.describe_job(**account, JobId=job)["Job"]
         return [state["ProgressSummary"][f"NumberOfTasks{outcome}"] for outcome in ("Succeeded", "Failed")]
 
     def without_account(request):

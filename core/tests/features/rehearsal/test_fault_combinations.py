@@ -10,6 +10,7 @@ from bleepstore.testing import Server
 from botocore.exceptions import BotoCoreError, ConnectionClosedError, FlexibleChecksumError
 
 from core.tests.features.rehearsal.faulty_server import bucket, keys_in, refusal, s3, server
+from tests.support.waiting import PATIENCE
 
 __all__ = ["bucket", "s3", "server"]
 
@@ -34,7 +35,7 @@ def test_one_key_holds_a_whole_delete_objects(server: Server, s3: Any, bucket: s
     with ThreadPoolExecutor() as pool, server.hold(key="lock") as hold:
         delete(s3, bucket, "a")
         deleting = pool.submit(delete, s3, bucket, "b", "lock")
-        hold.wait()
+        hold.wait(timeout=PATIENCE)
         assert keys_in(s3, bucket) == ["b", "lock"]
         hold.release()
         assert len(deleting.result()["Deleted"]) == 2

@@ -13,6 +13,7 @@ import pytest
 from bleepstore.testing import Server
 
 from core.tests.features.rehearsal.faulty_server import bucket, client_of, keys_in, refusal, s3, server
+from tests.support.waiting import PATIENCE, wait_for
 
 __all__ = ["bucket", "s3", "server"]
 
@@ -33,7 +34,7 @@ def test_write_held_before_loses_the_race(server: Server, s3: Any, bucket: str, 
     lock = {"Bucket": bucket, "Key": "lock", "IfNoneMatch": "*"}
     with server.hold("PutObject", key="lock") as hold:
         first = threads.submit(refusal, s3.put_object, Body=b"first", **lock)
-        hold.wait()
+        hold.wait(timeout=PATIENCE)
         s3.put_object(Body=b"second", **lock)
         assert not first.done()
         hold.release()
@@ -48,7 +49,7 @@ def test_read_held_after_returns_the_replaced_data(
     s3.put_object(Bucket=bucket, Key="a", Body=old)
     with server.hold("GetObject", when="after") as hold:
         read = threads.submit(lambda: s3.get_object(Bucket=bucket, Key="a")["Body"].read())
-        hold.wait()
+        hold.wait(timeout=PATIENCE)
         s3.put_object(Bucket=bucket, Key="a", Body=b"new")
     assert read.result() == old
 
@@ -56,12 +57,12 @@ def test_read_held_after_returns_the_replaced_data(
 def test_released_writes_have_one_winner(server: Server, s3: Any, bucket: str, threads: Any) -> None:
     with server.hold("PutObject", times=None) as hold:
         writes = [threads.submit(s3.put_object, Bucket=bucket, Key="a", IfNoneMatch="*") for _ in range(6)]
-        hold.wait(6)
+        hold.wait(6, timeout=PATIENCE)
         assert keys_in(s3, bucket) == []
         hold.release()
         assert sum(write.exception() is None for write in writes) == 1
         later = threads.submit(s3.put_object, Bucket=bucket, Key="b")
-        hold.wait()
+        hold.wait(timeout=PATIENCE)
     later.result()
 
 
@@ -71,10 +72,8 @@ def test_held_write_of_a_client_that_hung_up_is_dropped(server: Server, s3: Any,
     with server.hold("PutObject") as hold:
         with socket.create_connection((link.hostname, link.port)) as connection:
             connection.sendall(head.encode() + b"data")
-            hold.wait()
-        deadline = time.monotonic() + 30
-        while waiting(server, hold.id):
-            assert time.monotonic() < deadline
+            hold.wait(timeout=PATIENCE)
+        wait_for(lambda: not waiting(server, hold.id))
     assert keys_in(s3, bucket) == []
 
 
@@ -101,7 +100,7 @@ def test_stop_releases_held_requests(threads: Any) -> None:
     with Server() as stopped:
         hold = stopped.hold("ListBuckets")
         listing = threads.submit(client_of(stopped).list_buckets)
-        hold.wait()
+        hold.wait(timeout=PATIENCE)
         stopped._process.terminate()
         assert listing.result()["Buckets"] == []
         stopped._process.wait(60)

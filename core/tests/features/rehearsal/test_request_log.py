@@ -15,7 +15,7 @@ from bleepstore.testing import Server
 from botocore.config import Config
 from botocore.exceptions import ClientError, ConnectionClosedError
 
-from tests.support.waiting import wait_for
+from tests.support.waiting import PATIENCE, wait_for
 
 CONFIG = Config(signature_version="s3v4", retries={"total_max_attempts": 1})
 NUMBERS = count()
@@ -138,7 +138,7 @@ def test_download_that_client_abandons_has_reason(s3: Any, bucket: str, log: Log
 def test_held_request_has_its_fault_and_no_status(server: Server, s3: Any, bucket: str, log: Log) -> None:
     with ThreadPoolExecutor(1) as pool, server.hold("PutObject", when="after") as hold:
         pool.submit(s3.put_object, Bucket=bucket, Key="held", Body=b"abc")
-        hold.wait()
+        hold.wait(timeout=PATIENCE)
         assert log.column("status", "received", "reason", "fault") == [(None, 3, None, hold.id)]
     assert log.column("status", "fault") == [(200, hold.id)]
 

@@ -21,6 +21,8 @@ from bleepstore.testing.memory_native import NativeMemoryBackend
 from bleepstore.testing.memory_upstream import Upstream
 from bleepstore.upkeep.cleanup import remove_garbage
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 
 
@@ -295,9 +297,11 @@ async def test_lost_answer_is_resolved_once_upstream_is_back(server, monkeypatch
     assert (await server.send("PUT", "/bucket/key", b"new")).status == 503
     assert len(await server.intents()) == 1
     server.upstream.heal()
-    async with asyncio.timeout(60):
-        while await server.intents():
-            await asyncio.sleep(0.001)
+
+    async def has_no_intents() -> bool:
+        return not await server.intents()
+
+    await async_wait_for(has_no_intents)
     assert await server.get("/bucket/key") == b"new"
     await agree(server)
 

@@ -162,9 +162,11 @@ async def test_client_that_hangs_up_after_reserve_changes_nothing(server, point)
     for _ in range(100):
         await asyncio.sleep(0)
     pause.resume()
-    async with asyncio.timeout(60):
-        while await server.intents():
-            await asyncio.sleep(0.001)
+
+    async def has_no_intents() -> bool:
+        return not await server.intents()
+
+    await async_wait_for(has_no_intents)
     assert await server.get("/bucket/key") == b"new"
     await agree(server)
 

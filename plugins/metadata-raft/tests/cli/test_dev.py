@@ -5,7 +5,6 @@ import re
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
@@ -18,6 +17,8 @@ from bleepstore.cli.main import main
 from bleepstore_metadata_raft.cli import dev
 from bleepstore_metadata_raft.cli.dev import INTERNAL, _free_ports
 from botocore.exceptions import ClientError
+
+from tests.support.waiting import wait_for
 
 TIMEOUT = 180.0
 
@@ -36,14 +37,16 @@ def check_user_of_one_node_on_another(one: str, other: str) -> None:
     iam.attach_user_policy(UserName="alice", PolicyArn="arn:aws:iam::aws:policy/read-only")
     key = iam.create_access_key(UserName="alice")["AccessKey"]
     alice = client(other, "s3", key["AccessKeyId"], key["SecretAccessKey"])
-    deadline = time.monotonic() + 60
-    while True:
+
+    def read_as_alice() -> Any:
         try:
-            assert alice.get_object(Bucket="bucket", Key="key")["Body"].read() == b"bytes"
-            return
+            return alice.get_object(Bucket="bucket", Key="key")
         except ClientError as error:
-            if error.response["Error"]["Code"] != "InvalidAccessKeyId" or time.monotonic() > deadline:
+            if error.response["Error"]["Code"] != "InvalidAccessKeyId":
                 raise
+            return None
+
+    assert wait_for(read_as_alice, "the new key on the other node")["Body"].read() == b"bytes"
 
 
 def read_until(process: subprocess.Popen[str], condition: Callable[[str], Any]) -> str:

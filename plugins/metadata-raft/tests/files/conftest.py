@@ -29,6 +29,7 @@ from bleepstore_metadata_raft.node_site import Site
 from bleepstore_metadata_raft.settings import TlsSettings
 
 from tests.support.certificates import Authority
+from tests.support.waiting import async_wait_for
 
 SECRET = b"the secret of the cluster"
 
@@ -225,11 +226,16 @@ class Rounds:
         lists = await asyncio.gather(*map(checks.copy_problems, self.schedules.values()))
         return {problem.id: problem.text for problems in lists for problem in problems}
 
-    async def until(self, *ids: str) -> dict[str, str]:
+    async def wait_for_problems(self, *ids: str) -> dict[str, str]:
         """Wait until exactly these problems exist."""
-        async with asyncio.timeout(60):
-            while (problems := await self.problems()).keys() != set(ids):
-                await asyncio.sleep(0.01)
+        problems: dict[str, str] = {}
+
+        async def are_expected() -> bool:
+            nonlocal problems
+            problems = await self.problems()
+            return problems.keys() == set(ids)
+
+        await async_wait_for(are_expected, lambda: f"the problems {ids}, not {problems}")
         return problems
 
     async def gauge(self, name: str) -> float:

@@ -16,6 +16,8 @@ from bleepstore_metadata_raft.engine import RaftEngine
 from bleepstore_metadata_raft.files.tasks import serve
 from bleepstore_metadata_raft.settings import ClusterSettings
 
+from tests.support.waiting import async_wait_for
+
 pytestmark = pytest.mark.anyio
 
 
@@ -48,12 +50,18 @@ async def test_liveness_of_processes_is_asked_from_their_nodes(tmp_path, memory_
             await one.current()
             assert await one.is_alive(one.holder)
             async with asyncio.timeout(60):
-                while not await two.is_alive(one.holder) or not await one.is_alive(two.holder):
-                    await asyncio.sleep(0.01)
+
+                async def both_are_alive() -> bool:
+                    return await two.is_alive(one.holder) and await one.is_alive(two.holder)
+
+                await async_wait_for(both_are_alive)
                 address = two.holder.partition("/")[0]
                 one._silent.clear()
-                while await one.is_alive(f"{address}/1-0123"):  # wait until its server listens
-                    await asyncio.sleep(0.01)
+
+                async def earlier_process_is_dead() -> bool:
+                    return not await one.is_alive(f"{address}/1-0123")
+
+                await async_wait_for(earlier_process_is_dead)  # wait until its server listens
             assert not await one.is_alive("127.0.0.1:1/1-0123")  # not a member
         assert await one.is_alive(two.holder)  # it may only have lost contact
         monkeypatch.setattr(room, "SILENCE", 0.0)

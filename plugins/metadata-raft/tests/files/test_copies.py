@@ -200,9 +200,11 @@ async def test_copy_received_by_dead_process_is_kept_while_its_writer_lives(clus
     assert list(await node.files.abandoned()) == []
     assert blob.name in await node.files.in_flight()
     await staged.settle()  # the journal is updated in a thread
-    async with asyncio.timeout(60):
-        while list(await node.files.abandoned()) != [blob.name]:
-            await asyncio.sleep(0.001)
+
+    async def is_abandoned() -> bool:
+        return list(await node.files.abandoned()) == [blob.name]
+
+    await async_wait_for(is_abandoned)
 
 
 async def test_interrupted_write_of_dead_processes_is_resolved_by_any_node(cluster, put):

@@ -52,8 +52,7 @@ async def test_write_stays_in_one_zone_only_after_the_others_have_left_service(c
         with pytest.raises(Unavailable, match="no durable copy in another zone"):
             await put(cluster["a"], b"data", name=first)
     writing = asyncio.create_task(put(cluster["a"], b"data", name=second))
-    while second not in cluster["b"].names() | cluster["c"].names():
-        await asyncio.sleep(0.01)
+    await async_wait_for(lambda: second in cluster["b"].names() | cluster["c"].names())
     cluster.tell(out=("d",))
     assert len(cluster.having(await writing)) == 2
 

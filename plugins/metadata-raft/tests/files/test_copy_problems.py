@@ -33,15 +33,15 @@ async def test_removal_is_a_problem_at_once_and_until_all_copies_exist(cluster, 
     blobs = await fill()
     alone = sum("c" in cluster.having(blob) for blob in blobs)
     rounds.start("ab")
-    await rounds.until()
+    await rounds.wait_for_problems()
     with failing_disks(cluster, "ab"):
         gone = cluster.remove("c")
         assert await rounds.problems()
         await async_wait_for(lambda: all(one.is_current for one in rounds.schedules.values()))
         await async_wait_for(lambda: any(one.repair.count.fault for one in rounds.schedules.values()))
-        await rounds.until("too-few-copies")
+        await rounds.wait_for_problems("too-few-copies")
         assert await rounds.gauge("files_with_too_few_copies") == alone
-    await rounds.until()
+    await rounds.wait_for_problems()
     assert all(cluster.having(blob) == {"a", "b"} for blob in blobs)
     assert await rounds.gauge("files_with_too_few_copies") == 0
     await gone.kill()
@@ -54,7 +54,7 @@ async def test_old_nodes_free_all_surplus_files_after_a_slow_node_has_joined(clu
     await cluster.add("d")
     with failing_disks(cluster, "d"):
         rounds.start("d")
-        await rounds.until("files-moving")
+        await rounds.wait_for_problems("files-moving")
         assert await rounds.gauge("files_with_too_few_copies") == 0
         await async_wait_for(lambda: any(one.repair.count.surplus for one in rounds.schedules.values()))
         await asyncio.sleep(0.5)  # the rounds that follow a change of the members are over
@@ -63,14 +63,14 @@ async def test_old_nodes_free_all_surplus_files_after_a_slow_node_has_joined(clu
 
 async def test_disk_that_is_emptied_while_the_node_runs_is_noticed(cluster, fill, rounds):
     rounds.start("abc")
-    await rounds.until()
+    await rounds.wait_for_problems()
     blobs = await fill(48)
     with failing_disks(cluster, "b"):
         for path in (cluster["b"].root / "blobs").glob("*/*"):
             path.unlink()
         assert await rounds.problems()
-        await rounds.until("too-few-copies")
-    await rounds.until()
+        await rounds.wait_for_problems("too-few-copies")
+    await rounds.wait_for_problems()
     assert at_home(cluster, blobs)
 
 
@@ -82,18 +82,20 @@ async def test_write_with_too_few_copies_is_a_problem_until_the_holder_has_its_c
     await cluster.add("a", "b", sync=1)
     rounds, bucket = Rounds(cluster, store), await store.make_bucket()
     rounds.start("ab")
-    await rounds.until()
+    await rounds.wait_for_problems()
     await async_wait_for(lambda: not any(cluster[id].files.copies.notes.owed() for id in "ab"))
-    await rounds.until()
+    await rounds.wait_for_problems()
     await cluster["b"].kill()  # too short for the log to notice
     blob = await put(cluster["a"], b"only here")
     await store.put(bucket, "key", blob=blob.name, size=blob.size)
-    assert (await rounds.until("too-few-copies:b"))["too-few-copies:b"].startswith("1 file was written")
+    assert (await rounds.wait_for_problems("too-few-copies:b"))["too-few-copies:b"].startswith(
+        "1 file was written"
+    )
     await rounds.stop("a")
     rounds.start("a")
-    await rounds.until("too-few-copies:b")
+    await rounds.wait_for_problems("too-few-copies:b")
     await cluster["b"].listen()
-    await rounds.until()
+    await rounds.wait_for_problems()
     assert cluster.having(blob) == {"a", "b"}
     await rounds.stop("ab")
     await cluster.stop()
@@ -104,13 +106,13 @@ async def test_cluster_with_fewer_nodes_than_replicas_has_too_few_copies(cluster
         await (gone := cluster.remove(id)).kill()
         await gone.files.stop()
     rounds.start("a")
-    await rounds.until()
+    await rounds.wait_for_problems()
     staged = await cluster["a"].files.stage(secrets.token_hex(16))
     await staged.write(b"alone")
     blob = await staged.publish()
     await store.put(await store.make_bucket(), "key", blob=blob.name, size=blob.size)
     await staged.settle()
-    assert "the cluster has 1 node." in (await rounds.until("too-few-copies"))["too-few-copies"]
+    assert "the cluster has 1 node." in (await rounds.wait_for_problems("too-few-copies"))["too-few-copies"]
 
 
 async def test_file_without_copy_is_critical_until_its_object_is_deleted(cluster, store, fill, rounds):
@@ -120,13 +122,13 @@ async def test_file_without_copy_is_critical_until_its_object_is_deleted(cluster
         cluster[id].path(blob).unlink()
     await cluster[third].kill()
     rounds.start("abc")
-    await rounds.until("files-without-copy:unreachable")
+    await rounds.wait_for_problems("files-without-copy:unreachable")
     await cluster[third].listen()
-    await rounds.until("files-without-copy")
+    await rounds.wait_for_problems("files-without-copy")
     problems = await checks.copy_problems(rounds.schedules["a"])
     assert {problem.severity for problem in problems} == {"critical"}
     await store.delete(await store.engine.bucket("bucket"), "key-0")
-    await rounds.until()
+    await rounds.wait_for_problems()
 
 
 async def test_drained_node_keeps_its_files_until_others_have_them_and_gets_them_back(
@@ -137,10 +139,10 @@ async def test_drained_node_keeps_its_files_until_others_have_them_and_gets_them
     rounds.start("abc")
     with failing_disks(cluster, "ab"):
         cluster.tell(draining=("c",))
-        problems = await rounds.until("node-draining", "files-moving")
+        problems = await rounds.wait_for_problems("node-draining", "files-moving")
         assert f"hands {len(names)} files over" in problems["node-draining"]
         assert cluster["c"].names() == names
-    await rounds.until()
+    await rounds.wait_for_problems()
     assert not cluster["c"].names()
     assert all(cluster.having(blob) == {"a", "b"} for blob in blobs)
     await rounds.stop("abc")
@@ -155,7 +157,7 @@ async def test_drained_node_keeps_files_if_too_few_other_nodes_remain(cluster, f
     blobs = await fill()
     cluster.tell(draining=("b", "c"))
     rounds.start("abc")
-    assert "cannot be drained" in (await rounds.until("node-draining"))["node-draining"]
+    assert "cannot be drained" in (await rounds.wait_for_problems("node-draining"))["node-draining"]
     await async_wait_for(lambda: at_home(cluster, blobs))
     assert all(len(cluster.having(blob)) == 2 for blob in blobs)
 

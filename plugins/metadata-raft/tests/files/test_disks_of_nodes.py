@@ -49,9 +49,9 @@ async def test_missing_disk_is_read_around_and_not_refilled(cluster, fill, read,
     disk = move_to_new_disk(cluster["a"])
     names = names_in(disk)
     rounds.start("abc")
-    await rounds.until()
+    await rounds.wait_for_problems()
     away = disk.rename(disk.with_name("away"))
-    text = (await rounds.until("too-few-copies"))["too-few-copies"]
+    text = (await rounds.wait_for_problems("too-few-copies"))["too-few-copies"]
     assert text.startswith(f"{len(names)} files have fewer than 2 copies, because a disk")
     assert str(disk) in text
     caplog.clear()
@@ -61,7 +61,7 @@ async def test_missing_disk_is_read_around_and_not_refilled(cluster, fill, read,
     assert not await CopySearch(cluster["b"].files).held(cluster["a"].membership.me, blobs, is_promise=True)
     assert not cluster["a"].names()
     away.rename(disk)
-    await rounds.until()
+    await rounds.wait_for_problems()
     assert (cluster["a"].names(), names_in(disk)) == (set(), names)
 
 
@@ -72,8 +72,11 @@ async def test_disk_that_returns_during_a_round_is_not_refilled(cluster, fill, s
 
     async def return_and_look():
         away.rename(disk)
-        while await missing_disks():
-            await asyncio.sleep(0.01)
+
+        async def no_disk_is_missing() -> bool:
+            return not await missing_disks()
+
+        await async_wait_for(no_disk_is_missing)
         return []
 
     def after_the_count():
@@ -90,12 +93,12 @@ async def test_files_of_a_forgotten_disk_are_fetched(cluster, fill, rounds, is_s
     disk = move_to_new_disk(cluster["a"])
     disk.rename(disk.with_name("away"))
     rounds.start("abc")
-    await rounds.until("too-few-copies")
+    await rounds.wait_for_problems("too-few-copies")
     await rounds.stop("a" * is_stopped)
     write_list(cluster["a"].root, read_list(cluster["a"].root)[:1])
     rounds.start("a" * is_stopped)
     await async_wait_for(lambda: at_home(cluster, blobs))
-    await rounds.until()
+    await rounds.wait_for_problems()
 
 
 async def test_surplus_copy_stays_while_the_holder_lacks_its_disk(cluster, fill, store):

@@ -231,8 +231,11 @@ async def test_full_holder_gets_one_file_until_it_has_room(cluster, put, monkeyp
             assert cluster.having(await put(cluster["a"], b"data", name=next(names))) == {"a", "c"}
     assert requests["PUT", "/blobs"] == 1
     monkeypatch.setattr(other_rooms, "RETRY", 0)
-    while "b" not in cluster.having(await put(cluster["a"], b"data", name=next(names))):
-        await asyncio.sleep(0.05)
+
+    async def b_gets_a_copy() -> bool:
+        return "b" in cluster.having(await put(cluster["a"], b"data", name=next(names)))
+
+    await async_wait_for(b_gets_a_copy)
 
 
 async def test_copies_of_a_write_through_a_full_node_are_kept_until_its_process_dies(cluster, store):
@@ -260,14 +263,14 @@ async def test_repair_keeps_substitutes_quietly_and_moves_them_home(cluster, fil
         await async_wait_for(lambda: rounds.schedules["b"].repair.count.passed_over > 0)
         for schedule in rounds.schedules.values():
             schedule.recount()
-        assert "passed over" in (await rounds.until("node-full"))["node-full"]
+        assert "passed over" in (await rounds.wait_for_problems("node-full"))["node-full"]
         await async_wait_for(lambda: not any(one.repair.count.surplus for one in rounds.schedules.values()))
         requests = count_requests(cluster["b"])
         await asyncio.sleep(0.5)
         assert requests["POST", "/held"] <= 2  # of rounds that were under way
         assert all(cluster.having(blob) == {"a", "c"} for blob in blobs)
         assert await rounds.gauge("files_with_too_few_copies") == 0
-    await rounds.until()
+    await rounds.wait_for_problems()
     await async_wait_for(lambda: at_home(cluster, blobs))
 
 
@@ -278,7 +281,7 @@ async def test_full_holder_creates_substitutes_for_the_copies_of_a_removed_node(
     with full(cluster, "b"):
         await (gone := cluster.remove("d")).kill()
         await async_wait_for(lambda: all(len(cluster.having(blob)) == 2 for blob in blobs))
-        await rounds.until("node-full")
+        await rounds.wait_for_problems("node-full")
     await gone.files.stop()
 
 
@@ -287,9 +290,9 @@ async def test_files_have_too_few_copies_while_no_node_has_room(cluster, fill, r
     rounds.start("ab")
     with full(cluster, "ab"):
         await (gone := cluster.remove("c")).kill()
-        problems = await rounds.until("node-full", "too-few-copies")
+        problems = await rounds.wait_for_problems("node-full", "too-few-copies")
         assert "because the node is full" in problems["too-few-copies"]
-    await rounds.until()
+    await rounds.wait_for_problems()
     assert at_home(cluster, blobs)
     await gone.files.stop()
 
@@ -301,14 +304,14 @@ async def test_drain_ends_although_a_new_holder_is_full(cluster, fill, rounds):
     with full(cluster, "b"):
         cluster.tell(draining=("d",))
         await async_wait_for(lambda: not cluster["d"].names())
-        await rounds.until("node-full")
+        await rounds.wait_for_problems("node-full")
         assert all(len(cluster.having(blob)) == 2 for blob in blobs)
 
 
 async def test_damaged_copy_on_a_full_node_is_replaced_on_another(cluster, fill, rounds):
     (blob,) = await fill(1)
     rounds.start("abc")
-    await rounds.until()
+    await rounds.wait_for_problems()
     cluster["a"].path(blob).write_bytes(bytes(cluster["a"].path(blob).stat().st_size))
     with full(cluster, "a", room=-MIB):
         await cluster["a"].files.verify(blob)

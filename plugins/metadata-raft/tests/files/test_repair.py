@@ -120,9 +120,11 @@ async def test_file_without_object_is_moved_to_trash_if_no_node_has_it_in_flight
     await repair(cluster, store)
     assert cluster.having(blob) == {"a", other}
     await staged.settle()
-    async with asyncio.timeout(60):
-        while blob.name in await cluster["a"].files.in_flight():
-            await asyncio.sleep(0.001)
+
+    async def write_has_ended() -> bool:
+        return blob.name not in await cluster["a"].files.in_flight()
+
+    await async_wait_for(write_has_ended)
     await cluster[third].kill()  # the others cannot know whether it has the blob in flight
     await repair(cluster, store)
     assert cluster.having(blob) == {"a", other}
@@ -138,9 +140,7 @@ async def test_repair_runs_after_each_change_of_nodes_in_service(cluster, store,
     for out in ("b",), ():
         cluster["a"].path(blob).unlink()
         cluster.tell(out=out)
-        async with asyncio.timeout(60):
-            while not cluster["a"].path(blob).exists():
-                await asyncio.sleep(0.001)
+        await async_wait_for(lambda: cluster["a"].path(blob).exists())
     work.cancel()
     await asyncio.wait((work,))
 
