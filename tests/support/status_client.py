@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ssl
-import time
 from contextlib import closing
 
 from bleepstore.client.blocking import BlockingClient
@@ -13,8 +12,7 @@ from bleepstore.terminal import CommandFailed
 from tests.support.accounts import FIRST
 from tests.support.commands import run_command
 from tests.support.shell import environment
-
-TIMEOUT = 120.0
+from tests.support.waiting import PATIENCE, wait_for
 
 
 def call(server, method, *path, **arguments):
@@ -40,30 +38,31 @@ def acknowledge(server, name):
     return call(server, "POST", "status", "acknowledgements", content={"name": name})["acknowledged"]
 
 
-def wait_for_problem(server, kind, timeout=TIMEOUT):
+def wait_for_problem(server, kind, timeout=PATIENCE):
     """Returns the first problem of this kind."""
-    return _wait(server, kind, timeout, exists=True)[0]
+    return _wait_for_problems(server, kind, timeout, exists=True)[0]
 
 
-def wait_until_mended(server, kind=None, timeout=TIMEOUT):
+def wait_until_mended(server, kind=None, timeout=PATIENCE):
     """Without a kind, wait until there is no problem at all."""
-    _wait(server, kind, timeout, exists=False)
+    _wait_for_problems(server, kind, timeout, exists=False)
 
 
-def _wait(server, kind, timeout, *, exists):
-    end = time.monotonic() + timeout
-    while True:
+def _wait_for_problems(server, kind, timeout, *, exists):
+    last, matching = None, []
+
+    def is_met():
+        nonlocal last, matching
         try:
             last = problems(server)
         except CommandFailed as error:
             last = error
-        else:
-            matching = [problem for problem in last if kind in (None, problem["kind"])]
-            if bool(matching) == exists:
-                return matching
-        if time.monotonic() > end:
-            raise TimeoutError(f"{kind} does not {'appear' if exists else 'disappear'}: {last}")
-        time.sleep(0.2)
+            return False
+        matching = [problem for problem in last if kind in (None, problem["kind"])]
+        return bool(matching) == exists
+
+    wait_for(is_met, lambda: f"{kind} to {'appear' if exists else 'disappear'}: {last}", timeout)
+    return matching
 
 
 def status_command(server, *arguments):

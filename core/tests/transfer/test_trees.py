@@ -83,9 +83,8 @@ def test_older_file_of_the_same_size_is_noticed_in_front_of_s3(cloud, upstream, 
     older.write_bytes(bytes(reversed(song.read_bytes())))
     os.utime(older, (1_000_000_000, 1_000_000_000))
     imported = cloud.row("music", "song").modified
-    wait_for(
-        lambda: time.time() * 1000 >= imported + 100
-    )  # times of files have a resolution of some milliseconds
+    # times of files have a resolution of some milliseconds
+    wait_for(lambda: time.time() * 1000 >= imported + 100)
     song.chmod(0o600)
     assert count in cloud.run("import", tree).out
     older.replace(song)

@@ -96,9 +96,8 @@ def test_deletion_for_good_removes_only_what_the_question_counted(console, s3, b
     text, form = question(console, bucket, folder="a/")
     assert ("Delete 2 objects for good?" in text, "3 versions" in text) == (True, True)
     assert len(history(s3, bucket)) == 10
-    wait_for(
-        lambda: datetime.now(UTC) >= datetime.fromisoformat(form["until"][0]) + timedelta(seconds=1)
-    )  # listings have whole seconds
+    # listings have whole seconds
+    wait_for(lambda: datetime.now(UTC) >= datetime.fromisoformat(form["until"][0]) + timedelta(seconds=1))
     s3.delete_object(Bucket=bucket, Key="a/later")
     write(s3, bucket, "a/back")
     reply = console.post(f"/buckets/{bucket}/deleted/purge", data=form, follow_redirects=True)

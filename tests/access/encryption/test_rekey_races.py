@@ -26,6 +26,7 @@ from tests.support.stored_versions import (
 )
 from tests.support.waiting import wait_for
 
+CHANCE = random.Random(0)
 ROUNDS = 4
 REKEY_AFTER_LOAD = """
 from bleepstore.s3 import pipeline
@@ -62,13 +63,13 @@ def read_whole(s3: Any, version: Version) -> None:
 
 
 def read_range(s3: Any, version: Version) -> None:
-    first, last = sorted(random.sample(range(len(version.body)), 2))
+    first, last = sorted(CHANCE.sample(range(len(version.body)), 2))
     data = s3.get_object(**version.address, Range=f"bytes={first}-{last}")["Body"].read()
     assert data == version.body[first : last + 1], (first, last)
 
 
 def read_part(s3: Any, version: Version) -> None:
-    number = random.randrange(len(version.parts))
+    number = CHANCE.randrange(len(version.parts))
     assert s3.get_object(**version.address, PartNumber=number + 1)["Body"].read() == version.parts[number]
 
 
@@ -80,7 +81,7 @@ def read_attributes(s3: Any, version: Version) -> None:
 
 def copy(s3: Any, version: Version, plain_s3: Any = None) -> None:
     at = {"Bucket": BUCKET, "Key": f"copy-{threading.get_ident()}"}
-    s3.copy_object(**at, CopySource=f"{BUCKET}/{version.key}", **MODES[random.choice(("s3", "kms"))])
+    s3.copy_object(**at, CopySource=f"{BUCKET}/{version.key}", **MODES[CHANCE.choice(("s3", "kms"))])
     assert (plain_s3 or s3).get_object(**at)["Body"].read() == version.body
 
 
@@ -129,20 +130,20 @@ def test_reads_copies_and_writes_during_rekey_succeed(server: ServerProcess) -> 
     stop = threading.Event()
 
     def read(s3: Any) -> None:
-        random.choice((*READS, *COPIES))(s3, random.choice(versions))  # type: ignore[operator]
+        CHANCE.choice((*READS, *COPIES))(s3, CHANCE.choice(versions))  # type: ignore[operator]
 
     def overwrite(s3: Any) -> None:
         """A rekey must not bring back the bytes that it has read."""
-        key = random.choice(list(written))
+        key = CHANCE.choice(list(written))
         if (version := written[key]) is not None:
             read_whole(s3, version)
         else:
             assert "Contents" not in s3.list_objects_v2(Bucket=BUCKET, Prefix=key)
-        if random.random() < 0.3:
+        if CHANCE.random() < 0.3:
             s3.delete_object(Bucket=BUCKET, Key=key)
             written[key] = None
         else:
-            written[key] = write(s3, key, *random.choice(kinds))  # type: ignore[assignment]
+            written[key] = write(s3, key, *CHANCE.choice(kinds))  # type: ignore[assignment]
 
     def repeat(request: Callable[[Any], None], s3: Any) -> None:
         while not stop.is_set():

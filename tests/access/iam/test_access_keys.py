@@ -1,7 +1,6 @@
 """Access keys of users: a maximum of two, immediate effect of changes, and no stored secrets."""
 
 import stat
-import time
 from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import replace
 
@@ -9,6 +8,7 @@ import httpx
 
 from tests.support.expectations import refused
 from tests.support.iam_policies import allow
+from tests.support.waiting import wait_for
 
 
 def test_disabled_key_is_refused_at_once_and_enabled_again(iam, connect, new_user, bucket):
@@ -65,9 +65,8 @@ def test_day_of_the_last_use_is_recorded(iam, connect, new_user):
     assert "LastUsedDate" not in iam.get_access_key_last_used(**key)["AccessKeyLastUsed"]
     with refused("AccessDenied", 403):
         connect("s3", pair).list_buckets()
-    deadline = time.monotonic() + 10
-    while (used := iam.get_access_key_last_used(**key)["AccessKeyLastUsed"])["ServiceName"] == "N/A":
-        assert time.monotonic() < deadline
+    wait_for(lambda: iam.get_access_key_last_used(**key)["AccessKeyLastUsed"]["ServiceName"] != "N/A")
+    used = iam.get_access_key_last_used(**key)["AccessKeyLastUsed"]
     assert (used["ServiceName"], used["Region"]) == ("s3", "us-east-1")
     assert (used["LastUsedDate"].hour, used["LastUsedDate"].minute) == (0, 0)
 

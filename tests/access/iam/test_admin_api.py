@@ -1,7 +1,6 @@
 """The admin API of a server with two processes, its permissions, and its client on the command line."""
 
 import json
-import time
 from datetime import datetime
 
 import pytest
@@ -10,7 +9,7 @@ from botocore.exceptions import ClientError
 
 from tests.support.emulators.faulty_http import closed_port
 from tests.support.iam_policies import allow
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import wait_for
 from tests.support.wire.signed_wire import Wire
 
 
@@ -126,23 +125,26 @@ def test_request_stream_has_requests_to_all_processes(server, admin, bucket):
     begin = json.loads(client.ask("GET", "/_bleepstore/v1/requests", b"").body)["after"]
     for number in range(40):  # separate connections, so that both processes get requests
         client.ask("GET", f"/{bucket}/key%0A{number}", b"")
-    seen, deadline = [], time.monotonic() + PATIENCE
-    while len(seen) < 40 and time.monotonic() < deadline:
+    seen = []
+
+    def has_read_all():
+        nonlocal begin
         page = json.loads(client.ask("GET", f"/_bleepstore/v1/requests?after={begin}&wait=5", b"").body)
         assert not page["missed"]
-        seen += [one for one in page["requests"] if one["key"].startswith("key\n")]
+        seen.extend(one for one in page["requests"] if one["key"].startswith("key\n"))
         begin = page["after"]
+        return len(seen) >= 40
+
+    wait_for(has_read_all, lambda: seen)
     assert sorted(one["key"] for one in seen) == sorted(f"key\n{number}" for number in range(40))
     assert {(one["status"], one["error"], one["user"]) for one in seen} == {(404, "NoSuchKey", "bleepstore")}
 
 
 def test_last_requests_are_shown_without_waiting_for_new_ones(server, admin, s3, bucket):
-    deadline = time.monotonic() + PATIENCE
     admin("requests", "--bucket", bucket)  # until somebody looks, the server records only a sample
     for number in range(5):
         s3.put_object(Bucket=bucket, Key=f"last/{number}", Body=b"")
-    while "last/4" not in admin("requests", "--bucket", bucket):
-        assert time.monotonic() < deadline
+    wait_for(lambda: "last/4" in admin("requests", "--bucket", bucket))
     shown = admin("requests", "--bucket", bucket, "--last", "2").splitlines()
     assert [line.split()[3] for line in shown] == [f"{bucket}/last/3", f"{bucket}/last/4"]
     datetime.fromisoformat(shown[0].split()[0])
@@ -154,18 +156,20 @@ def test_last_requests_are_shown_without_waiting_for_new_ones(server, admin, s3,
 def test_log_level_changes_in_all_processes(server, admin):
     level = "/_bleepstore/v1/log-level"
     assert admin("log-level", "debug") == "debug\n"
-    deadline, answers = time.monotonic() + PATIENCE, []
-    while answers[-20:] != ["debug"] * 20 and time.monotonic() < deadline:  # by either process
-        answers.append(json.loads(Wire(server).ask("GET", level, b"").body)["level"])
-    assert answers[-20:] == ["debug"] * 20
+
+    def answered_level():
+        return json.loads(Wire(server).ask("GET", level, b"").body)["level"]
+
+    wait_for(lambda: all(answered_level() == "debug" for _ in range(20)))  # by either process
     assert admin("log-level", "info") == "info\n"
 
 
 def test_tasks_command_lists_tasks_of_all_processes(server, admin):
-    deadline, names = time.monotonic() + PATIENCE, set()
-    while "garbage" not in names and time.monotonic() < deadline:
+    def garbage_has_run():
         tasks = json.loads(admin("tasks", "--json"))["tasks"]
-        names = {task["name"] for task in tasks if "last round" in task["text"]}
+        return any(task["name"] == "garbage" and "last round" in task["text"] for task in tasks)
+
+    wait_for(garbage_has_run)
     found = [json.loads(Wire(server).ask("GET", "/_bleepstore/v1/tasks", b"").body) for _ in range(20)]
     assert all("garbage" in {task["name"] for task in one["tasks"]} for one in found)
 
@@ -241,9 +245,6 @@ def test_new_rule_removes_objects_within_seconds_and_is_counted(server, s3, buck
     s3.put_object(Bucket=bucket, Key="k", Body=b"")
     rule = {"Status": "Enabled", "Filter": {}, "Expiration": {"Date": "2020-01-01"}}
     s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [rule]})
-    deadline, counted = time.monotonic() + PATIENCE, 'bleepstore_lifecycle_actions_total{action="expire"}'
-    while "Contents" in s3.list_objects_v2(Bucket=bucket):
-        assert time.monotonic() < deadline
-        time.sleep(0.1)
-    while counted not in Wire(server).ask("GET", "/_bleepstore/metrics", b"").body.decode():
-        assert time.monotonic() < deadline
+    wait_for(lambda: "Contents" not in s3.list_objects_v2(Bucket=bucket))
+    counted = 'bleepstore_lifecycle_actions_total{action="expire"}'
+    wait_for(lambda: counted in Wire(server).ask("GET", "/_bleepstore/metrics", b"").body.decode())

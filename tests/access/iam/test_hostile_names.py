@@ -2,13 +2,12 @@
 terminal."""
 
 import json
-import time
 
 import pytest
 from bleepstore.cli.main import main
 
 from tests.support.iam_policies import allow, policy
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import wait_for
 
 FORGED = "allowed: statement 1 of the bucket policy allows s3:GetObject"
 HOSTILE = f"a\n{FORGED}\r\u202eb"
@@ -55,14 +54,13 @@ def test_hostile_names_are_escaped_by_every_command_that_shows_them(command, s3,
 
 
 def test_request_stream_prints_one_line_for_any_key(command, s3, bucket):
-    deadline = time.monotonic() + PATIENCE
-    lines = [""]
-    while not any(FORGED in line for line in lines):
-        assert time.monotonic() < deadline
+    def lines_with_the_key():
         # Until a client reads the stream, only the first requests of each second are recorded.
         s3.put_object(Bucket=bucket, Key=f"{HOSTILE}\x1b[2J", Body=b"a")
         lines = command("admin", "requests", "--bucket", bucket)
-    check_lines(lines)
+        return lines if any(FORGED in line for line in lines) else []
+
+    check_lines(wait_for(lines_with_the_key))
 
 
 def test_json_has_the_exact_names(command, s3, bucket):

@@ -1,14 +1,13 @@
 """Administrators see why a request was refused, also if the response does not say it."""
 
 import json
-import time
 from urllib.parse import quote
 
 import pytest
 
 from tests.support.expectations import refused
 from tests.support.iam_policies import allow, deny, policy
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import wait_for
 from tests.support.wire.signed_wire import Unsigned, Wire
 
 
@@ -64,9 +63,8 @@ def test_object_lock_is_the_reason(recorded, s3, name):
     s3.put_object_retention(Bucket=name, Key="k", VersionId=version, Retention=retention)
     with refused("AccessDenied", 403):
         s3.delete_object(Bucket=name, Key="k", VersionId=version)
-    deadline, seen = time.monotonic() + PATIENCE, []
-    while len(seen) < 2 and time.monotonic() < deadline:  # they may be from two processes
-        seen = recorded(bucket=name, errors=1)
+    wait_for(lambda: len(recorded(bucket=name, errors=1)) >= 2)  # they may be from two processes
+    seen = recorded(bucket=name, errors=1)
     assert [one["rule"] for one in seen] == [
         "object lock: the version has a legal hold",
         "object lock: the version has a retention period in mode GOVERNANCE",
@@ -112,7 +110,4 @@ def test_refused_request_is_kept_longer_than_successful_ones(server, recorded, s
 def test_limit_returns_the_last_requests(recorded, s3, bucket):
     for number in range(3):
         s3.put_object(Bucket=bucket, Key=f"k{number}", Body=b"")
-    deadline, seen = time.monotonic() + PATIENCE, []
-    while [one["key"] for one in seen] != ["k1", "k2"] and time.monotonic() < deadline:
-        seen = recorded(bucket=bucket, limit=2)
-    assert [one["key"] for one in seen] == ["k1", "k2"]
+    wait_for(lambda: [one["key"] for one in recorded(bucket=bucket, limit=2)] == ["k1", "k2"])

@@ -13,6 +13,7 @@ from bleepstore_backend_local.moving.mover_lock import mover_lock
 
 from tests.faults.disks.disk_server import content
 from tests.faults.disks.stored_disks import damage, store_fixture, unmounted  # noqa: F401
+from tests.support.waiting import async_wait_for
 
 pytestmark = pytest.mark.system
 
@@ -101,9 +102,8 @@ async def test_background_scrub_reports_a_missing_disk_once_and_records_no_round
         monkeypatch.setattr(background_scrub, "DAY", 256)  # a slice each millisecond
         caplog.set_level("INFO", "bleepstore.scrub")
         task = asyncio.create_task(background_scrub.periodic_scrub(1)(app.services))
-        while "scrubbed 0 blobs" not in caplog.text:
-            assert not task.done()
-            await asyncio.sleep(0.01)
+        await async_wait_for(lambda: "scrubbed 0 blobs" in caplog.text or task.done())
+        assert not task.done()
         task.cancel()
         await asyncio.wait([task])
     finally:

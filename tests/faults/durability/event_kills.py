@@ -16,12 +16,13 @@ import threading
 import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 from tests.faults.durability.event_consumer import BUCKET, Consumer, Writer
 from tests.support.server import ServerProcess
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import wait_for
 from tests.support.wire.s3_client import S3Client
 
 WRITERS = 8
@@ -86,13 +87,10 @@ def _check(port: int, consumer: Consumer, writers: Sequence[Writer]) -> Report:
                 acknowledged.add((key, answer.etag))
             else:
                 never.add(key)
-    end = time.monotonic() + PATIENCE
-    while missing := acknowledged - consumer.arrived():
-        if time.monotonic() > end:
-            raise Violation(
-                f"{len(missing)} of {len(acknowledged)} events are missing: {sorted(missing)[:5]}"
-            )
-        time.sleep(0.05)
+    with suppress(TimeoutError):
+        wait_for(lambda: acknowledged <= consumer.arrived())
+    if missing := acknowledged - consumer.arrived():
+        raise Violation(f"{len(missing)} of {len(acknowledged)} events are missing: {sorted(missing)[:5]}")
     if wrong := never & {key for key, _ in consumer.arrived()}:
         raise Violation(f"events arrived for objects that were never stored: {sorted(wrong)[:5]}")
     consumer.close()

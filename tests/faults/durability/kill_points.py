@@ -10,7 +10,6 @@ from __future__ import annotations
 import enum
 import http.client
 import threading
-import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -20,9 +19,8 @@ from urllib.parse import unquote, urlsplit
 from bleepstore.storage.native import RESERVED
 
 from tests.support.emulators.faulty_http import Act, Answer, Faults, Request, ask, listening, passed_on
+from tests.support.waiting import PATIENCE, wait_for
 
-PATIENCE = 120.0
-"""Seconds in which what a dead gateway had sent is answered."""
 _HEAD = 2048
 """Bytes of a body in which Google's name of an object stands."""
 _DRAINED = "/drained"
@@ -108,10 +106,10 @@ class KillPoints(Faults):
         last.request("GET", _DRAINED)
         last.getresponse().read()
         last.close()
-        pause, end = threading.Event(), time.monotonic() + PATIENCE
-        while any(connection.fileno() != -1 for connection in self.connections):
-            assert time.monotonic() < end, "upstream does not answer what it was asked"
-            pause.wait(0.002)
+        wait_for(
+            lambda: all(connection.fileno() == -1 for connection in self.connections),
+            "the answers of upstream",
+        )
         self.connections.clear()
 
 

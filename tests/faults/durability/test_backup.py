@@ -15,6 +15,7 @@ from botocore.client import Config
 from tests.support.accounts import FIRST
 from tests.support.commands import run_command
 from tests.support.server import ServerProcess
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
 
@@ -75,8 +76,8 @@ class Writing:
                 self.answered[key] = number
 
     def wait(self, done: Callable[[], bool]) -> None:
-        while not done():
-            assert not self._ended.wait(0.01)
+        wait_for(lambda: done() or self._ended.is_set())
+        assert not self._ended.is_set()
 
 
 def run(*line: object) -> str:

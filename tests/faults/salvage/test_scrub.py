@@ -31,6 +31,7 @@ from tests.support.accounts import FIRST
 from tests.support.commands import command, run_command
 from tests.support.server import ServerProcess
 from tests.support.shell import environment
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system  # for minutes
 
@@ -349,11 +350,8 @@ def test_running_server_scrubs_by_itself_where_it_is_told_to(store: Store) -> No
     stranger.write_bytes(b"of no row")
     store.server.settings = {"upkeep": {"scrub_days": 1, "interval": 3600}}
     store.server.start()
-    end, lines = time.monotonic() + 120, [""]
-    while not any(f"stranger {stranger.name}" in line for line in lines):
-        assert time.monotonic() < end, lines
-        time.sleep(0.05)
-        lines = store.server.log.read_text().splitlines()
+    wait_for(lambda: store.server.log_lines(f"stranger {stranger.name}"), store.server.log_tail)
+    lines = store.server.log.read_text().splitlines()
     (damaged,) = (line for line in lines if "damaged" in line)
     assert f"ERROR bleepstore.scrub: damaged {blob.name} of {BUCKET}/large: the trailer" in damaged
     assert blob.exists()

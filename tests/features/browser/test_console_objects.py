@@ -1,13 +1,12 @@
 """The panel of an object in a browser: what runs, seeking in media, and the keyboard."""
 
 import io
-import time
 import wave
 from urllib.parse import quote
 
 import pytest
 
-from tests.features.browser.webdriver import PATIENCE
+from tests.support.waiting import wait_for
 
 ACT = """
 async function act() {
@@ -89,9 +88,7 @@ def test_pdf_is_shown_and_does_not_act_for_the_visitor(browser, console, s3, buc
     script = f"this.submitForm({{cURL: '{address}', cSubmitAs: 'HTML', bEmpty: true}});"
     s3.put_object(Bucket=bucket, Key="k", Body=pdf(script), ContentType="application/pdf")
     browser.go(f"{console}/buckets/{bucket}?object=k")
-    end = time.monotonic() + PATIENCE
-    while not any("/file?key=k" in url for url in browser.frames()):
-        assert time.monotonic() < end, "the viewer does not open the document"
+    wait_for(lambda: any("/file?key=k" in url for url in browser.frames()), "the document in the viewer")
     assert victim()
 
 

@@ -142,8 +142,7 @@ def fill(s3, target):
         s3.put_object(**photos, Key=key, Body=b"some notes\n" * 50, Metadata={"author": "kim"}, Tagging="a=1")
     s3.create_multipart_upload(**photos, Key="film.mp4", Metadata={"mtime": "1.000", "file-size": "90000000"})
     earlier = int(time.time()) + 1  # the form has whole seconds
-    while time.time() <= earlier + 0.002:
-        time.sleep(0.02)
+    wait_for(lambda: time.time() > earlier + 0.002)
     s3.put_object(**photos, Key="notes.txt", Body=b"other notes\n" * 50, Metadata={"author": "kim"})
     s3.delete_object(**photos, Key="draft.txt")
     return time.strftime("%Y-%m-%dT%H:%M:%S", time.localtime(earlier))
@@ -202,8 +201,7 @@ def add_catalog(server):
     limited = add_access_key(server.url, FIRST, **user, AccessKeyId=LONG, Expiration="2099-01-31T12:00:00Z")
     keys = request_session(server.url, limited, statement)
     assert outcome(connect(server.url, "s3", keys).list_buckets) == "403 AccessDenied"
-    while datetime.now(UTC) <= soon:
-        time.sleep(0.02)
+    wait_for(lambda: datetime.now(UTC) > soon)
     return limited
 
 

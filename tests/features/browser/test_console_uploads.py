@@ -4,7 +4,6 @@ import errno
 import json
 import os
 import subprocess
-import time
 from urllib.parse import urlsplit
 
 import boto3
@@ -16,6 +15,7 @@ from tests.features.browser.relay import Relay
 from tests.support import commands, shell
 from tests.support.accounts import FIRST, Account
 from tests.support.server import ServerProcess
+from tests.support.waiting import PATIENCE
 
 MIB = 1024 * 1024
 PART = 8 * MIB
@@ -79,14 +79,8 @@ def wait_for_parts(browser, s3, bucket, count):
 
 def wait_for_object(browser, key):
     """The page shows the new object after the upload. A large one may need longer than other events."""
-    end = time.monotonic() + SIZE / SLOWEST
-    while True:
-        try:
-            browser.wait("return document.querySelector('#objects')?.textContent.includes(arguments[0])", key)
-            return
-        except (AssertionError, TimeoutError):
-            if time.monotonic() > end:
-                raise
+    script = "return document.querySelector('#objects')?.textContent.includes(arguments[0])"
+    browser.wait(script, key, timeout=PATIENCE + SIZE / SLOWEST)
 
 
 def report(browser):

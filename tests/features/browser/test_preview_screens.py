@@ -71,7 +71,7 @@ def test_screen_has_no_faults(browser, server, name):
     assert faults_of_screen(browser, name) == []
 
 
-def wait_for(browser, heading, name):
+def wait_for_heading(browser, heading, name):
     script = "return document.readyState === 'complete' && document.querySelector(arguments[0])?.textContent"
     browser.wait(f"{script} === arguments[1]", heading, name)
 
@@ -80,11 +80,11 @@ def test_keys_and_swipes_follow_order_of_folder_and_escape_leads_back(browser, c
     browser.go(f"{console}{TRIP}IMG_2.png&full=1")
     for key, name in (("ArrowRight", "IMG_10.png"), ("ArrowLeft", "IMG_2.png")):
         browser.press(key)
-        wait_for(browser, ".viewer h1", name)
+        wait_for_heading(browser, ".viewer h1", name)
     browser.run(SWIPE, 300, 100)
-    wait_for(browser, ".viewer h1", "IMG_10.png")
+    wait_for_heading(browser, ".viewer h1", "IMG_10.png")
     browser.press("Escape")
-    wait_for(browser, ".panel h2", "IMG_10.png")
+    wait_for_heading(browser, ".panel h2", "IMG_10.png")
 
 
 def test_markdown_loads_picture_of_bucket_and_jumps_to_heading(browser, console):

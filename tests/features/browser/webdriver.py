@@ -10,17 +10,14 @@ import http.client
 import json
 import re
 import subprocess
-import time
 from pathlib import Path
 from typing import Any
 
 from tests.support.repository import ROOT
-from tests.support.waiting import wait_for
+from tests.support.waiting import PATIENCE, wait_for
 
 PROGRAMS = ROOT / ".tools" / "system" / "bin"
 """Where ``make system-tools`` puts the browser and its driver."""
-PATIENCE = 60.0
-"""Seconds that anything in the browser may take before a test fails."""
 UNUSED_FEATURES = (
     *(
         "InitialWebUI",
@@ -90,12 +87,14 @@ class Browser:
             raise
 
     def _announced(self) -> int:
-        end = time.monotonic() + PATIENCE
-        while not (found := _STARTED.search(self._log.read_text(errors="replace"))):
-            assert self._driver.poll() is None, self._log.read_text(errors="replace")
-            assert time.monotonic() < end, "the driver names no port"
-            time.sleep(0.01)
-        return int(found[1])
+        def announcement() -> re.Match[str] | None:
+            output = self._log.read_text(errors="replace")
+            assert self._driver.poll() is None, output
+            return _STARTED.search(output)
+
+        match = wait_for(announcement, "the port of the driver")
+        assert match is not None
+        return int(match[1])
 
     def _ask(self, method: str, path: str, body: object = None) -> Any:
         connection = http.client.HTTPConnection("127.0.0.1", self._port, timeout=PATIENCE + 10)
@@ -165,18 +164,18 @@ class Browser:
         ]
         self._post("/actions", {"actions": [{"type": "pointer", "id": "mouse", "actions": steps}]})
 
-    def wait(self, script: str, *arguments: object) -> Any:
+    def wait(self, script: str, *arguments: object, timeout: float = PATIENCE) -> Any:
         """Repeat a script until it returns something else than ``null``, ``false`` or ``""``."""
-        end = time.monotonic() + PATIENCE
-        while True:
+
+        def result() -> Any:
             try:
-                if value := self.run(script, *arguments):
-                    return value
+                return self.run(script, *arguments)
             except Failed as failure:
-                if "unloaded" not in str(failure):  # the page is left meanwhile
+                if "unloaded" not in str(failure):  # the browser is leaving the page
                     raise
-            assert time.monotonic() < end, self.run("return document.body.innerText")
-            time.sleep(0.02)
+                return None
+
+        return wait_for(result, lambda: self.run("return document.body.innerText"), timeout)
 
     def press(self, key: str) -> None:
         """Press and release a key of ``KEYS``."""

@@ -7,7 +7,8 @@ from contextlib import closing
 import pytest
 
 from tests.support.encryption import encrypting_server, refused
-from tests.support.status_client import TIMEOUT, wait_for_problem, wait_until_mended
+from tests.support.status_client import wait_for_problem, wait_until_mended
+from tests.support.waiting import PATIENCE
 
 HOST = "www.site.example"
 WEBSITE = {"IndexDocument": {"Suffix": "index.html"}}
@@ -32,7 +33,7 @@ def server(tmp_path):
 
 
 def visit(server, method, path, **headers):
-    with closing(http.client.HTTPConnection("127.0.0.1", server.port, timeout=TIMEOUT)) as connection:
+    with closing(http.client.HTTPConnection("127.0.0.1", server.port, timeout=PATIENCE)) as connection:
         connection.request(method, path, headers={"host": HOST, **headers})
         reply = connection.getresponse()
         return reply.status, reply.read().decode()

@@ -13,7 +13,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -23,7 +22,7 @@ import boto3
 from botocore.config import Config
 
 from tests.support.repository import ROOT
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PATIENCE, wait_for
 
 DOCKERFILE = (ROOT / "Dockerfile").read_text()
 _PATH = re.compile(r"(?<![^\s=])/(?=(?:data|minio|certs|usr/bin|dev/shm)\b)")
@@ -85,22 +84,28 @@ class Container:
             options: Any = {"cwd": self.root, "env": self.environ, "stdout": stdout, "stderr": stderr}
             process = subprocess.Popen(list(map(self._local, words)), start_new_session=True, **options)
         try:
-            self.url = "{}://127.0.0.1:{}".format(*self.wait_for(process, _ENDPOINT).groups())
+            self.url = "{}://127.0.0.1:{}".format(*self.wait_for_output(process, _ENDPOINT).groups())
             yield process
         finally:
             with suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
             process.wait()
 
-    def wait_for(self, process: subprocess.Popen[bytes], pattern: str | re.Pattern[str], *logs: Path) -> Any:
+    def wait_for_output(
+        self, process: subprocess.Popen[bytes], pattern: str | re.Pattern[str], *logs: Path
+    ) -> Any:
         """The first match in streams of a running process; default: in both."""
         logs = logs or (self.stdout, self.stderr)
-        deadline = time.monotonic() + PATIENCE
-        while not (match := re.search(pattern, "".join(map(Path.read_text, logs)))):
-            assert process.poll() is None, self.stdout.read_text() + self.stderr.read_text()
-            assert time.monotonic() < deadline, self.stdout.read_text() + self.stderr.read_text()
-            time.sleep(0.01)
-        return match
+
+        def output() -> str:
+            return self.stdout.read_text() + self.stderr.read_text()
+
+        def find() -> re.Match[str] | None:
+            match = re.search(pattern, "".join(map(Path.read_text, logs)))
+            assert match or process.poll() is None, output()
+            return match
+
+        return wait_for(find, output)
 
     def client(self, access_key: str, secret_key: str) -> Any:
         """An S3 client of the running server."""

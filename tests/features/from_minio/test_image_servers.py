@@ -54,8 +54,8 @@ def test_testcontainers_module_for_rust_sees_its_log_line(tmp_path):
     """Older versions of the module read standard output, newer ones standard error."""
     container = Container(tmp_path, {**KEYS, **CONSOLE})
     with container.serving(["server", "/data"]) as process:
-        container.wait_for(process, "API:", container.stdout)
-        container.wait_for(process, "API:", container.stderr)
+        container.wait_for_output(process, "API:", container.stdout)
+        container.wait_for_output(process, "API:", container.stderr)
         assert_stores_objects(container)
 
 

@@ -10,9 +10,11 @@ from tests.support.accounts import SECOND
 from tests.support.encryption import MIB
 from tests.support.jobs import ACCOUNT, NO_REPORT, REPORTS, TAGGING, generated, job_server
 from tests.support.waiting import wait_for
+from tests.support.wire.bystander import processor_time
 
 MAX_PRIORITY = (1 << 31) - 1
 MAX_WAIT = 0.2
+"""Processor time in seconds that the server may use while a request waits."""
 SLOW = """
 import asyncio
 from bleepstore.features.jobs.creator_requests import CreatorRequests
@@ -50,13 +52,13 @@ def check_other_account(server):
 
     def is_complete():
         for call in (other_s3.put_object, other_s3.head_object):
-            begun = monotonic()
+            begun, used = monotonic(), processor_time(server)
             call(Bucket="other", Key="b")
-            waits.append(monotonic() - begun)
+            waits.append(min(monotonic() - begun, processor_time(server) - used))
         return len(waits) >= 10 and server.jobs.describe(job)["Status"] == "Complete"
 
     wait_for(is_complete)
-    assert sorted(waits)[len(waits) * 3 // 4] < MAX_WAIT  # a busy machine delays single requests
+    assert sorted(waits)[len(waits) * 3 // 4] < MAX_WAIT  # the job also runs while the client is paused
 
 
 def endless(server, name):

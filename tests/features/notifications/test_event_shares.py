@@ -1,18 +1,15 @@
 """The events of one account neither delay those of another, nor push them out of the backlog."""
 
-import time
-
 import pytest
 from bleepstore.features.notifications.delivery import MESSAGES, WINDOW
 
 from tests.support.accounts import SECOND
-from tests.support.notifications import follow, waiting_events
+from tests.support.notifications import follow, set_webhook, waiting_events
 from tests.support.replication import versioned_bucket
 from tests.support.waiting import wait_for
 from tests.support.wire.bystander import Bystander
 
-PROMPTLY = 5.0
-"""Seconds, on a busy machine. Behind the other account's messages, an event would wait for 20 or more."""
+NEVER_SKIPS = "from bleepstore.features.notifications import delivery; delivery.REFUSALS = 10**9"
 
 
 def flood(s3, bucket, keys):
@@ -54,11 +51,14 @@ def test_event_arrives_while_another_account_sends(server, webhook, start, troub
         wait_for(lambda: len(webhook.tried) >= (2 if "one key" in trouble else MESSAGES))
         arrived = len(webhook.keys("calm"))
         server.s3.put_object(Bucket="calm", Key="key")
-        end = time.monotonic() + PROMPTLY
-        wait_for(lambda: len(webhook.keys("calm")) > arrived or time.monotonic() > end)
-        assert len(webhook.keys("calm")) > arrived
+        tried = len(webhook.tried)
+        wait_for(lambda: len(webhook.keys("calm")) > arrived)
+        if trouble == "flood":  # in the other cases, an event behind the noisy account never arrives
+            assert ("calm", "key") not in webhook.tried[tried + WINDOW // 2 :]
 
     webhook.answer = answer
+    server.prelude = NEVER_SKIPS
+    set_webhook(server, webhook, timeout="1h")
     second = start()
     Bystander(server).check(send)
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 import re
-import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -21,7 +20,7 @@ from tests.support.accounts import FIRST
 from tests.support.emulators import brokers
 from tests.support.repository import ROOT
 from tests.support.server import ServerProcess
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import wait_for
 
 pytestmark = [pytest.mark.system, pytest.mark.timeout(300)]
 
@@ -120,11 +119,10 @@ def test_example_of_the_page_delivers_events(start, tmp_path, stack):
         Bucket="photos", NotificationConfiguration={"QueueConfigurations": [queue]}
     )
     s3.put_object(Bucket="photos", Key="cat.jpg", Body=b"miau")
-    names: list[str] = []
-    end = time.monotonic() + PATIENCE
-    while not names and time.monotonic() < end:
-        time.sleep(0.05)
+
+    def event_names() -> list[str]:
         messages = [json.loads(message) for message in receive()]
-        names += [record["eventName"] for message in messages for record in message.get("Records", ())]
-    assert names == ["ObjectCreated:Put"]
+        return [record["eventName"] for message in messages for record in message.get("Records", ())]
+
+    assert wait_for(event_names) == ["ObjectCreated:Put"]
     assert server.stop() == 0

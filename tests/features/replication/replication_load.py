@@ -77,6 +77,7 @@ class Writers:
         self._port, self._bucket, self._keys = server.port, bucket, keys
         self._errors = []
         self._limit = 0
+        self._random = random.Random(0)
         self._ignored = (Lost, Busy) if may_be_busy else (Lost,)
         self._end = threading.Event()
         self._threads = [threading.Thread(target=self._write) for _ in range(count)]
@@ -107,14 +108,14 @@ class Writers:
                     continue
                 try:
                     with contextlib.suppress(*self._ignored):
-                        self._act(client, random.choice(self._keys))
+                        self._act(client, self._random.choice(self._keys))
                 except Exception as error:
                     self._errors.append(error)
 
     def _act(self, client, key):
-        path, chance = f"/{self._bucket}/{key}", random.random()
+        path, chance = f"/{self._bucket}/{key}", self._random.random()
         if chance < 0.15 and self.acknowledged:
-            key, version = random.choice(self.acknowledged[-5:])
+            key, version = self._random.choice(self.acknowledged[-5:])
             tags = f"<Tagging><TagSet><Tag><Key>n</Key><Value>{chance}</Value></Tag></TagSet></Tagging>"
             self.inspected.add((key, version))
             reply = client.ask("PUT", f"/{self._bucket}/{key}?tagging=&versionId={version}", tags.encode())

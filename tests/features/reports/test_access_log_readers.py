@@ -7,7 +7,6 @@ import os
 import re
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from textwrap import dedent
@@ -19,13 +18,13 @@ from bleepstore.testing.server import Server
 
 from tests.support.aws_cli import example_text
 from tests.support.repository import ROOT
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
 
 GOACCESS = ROOT / ".tools/system/bin/goaccess"
 BUCKET = "demo-bucket"
 """It logs into itself, as in the examples. No bucket can have their name ``amzn-s3-demo-bucket``."""
-PATIENCE = 60.0
 
 
 @pytest.fixture
@@ -45,16 +44,15 @@ def read_log(server: Server, prefix: str, last: str) -> list[str]:
         aws_access_key_id=server.access_key,
         aws_secret_access_key=server.secret_key,
     )
-    end = time.monotonic() + PATIENCE
     s3.put_object(Bucket=BUCKET, Key=last, Body=b"12345")
-    while True:
+
+    def read_lines() -> list[str]:
         keys = [one["Key"] for one in s3.list_objects_v2(Bucket=BUCKET, Prefix=prefix).get("Contents", ())]
         texts = [s3.get_object(Bucket=BUCKET, Key=key)["Body"].read().decode() for key in keys]
-        lines = [line for text in texts for line in text.splitlines()]
-        if any(f"/{last} " in line for line in lines):
-            return lines
-        assert time.monotonic() < end, lines
-        time.sleep(0.1)
+        return [line for text in texts for line in text.splitlines()]
+
+    wait_for(lambda: any(f"/{last} " in line for line in read_lines()), read_lines)
+    return read_lines()
 
 
 @pytest.mark.parametrize("number", [1, 2])

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import socket
 import subprocess
-import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
 from tests.protocol.proxy.nginx import PROGRAM
 from tests.support.ports import free_port
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PATIENCE, wait_for
 
 CONFIGURATION = """
 daemon off;
@@ -60,11 +59,8 @@ def balanced(folder: Path, ports: Sequence[int]) -> Iterator[str]:
     configuration.write_text(CONFIGURATION.format(folder=folder, nodes=nodes, port=port))
     process = subprocess.Popen([str(PROGRAM), "-p", str(folder), "-e", str(log), "-c", str(configuration)])
     try:
-        end = time.monotonic() + PATIENCE
-        while not _listens(port):
-            assert process.poll() is None, f"nginx does not start: {log.read_text()}"
-            assert time.monotonic() < end, "nginx does not listen"
-            time.sleep(0.01)
+        wait_for(lambda: _listens(port) or process.poll() is not None, "the port of nginx")
+        assert process.poll() is None, f"nginx does not start: {log.read_text()}"
         yield f"http://127.0.0.1:{port}"
     finally:
         process.terminate()

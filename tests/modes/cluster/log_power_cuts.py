@@ -29,12 +29,12 @@ from bleepstore_metadata_raft.nats_log import NatsLog
 from tests.faults.durability.disk_log import Entry, Kind
 from tests.faults.durability.power_cut import Chance, Disk, Journal
 from tests.faults.durability.system_calls import entries, traced
+from tests.support.waiting import PATIENCE
 
 PORT = 4222
 PASSWORD = "power"
 WRITERS = 4
 SIZES = (10, 200, 2000, 30_000)
-PATIENCE = 60.0
 AT_ONCE = 5
 """Cuts that are looked at together: servers spend most of their start waiting for each other."""
 _ACKNOWLEDGED = re.compile(rb'"stream": ?"[^"]+", ?"seq": ?(\d+)')

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import shutil
 import tempfile
-import time
 from collections.abc import Callable, Mapping
 from subprocess import CompletedProcess
 from typing import Any
@@ -14,10 +13,10 @@ from tests.modes.cluster.faults import Scene
 from tests.support.cluster.cluster_nodes import Node
 from tests.support.commands import run_command
 from tests.support.shell import environment
+from tests.support.waiting import wait_for
 
 TIMEOUT = 300.0
 """Seconds in which a step must succeed. Repair can pause for a minute between two rounds."""
-POLL_INTERVAL = 1.0
 
 
 def command(node: Node, *words: object) -> CompletedProcess[str]:
@@ -94,8 +93,10 @@ def _restart_without(node: Node, pattern: str) -> str:
 
 
 def _repeat(step: Callable[[], CompletedProcess[str]]) -> None:
-    end = time.monotonic() + TIMEOUT
-    while (result := step()).returncode:
-        words, output = " ".join(result.args), result.stdout + result.stderr
-        assert time.monotonic() < end, f"`bleepstore {words}` still fails after {TIMEOUT} s:\n{output}"
-        time.sleep(POLL_INTERVAL)
+    results: list[CompletedProcess[str]] = []
+
+    def succeeds() -> bool:
+        results.append(step())
+        return results[-1].returncode == 0
+
+    wait_for(succeeds, lambda: f"the success of {results[-1]}", TIMEOUT)

@@ -62,6 +62,10 @@ class Writer(threading.Thread):
                     self.written.append((time.monotonic(), key, body))
                 time.sleep(0.1)
 
+    def wait_for_writes(self, writes: int, start: float) -> None:
+        """Wait until this many writes were acknowledged after ``start``."""
+        wait_for(lambda: sum(at > start for at, *_ in self.written) >= writes, f"writes through {self.name}")
+
     def pause(self, start: float, end: float) -> float:
         """The longest time without an acknowledged write."""
         times = [start, *(time for time, *_ in self.written if start < time < end), end]
@@ -117,8 +121,13 @@ class Silence:
         return f"{self.node} {self.kind}: longest pause {pauses}{election}; back after {self.back:.1f} s"
 
 
-def silences(nodes: Sequence[Node], network: Network | None, kind: str, seconds: float) -> Iterator[Silence]:
-    """Have each node be silent in turn. Raises AssertionError where it lacks a write afterwards."""
+def silences(
+    nodes: Sequence[Node], network: Network | None, kind: str, seconds: float, writes: int = 0
+) -> Iterator[Silence]:
+    """Make each node silent in turn: for ``seconds``, and until each other node has acknowledged ``writes``.
+
+    Raises TimeoutError if the writes stall, and AssertionError if the node lacks a write afterwards.
+    """
     ending = threading.Event()
     writers = [Writer(node, ending) for node in nodes]
     for writer in writers:
@@ -129,6 +138,9 @@ def silences(nodes: Sequence[Node], network: Network | None, kind: str, seconds:
             start, began = time.monotonic(), datetime.now()
             with KINDS[kind](nodes, network, at):
                 time.sleep(seconds)
+                for writer in writers:
+                    if writer.node is not node:
+                        writer.wait_for_writes(writes, start)
                 end = time.monotonic()
             pauses = {writer.name: writer.pause(start, end) for writer in writers if writer.node is not node}
             elected = max(last_election(other) for other in nodes if other is not node)

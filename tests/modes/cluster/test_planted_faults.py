@@ -33,7 +33,7 @@ def test_both_checkers_find_lost_writes_of_release_that_trusts_a_shortened_log(t
     code["BLEEPSTORE_PLUGINS_DISABLED"] += ",planted-faults"  # it imports the current code
     with running(tmp_path, None, codes=[code] * 3) as nodes:
         (behind, damaged, intact), traffic = nodes, Traffic()
-        scene = Scene(nodes, None, None, random.Random(), Load(traffic))
+        scene = Scene(nodes, None, None, random.Random(0), Load(traffic))
         with closing(Client(traffic, intact, "client")) as client:
             client.create_bucket()
             wait_for(lambda: are_whole(nodes), "three copies of the log")
@@ -68,7 +68,7 @@ def test_clients_find_files_that_a_careless_drain_has_dropped(tmp_path: Path) ->
                 put_new_key(client, traffic)
             client.read_all()
             assert traffic.faults == []
-            scene = Scene(nodes, None, None, random.Random(), Load(traffic))
+            scene = Scene(nodes, None, None, random.Random(0), Load(traffic))
             repeat_action(scene, "drain", drained.address)
             client.read_all()
     assert any("GET key-" in fault and "500 InternalError" in fault for fault in traffic.faults)

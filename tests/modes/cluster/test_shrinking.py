@@ -52,19 +52,19 @@ def read_all(node: Node, keys: list[str]) -> None:
 @contextmanager
 def clients_at_work(nodes: list[Node], keys: list[str]) -> Iterator[None]:
     """Write new objects, which may be repeated, and read objects, which must succeed at once."""
-    end = threading.Event()
+    end, chance = threading.Event(), random.Random(0)
     writers, readers = [client(node) for node in nodes], [impatient_client(node) for node in nodes]
 
     def write() -> None:
         while not end.wait(0.2):
             key = f"later-{len(keys)}"
-            random.choice(writers).put_object(Bucket="bucket", Key=key, Body=content(key, SIZE))
+            chance.choice(writers).put_object(Bucket="bucket", Key=key, Body=content(key, SIZE))
             keys.append(key)
 
     def read() -> None:
         while not end.wait(0.02):
-            key = random.choice(keys[:-10])  # a node out of service may lack the newest objects
-            body = random.choice(readers).get_object(Bucket="bucket", Key=key)["Body"].read()
+            key = chance.choice(keys[:-10])  # a node out of service may lack the newest objects
+            body = chance.choice(readers).get_object(Bucket="bucket", Key=key)["Body"].read()
             assert body == content(key, SIZE)
 
     with ThreadPoolExecutor(2) as pool:

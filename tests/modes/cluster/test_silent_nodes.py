@@ -6,13 +6,15 @@ from pathlib import Path
 
 import pytest
 
-from tests.modes.cluster.silences import KINDS, LONGEST, create_bucket, silences
+from tests.modes.cluster.silences import KINDS, create_bucket, silences
 from tests.support.cluster.cluster_nodes import running
 from tests.support.cluster.virtual_network import make_network
 
 pytestmark = pytest.mark.system
 SECONDS = 20.0
-"""Twice as long as writes may wait."""
+"""Minimum length of a silence. It includes an election."""
+WRITES = 100
+"""Through each other node during a silence. They exceed the timeout if they wait for the silent node."""
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -23,9 +25,8 @@ def test_writes_go_on_while_one_node_is_silent(tmp_path: Path, kind: str) -> Non
     try:
         with running(tmp_path, network) as nodes:
             create_bucket(nodes[0])
-            seen = list(silences(nodes, network, kind, SECONDS))
+            seen = list(silences(nodes, network, kind, SECONDS, WRITES))
     finally:
         if network is not None:
             network.close()
     assert len(seen) == len(nodes)
-    assert all(silence.longest < LONGEST for silence in seen), "\n".join(map(str, seen))

@@ -2,7 +2,6 @@
 
 import sqlite3
 import subprocess
-import time
 from collections.abc import Callable, Iterable
 from contextlib import closing
 from pathlib import Path
@@ -12,6 +11,7 @@ import pytest
 
 from tests.protocol.clients.endpoint import TOOLS, Endpoint
 from tests.protocol.clients.program import PATIENCE, Tool
+from tests.support.waiting import wait_for
 
 
 @pytest.fixture
@@ -50,10 +50,12 @@ def test_litestream(
                 database.execute("INSERT INTO notes VALUES (?, ?)", (n, "text " * 200))
                 database.commit()
             # It replicates in the background: what is restored grows until it is what was written.
-            end = time.monotonic() + PATIENCE
-            while restored(litestream, tmp_path) != rows(live):
-                assert time.monotonic() < end, (tmp_path / "log").read_text()
+
+            def is_replicated() -> bool:
                 assert running.poll() is None, (tmp_path / "log").read_text()
+                return restored(litestream, tmp_path) == rows(live)
+
+            wait_for(is_replicated, (tmp_path / "log").read_text, PATIENCE)
             database.execute("DELETE FROM notes WHERE id % 2")
             database.commit()
         finally:

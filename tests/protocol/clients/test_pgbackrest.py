@@ -13,6 +13,7 @@ import pytest
 from tests.protocol.clients.endpoint import TOOLS, Endpoint
 from tests.protocol.clients.program import PATIENCE, Tool
 from tests.support.cluster.postgres_process import AS_USER
+from tests.support.waiting import wait_for
 
 PROGRAMS = TOOLS / "pgbackrest" / "bin"
 
@@ -89,8 +90,7 @@ def test_pgbackrest_over_https_restores_what_was_deleted_and_overwritten(
         run("pg_ctl", "stop", "--wait", "--timeout=600", "--mode=fast", "-D", "data")
 
     target = int(time.time()) + 1
-    while time.time() < target + 1:  # it compares whole seconds
-        time.sleep(0.05)
+    wait_for(lambda: time.time() >= target + 1)  # it compares whole seconds
     pages = s3.get_paginator("list_objects_v2").paginate(Bucket=bucket)
     keys = [item["Key"] for page in pages for item in page["Contents"]]
     for key in keys:
@@ -106,10 +106,9 @@ def test_pgbackrest_over_https_restores_what_was_deleted_and_overwritten(
     run(*restore, at_target)
     run(*start, "restored", "-o", "-c archive_mode=off")
     try:
-        end = time.monotonic() + PATIENCE
         # It answers before all of the archive is replayed.
-        while run("psql", "-At", "-c", "SELECT pg_is_in_recovery()") == "t\n":
-            assert time.monotonic() < end, (folder / "log").read_text()
+        query = "SELECT pg_is_in_recovery()"
+        wait_for(lambda: run("psql", "-At", "-c", query) != "t\n", (folder / "log").read_text, PATIENCE)
         assert run("psql", "-At", "-c", "SELECT text FROM notes") == "in the backup\nin the archive\n"
     finally:
         run("pg_ctl", "stop", "--wait", "--timeout=600", "--mode=fast", "-D", "restored")

@@ -18,6 +18,7 @@ from tests.protocol.clients.program import (
     read_bucket,
     read_tree,
 )
+from tests.support.waiting import wait_for
 
 Covered = Callable[[Iterable[str]], None]
 ABOVE_CUTOFF = LARGE * 12
@@ -143,8 +144,8 @@ def test_old_versions_are_listed_and_read(
     for body in (b"first", b"second"):
         rclone("rcat", f"s3:{bucket}/file.txt", stdin=body)
         made = s3.head_object(Bucket=bucket, Key="file.txt")["LastModified"].timestamp()
-        while time.time() < made + 1:  # it names versions by their times, which have whole seconds
-            time.sleep(0.1)
+        # it names versions by their times, which have whole seconds
+        wait_for(lambda made=made: time.time() >= made + 1)
     rclone("deletefile", f"s3:{bucket}/file.txt")
     assert rclone("lsf", f"s3:{bucket}") == ""
     names = rclone("lsf", "--s3-versions", f"s3:{bucket}").split()

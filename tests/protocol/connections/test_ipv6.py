@@ -84,7 +84,7 @@ def listening_ports(pid: int, table: str) -> set[int]:
 
 def test_server_on_ipv6_does_not_listen_on_ipv4(server: ServerProcess) -> None:
     """The server of another test may have the same port on IPv4, so a request would show nothing."""
-    assert answers(server.url)
+    assert answers(server.url, PATIENCE)
     assert server.port in listening_ports(server.process.pid, "tcp6")
     assert listening_ports(server.process.pid, "tcp") == set()
 

@@ -9,9 +9,8 @@ import pwd
 import socket
 import ssl
 import subprocess
-import time
 from collections.abc import Mapping
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -19,7 +18,7 @@ from urllib.parse import urlsplit
 from tests.protocol.clients.endpoint import ROOT
 from tests.support.certificates import Authority
 from tests.support.expectations import Answer
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PATIENCE, wait_for
 from tests.support.wire.raw_http import Connection
 
 PROGRAM = ROOT / ".tools" / "system" / "bin" / "nginx"
@@ -81,12 +80,11 @@ class Nginx:
             )
         trust = ssl.create_default_context(cafile=str(authority.ca))
         started = cls(process, log, authority.ca, trust, *ports)
-        end = time.monotonic() + PATIENCE
-        while not pid.exists():
-            if process.poll() is not None or time.monotonic() > end:
-                started.stop()
-                raise RuntimeError(f"nginx does not start: {log.read_text()}")
-            time.sleep(0.01)
+        with suppress(TimeoutError):
+            wait_for(lambda: pid.exists() or process.poll() is not None)
+        if not pid.exists():
+            started.stop()
+            raise RuntimeError(f"nginx does not start: {log.read_text()}")
         return started
 
     def stop(self) -> int:

@@ -2,7 +2,6 @@
 
 import json
 import re
-import time
 from base64 import b64encode
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
@@ -15,7 +14,7 @@ from tests.protocol.wire.error_scene import Scene
 from tests.protocol.wire.error_table import BUCKET, fresh, location, row, tagging, versioning
 from tests.support.accounts import FIRST, Account
 from tests.support.query_calls import add_access_key
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PATIENCE, wait_for
 from tests.support.wire.raw_http import RawReply, request_bytes
 from tests.support.wire.signed_wire import Wire
 from tests.support.wire.sigv4_by_hand import Signer
@@ -98,11 +97,12 @@ def _expired_session(s: Scene) -> RawReply:
             parent = add_access_key(url, FIRST, UserName=user, Expiration=expiration)
             session = _client(url, "sts", parent).get_session_token()["Credentials"]
     wire = Wire(s.wire.server, Account(session["AccessKeyId"], session["SecretAccessKey"]))
-    end = time.monotonic() + PATIENCE
-    while (reply := wire.ask("GET", s.bucket, x_amz_security_token=session["SessionToken"])).status == 403:
-        assert time.monotonic() < end
-        time.sleep(0.05)
-    return reply
+
+    def ask() -> RawReply:
+        return wire.ask("GET", s.bucket, x_amz_security_token=session["SessionToken"])
+
+    wait_for(lambda: ask().status != 403, "the end of the session")
+    return ask()
 
 
 row("ExpiredToken", _expired_session)

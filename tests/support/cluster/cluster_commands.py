@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import time
 from collections.abc import Callable
 from contextlib import redirect_stderr, redirect_stdout
 from io import StringIO
@@ -12,6 +11,7 @@ from typing import Any
 from bleepstore.cli.main import main
 
 from tests.support.cluster.cluster_nodes import Node
+from tests.support.waiting import wait_for
 
 PATIENCE = 180.0
 
@@ -31,7 +31,7 @@ def node_id(node: Node) -> str:
 
 def wait_until_green(node: Node) -> None:
     """Wait until ``cluster status`` exits with 0. Raises TimeoutError."""
-    _wait(node, lambda code, _: code == 0)
+    _wait_for_status(node, lambda code, _: code == 0)
 
 
 def wait_for_kind(node: Node, kind: str, subject: str = "") -> dict[str, Any]:
@@ -40,16 +40,20 @@ def wait_for_kind(node: Node, kind: str, subject: str = "") -> dict[str, Any]:
     def matches(problem: dict[str, Any]) -> bool:
         return problem["kind"] == kind and subject in ("", problem["subject"])
 
-    return next(filter(matches, _wait(node, lambda _, problems: any(map(matches, problems)))))
+    return next(filter(matches, _wait_for_status(node, lambda _, problems: any(map(matches, problems)))))
 
 
-def _wait(node: Node, condition: Callable[[int, list[dict[str, Any]]], bool]) -> list[dict[str, Any]]:
-    end = time.monotonic() + PATIENCE
-    while True:
+def _wait_for_status(
+    node: Node, condition: Callable[[int, list[dict[str, Any]]], bool]
+) -> list[dict[str, Any]]:
+    text = ""
+    problems: list[dict[str, Any]] = []
+
+    def is_met() -> bool:
+        nonlocal text, problems
         code, text = cluster(node, "status", "--json")
         problems = json.loads(text[text.index("{") :])["problems"] if code != 2 else []
-        if condition(code, problems):
-            return problems
-        if time.monotonic() > end:
-            raise TimeoutError(f"the status of the cluster is still: {text}")
-        time.sleep(0.3)
+        return condition(code, problems)
+
+    wait_for(is_met, lambda: f"another status of the cluster than {text}", PATIENCE)
+    return problems

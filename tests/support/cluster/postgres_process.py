@@ -6,7 +6,6 @@ import atexit
 import os
 import shutil
 import subprocess
-import time
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
@@ -14,7 +13,7 @@ from tempfile import mkdtemp
 
 from tests.support.ports import free_port
 from tests.support.repository import ROOT
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import PATIENCE, wait_for
 
 TOOLS = ROOT / ".tools/system/bin"
 # It refuses to run as root, and takes another user's number for that of another user.
@@ -40,15 +39,18 @@ class PostgresProcess:
         if not data.exists():
             shutil.copytree(_new_database(), data)
         command = (_program("postgres"), "-D", str(data), "-p", str(self.port), "-k", str(self.directory))
-        deadline = time.monotonic() + PATIENCE
-        while not self._answers():
-            assert time.monotonic() < deadline, self.log.read_text()[-8000:]
+
+        def is_up() -> bool:
+            if self._answers():
+                return True
             if self.process is None or self.process.poll() is not None:  # while processes of the last one end
                 with self.log.open("ab") as log:
                     self.process = subprocess.Popen(
                         (*AS_USER, *command, "-c", "jit=off"), stdout=log, stderr=log, start_new_session=True
                     )
-            time.sleep(0.05)
+            return False
+
+        wait_for(is_up, lambda: self.log.read_text()[-8000:])
 
     @property
     def log(self) -> Path:

@@ -156,6 +156,7 @@ def carry(cards: dict[bytes, int]) -> None:
     selector.register(0, selectors.EVENT_READ)
     for card in cards.values():
         selector.register(card, selectors.EVENT_READ)
+    chance = random.Random(0)
     rules: dict[str, Any] = {"loss": 0, "delay": 0}
     cut: set[tuple[bytes, bytes]] = set()
     late: list[tuple[float, int, int, bytes]] = []
@@ -171,7 +172,7 @@ def carry(cards: dict[bytes, int]) -> None:
                 continue
             packet = os.read(key.fd, PACKET)
             to = cards.get(packet[16:20])
-            if to is None or (packet[12:16], packet[16:20]) in cut or random.random() < rules["loss"]:
+            if to is None or (packet[12:16], packet[16:20]) in cut or chance.random() < rules["loss"]:
                 continue
             if rules["delay"]:
                 number += 1

@@ -14,7 +14,6 @@ import json
 import os
 import shutil
 import subprocess
-import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
@@ -30,7 +29,7 @@ from tests.support.certificates import Authority
 from tests.support.ports import free_port
 from tests.support.repository import ROOT
 from tests.support.server import ServerProcess
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import wait_for
 
 EMULATORS = ROOT / ".tools/emulators"
 KEYS = {"AWS_ACCESS_KEY_ID": FIRST.access_key, "AWS_SECRET_ACCESS_KEY": FIRST.secret_key}
@@ -171,12 +170,12 @@ def running(
     try:
         endpoint = Endpoint(f"{'https' if ca else 'http'}://127.0.0.1:{port}", process.pid, ca)
         client = endpoint.client(retries={"total_max_attempts": 1})
-        end = time.monotonic() + PATIENCE
-        while not _makes_bucket(client):
-            said = path.read_text(errors="replace")[-4000:]
-            assert process.poll() is None, f"{command[0]} ended with {process.returncode}:\n{said}"
-            assert time.monotonic() < end, f"{command[0]} makes no bucket:\n{said}"
-            time.sleep(0.01)
+
+        def output() -> str:
+            return path.read_text(errors="replace")[-4000:]
+
+        wait_for(lambda: _makes_bucket(client) or process.poll() is not None, output)
+        assert process.poll() is None, f"{command[0]} ended with {process.returncode}:\n{output()}"
         yield endpoint
     finally:
         process.kill()  # its data is temporary

@@ -9,14 +9,13 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from tests.support.emulators.aws import program
 from tests.support.ports import free_port
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import wait_for
 
 PASSWORD = "pass-word@"
 """Of the user ``kit``. URLs must escape it."""
@@ -64,12 +63,13 @@ class BrokerProcess:
                 env=self._environ,
                 start_new_session=True,
             )
-        end = time.monotonic() + PATIENCE
-        while not self._accepts():
-            said = log.read_text(errors="replace")[-4000:]
-            assert self._process.poll() is None, f"{self._command[0]} ended:\n{said}"
-            assert time.monotonic() < end, f"{self._command[0]} does not listen:\n{said}"
-            time.sleep(0.02)
+        process = self._process
+
+        def output() -> str:
+            return log.read_text(errors="replace")[-4000:]
+
+        wait_for(lambda: self._accepts() or process.poll() is not None, output)
+        assert process.poll() is None, f"{self._command[0]} ended:\n{output()}"
 
     def stop(self) -> None:
         """Kill the program with the processes that it has started. Idempotent."""
@@ -79,8 +79,8 @@ class BrokerProcess:
         with suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)
         process.wait()
-        while self._accepts():  # a process that a script has started may end later than the script
-            time.sleep(0.02)
+        # a process that a script has started may end later than the script
+        wait_for(lambda: not self._accepts())
 
     @contextmanager
     def hanging(self) -> Iterator[None]:
@@ -89,10 +89,8 @@ class BrokerProcess:
         os.killpg(self._process.pid, signal.SIGSTOP)
         os.waitid(os.P_PID, self._process.pid, os.WSTOPPED)  # until then some of its threads may still run
         try:
-            end = time.monotonic() + PATIENCE
-            while _has_running_threads(self._process.pid):  # RabbitMQ is a child of its script
-                assert time.monotonic() < end, "the broker does not stop"
-                time.sleep(0.01)
+            pid = self._process.pid  # RabbitMQ is a child of its script
+            wait_for(lambda: not _has_running_threads(pid), "the broker to stop")
             yield
         finally:
             os.killpg(self._process.pid, signal.SIGCONT)

@@ -7,7 +7,6 @@ object, the generation stays the same. :func:`ask` corrects this.
 import json
 import os
 import subprocess
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -20,7 +19,7 @@ from tests.support.emulators import faulty_http
 from tests.support.emulators.faulty_http import Answer, Request
 from tests.support.ports import free_port
 from tests.support.repository import ROOT
-from tests.support.waiting import PATIENCE
+from tests.support.waiting import wait_for
 
 EMULATOR = ROOT / ".tools/emulators/fake-gcs"
 BUCKET = "upstream"
@@ -50,11 +49,8 @@ def fake_gcs(log: Path | None = None) -> Iterator[str]:
         command, stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT, env=environ
     )
     try:
-        end = time.monotonic() + PATIENCE
-        while not _makes_bucket(endpoint):
-            assert process.poll() is None, f"{command[0]} ended with {process.returncode}"
-            assert time.monotonic() < end, f"{command[0]} makes no bucket"
-            time.sleep(0.01)
+        wait_for(lambda: _makes_bucket(endpoint) or process.poll() is not None, f"a bucket in {command[0]}")
+        assert process.poll() is None, f"{command[0]} ended with {process.returncode}"
         yield endpoint
     finally:
         process.kill()  # its data is temporary

@@ -19,6 +19,16 @@ LONGEST_WAIT = 0.2
 ATTEMPTS = 3
 
 
+def processor_time(server: ServerProcess) -> float:
+    """The seconds for which the server had a processor. Without ``/proc``, the wall clock."""
+    assert server.process is not None
+    try:
+        fields = Path(f"/proc/{server.process.pid}/stat").read_text().rpartition(")")[2].split()
+    except FileNotFoundError:
+        return time.monotonic()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
 class Bystander:
     """The third account, which reads an object and lists its bucket."""
 
@@ -58,17 +68,9 @@ class Bystander:
             while True:
                 is_last = ended.wait(0.002)
                 for request in requests:
-                    begun, used = time.monotonic(), self._processor_time()
+                    begun, used = time.monotonic(), processor_time(self.wire.server)
                     connection.send(request)
                     assert connection.reply().status == 200
-                    waits.append(min(time.monotonic() - begun, self._processor_time() - used))
+                    waits.append(min(time.monotonic() - begun, processor_time(self.wire.server) - used))
                 if is_last:
                     return waits
-
-    def _processor_time(self) -> float:
-        assert self.wire.server.process is not None
-        try:
-            fields = Path(f"/proc/{self.wire.server.process.pid}/stat").read_text().rpartition(")")[2].split()
-        except FileNotFoundError:
-            return time.monotonic()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")

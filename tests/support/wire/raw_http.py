@@ -7,8 +7,7 @@ import xml.etree.ElementTree as ET
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
-PATIENCE = 60.0
-"""Seconds without a byte after which a reply is called a hang."""
+from tests.support.waiting import PATIENCE
 
 
 @dataclass

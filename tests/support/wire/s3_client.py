@@ -8,10 +8,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from tests.support.accounts import FIRST, Account
+from tests.support.waiting import PATIENCE
 from tests.support.wire.sigv4_by_hand import Signer
 
-PATIENCE = 120.0
-"""Seconds without a byte after which a reply is called a hang."""
 _CODE = re.compile(rb"<Error><Code>(\w+)</Code>")
 
 
