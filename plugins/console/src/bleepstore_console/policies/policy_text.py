@@ -14,7 +14,7 @@ from bleepstore.client.rights import InvalidJson, read_json
 
 MAX_STORED = 20 * 1024
 """Bytes of a bucket policy, or of the inline policies of one user, with white space."""
-_TOKEN = re.compile(r'"(?:[^"\\]|\\.)*+"?|[{}\[\]]', re.DOTALL)
+_TOKEN = re.compile(r'"(?>[^"\\]|\\.)*+"?|[{}\[\]]', re.DOTALL)
 _SIMULATED = "PolicyInputList.1: "
 
 

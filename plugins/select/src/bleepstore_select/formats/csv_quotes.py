@@ -2,6 +2,10 @@
 
 DuckDB accepts ragged records only in a mode in which it also ignores a missing quote, and drops text that
 follows a closing quote. It skips one space before an opening quote, and spaces after a closing quote.
+
+Each group that is repeated possessively is atomic: ``(?>...)*+``. Before Python 3.11.5, ``(?:...)*+`` keeps
+the text that its last, failed repetition has read (CPython gh-100061). A greedy repeat would need memory for
+each repetition.
 """
 
 from __future__ import annotations
@@ -20,17 +24,17 @@ class QuoteCheck:
         characters = (options.quote or '"', options.escape or '"', options.field_delimiter)
         quote, escape, delimiter = (re.escape(character) for character in characters)
         escaped, plain = quote * 2 if escape == quote else f"{escape}.", f"[^{quote}{escape}]*+"
-        field = f"{quote}{plain}(?:{escaped}{plain})*+{quote}"
+        field = f"{quote}{plain}(?>{escaped}{plain})*+{quote}"
         in_unquoted_field = rf"(?<=[^\r\n])(?<!{delimiter})(?<!{delimiter} )(?<![\r\n] )(?<!\A ){quote}"
         # The first alternative only saves time if all fields are quoted.
-        fields = rf"(?:{quote}{plain}{quote}(?:{delimiter}|\r?\n))++|{field} *(?:{delimiter}|[\r\n]|\Z)"
-        valid = rf"[^{quote}]*+(?:(?:{in_unquoted_field}|{fields})[^{quote}]*+)*+"
+        fields = rf"(?>{quote}{plain}{quote}(?:{delimiter}|\r?\n))++|{field} *(?:{delimiter}|[\r\n]|\Z)"
+        valid = rf"[^{quote}]*+(?>(?:{in_unquoted_field}|{fields})[^{quote}]*+)*+"
         in_line = rf"[^{quote}{escape}\r\n]*+"
         escaped_in_line = quote * 2 if escape == quote else rf"{escape}[^\r\n]"
-        one_line = f"{quote}{in_line}(?:{escaped_in_line}{in_line})*+{quote}"
-        without_line_ends = f"[^{quote}]*+(?:(?:{in_unquoted_field}|{one_line})[^{quote}]*+)*+"
+        one_line = f"{quote}{in_line}(?>{escaped_in_line}{in_line})*+{quote}"
+        without_line_ends = f"[^{quote}]*+(?>(?:{in_unquoted_field}|{one_line})[^{quote}]*+)*+"
         self._next_multiline = re.compile(f"({without_line_ends})({field}|.*)".encode(), re.DOTALL)
-        self._regular = re.compile(rf"[^{quote}]*+(?:(?:{fields})[^{quote}]*+)*+".encode(), re.DOTALL)
+        self._regular = re.compile(rf"[^{quote}]*+(?>(?:{fields})[^{quote}]*+)*+".encode(), re.DOTALL)
         self._is_doubled = escape == quote
         self._other_bytes = bytes(range(256)).translate(None, self._quote + b"\r\n")
         self._field = re.compile(field.encode(), re.DOTALL)
