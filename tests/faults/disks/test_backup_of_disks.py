@@ -60,7 +60,7 @@ def tree(folder):
     return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file() and path.name != "lock"}
 
 
-def test_backup_links_the_files_of_all_disks_and_the_last_release_restores_it(store, tmp_path):
+def test_backup_links_the_files_of_all_disks_and_release_0_3_restores_it(store, tmp_path):
     assert "3 new files" in store.run("backup", store.backup)
     objects = store.backup / "objects"
     for key, disk in store.disks.items():

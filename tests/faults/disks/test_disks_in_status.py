@@ -260,7 +260,7 @@ def test_disks_are_hidden_from_other_accounts_and_users(server, tmp_path):
         assert str(disk) not in refused.attempt("admin", "info", "--json", "s3").stdout
 
 
-def test_nodes_show_the_disks_of_others_next_to_the_last_release(tmp_path):
+def test_nodes_show_the_disks_of_others_next_to_release_0_3(tmp_path):
     with running(tmp_path, None, codes=[environment_of("d012972", tmp_path / "code")]) as nodes:
         _, new, other = nodes
         name = call(other, "GET", "server")["node"]

@@ -145,7 +145,7 @@ def test_existing_rule_sends_imported_versions_to_a_server_with_own_ids(server, 
         check(source, "source")
 
 
-def test_target_of_the_last_release_is_named_and_gets_the_versions_after_its_upgrade(volume, tmp_path):
+def test_target_of_release_0_3_is_named_and_gets_the_versions_after_its_upgrade(volume, tmp_path):
     with (
         started(tmp_path / "old", code=environment_of(RELEASE, tmp_path / "code")) as old,
         started(tmp_path / "new", {"far": target(old.url, "copy")}, retry_interval="200ms") as new,
@@ -210,7 +210,7 @@ def test_lifecycle_rule_with_a_tier_is_refused_with_the_cause(server):
     assert (answer.code, b"WARM-TIER" in answer.body, b"tiers" in answer.body) == ("MalformedXML", True, True)
 
 
-def test_cluster_with_a_node_of_the_last_release_refuses_until_it_is_upgraded(volume, tmp_path):
+def test_cluster_with_a_node_of_release_0_3_refuses_until_it_is_upgraded(volume, tmp_path):
     with running(tmp_path, None, codes=[environment_of(RELEASE, tmp_path / "code")]) as nodes:
         old, new = nodes[:2]
         output = Command(new, "import", then=[volume]).finish(2)

@@ -146,7 +146,7 @@ def test_listener_outlasts_a_full_disk(tmp_path):
 
 
 @pytest.mark.system
-def test_last_release_opens_a_store_that_crashed_with_a_listener(tmp_path):
+def test_release_0_3_opens_a_store_that_crashed_with_a_listener(tmp_path):
     with serving(tmp_path / "server") as (server, s3):
         with EventStream(server.url, "bucket"):
             s3.put_object(Bucket="bucket", Key="a", Body=b"x")

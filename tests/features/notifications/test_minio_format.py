@@ -115,7 +115,7 @@ def test_waiting_events_keep_the_metadata_of_their_versions(server, consumer):
     s3.put_bucket_versioning(**BUCKET, VersioningConfiguration={"Status": "Enabled"})
     s3.put_object(**key, ContentType="text/latest")
     s3.put_object_tagging(**key, VersionId="null", Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
-    # The last release splits this column into three words.
+    # Release 0.3 splits this column into three words.
     assert {len(origin.split()) for (origin,) in server.rows("SELECT origin FROM events")} == {3}
     consumer.behind = lambda _: (200, {}, b"")
 

@@ -1,4 +1,4 @@
-"""MinIO's admin API on the nodes of a cluster, also next to a node of the last release."""
+"""MinIO's admin API on the nodes of a cluster, also next to a node of release 0.3."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""Sessions and chosen keys on all nodes of a cluster, also next to a node of the last release."""
+"""Sessions and chosen keys on all nodes of a cluster, also next to a node of release 0.3."""
 
 import shutil
 from contextlib import contextmanager

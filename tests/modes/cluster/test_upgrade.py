@@ -10,11 +10,12 @@ from bleepstore_backend_local.label_attribute import read_label
 from tests.support import stored_versions
 from tests.support.cluster.cluster_nodes import Node, client, running
 from tests.support.encryption import refused
+from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 
 pytestmark = pytest.mark.system
 WITHOUT_ENCRYPTION = "e4efe20"
-RELEASES = (WITHOUT_ENCRYPTION, "d012972")
+RELEASES = (WITHOUT_ENCRYPTION, "d012972", LAST_RELEASE)
 """The earlier releases with clusters."""
 LARGE = b"large" * 20_000
 """A file, and no part of the log."""

@@ -11,7 +11,7 @@ from bleepstore.app.name_claims import CLAIMS
 from bleepstore.plugin import API_VERSION
 
 from tests.release.releases.built_in_names import FOLDER, HOOKS, current_names, names_of_code
-from tests.support.releases.archives import RELEASES, read
+from tests.support.releases.archives import LAST_RELEASE, RELEASES, read
 from tests.support.releases.release_code import environment_of
 from tests.support.repository import ROOT
 
@@ -50,7 +50,7 @@ def test_each_built_in_name_has_the_version_of_its_first_release():
 @pytest.mark.parametrize("kind", ["operation", "command", "configuration section", "plugin"])
 def test_new_name_needs_a_version_that_no_release_has(kind, monkeypatch):
     assert len(mistakes({(kind, "new")})) == 1
-    monkeypatch.setitem(ADDED, (2, 4), {kind: "new"})
+    monkeypatch.setitem(ADDED, tuple(recorded(LAST_RELEASE)["version"]), {kind: "new"})
     assert len(mistakes({(kind, "new")})) == 1
 
 

@@ -78,7 +78,7 @@ def bleepstore_operations(context):
         for name, query in {operations}.items()
     ]
 """  # noqa: E501
-VERSIONS = {"f5aed7d": (1, 0), "e4efe20": (2, 0), "d012972": (2, 4)}
+VERSIONS = {"f5aed7d": (1, 0), "e4efe20": (2, 0), "d012972": (2, 4), "bc53116": (2, 5)}
 WEBSITE = {"PutBucketWebsite": "website"}
 SECTIONS = ("replication", "select", "lifecycle", "console", "encryption", "notifications", "bucket_logging")
 
@@ -203,4 +203,5 @@ def test_sinks_get_the_kinds_of_events_of_their_version(tmp_path):
         wait_for(lambda: all(events(release)[-1] == "Removed:Delete" for release in VERSIONS))
     early = ["Created:Put", "Created:Copy", "Created:Put", "Removed:Delete"]
     assert (events("f5aed7d")[-4:], events("e4efe20")[-4:]) == (early, early)
-    assert events("d012972")[-4:] == ["Tagging:Put", "Created:Copy", "Created:Post", "Removed:Delete"]
+    later = ["Tagging:Put", "Created:Copy", "Created:Post", "Removed:Delete"]
+    assert (events("d012972")[-4:], events("bc53116")[-4:]) == (later, later)

@@ -1,4 +1,4 @@
-"""The last release opens a store with sessions and generated keys, but not with newer kinds of keys."""
+"""Release 0.3 opens a store with sessions and generated keys, but not with newer kinds of keys."""
 
 import pytest
 from bleepstore.metadata.commands import KEY_LEVEL
@@ -45,7 +45,7 @@ def restart(server, code):
     return server.start()
 
 
-def test_last_release_serves_a_store_with_sessions_and_three_generated_keys(server, code):
+def test_release_0_3_serves_a_store_with_sessions_and_three_generated_keys(server, code):
     level, first = level_of(server), create_user(server.url)
     keys = [first, add_access_key(server.url, FIRST, UserName=first.user)]
     keys.append(add_access_key(server.url, FIRST, UserName=first.user, AccessKeyId="anna=b+c@d.e_f-GH"))
@@ -72,7 +72,7 @@ def test_last_release_serves_a_store_with_sessions_and_three_generated_keys(serv
 
 
 @pytest.mark.parametrize("parameter", [*NEWER_FIELDS, "AccessKeyId"])
-def test_last_release_refuses_a_store_with_a_newer_key(server, code, parameter):
+def test_release_0_3_refuses_a_store_with_a_newer_key(server, code, parameter):
     """It could not disable or delete an access key with a character that names of users cannot have."""
     value = NEWER_FIELDS.get(parameter, "team:anna")
     add_access_key(server.url, FIRST, UserName=create_user(server.url).user, **{parameter: value})

@@ -1,4 +1,4 @@
-"""The last release applies policies that this release received with a byte order mark."""
+"""Release 0.3 applies policies that this release received with a byte order mark."""
 
 import json
 import sys
@@ -14,7 +14,7 @@ def marked(**statement):
     return "\ufeff" + json.dumps({"Statement": [{"Action": "s3:GetObject", **statement}]})
 
 
-def test_last_release_applies_policies_that_had_a_byte_order_mark(tmp_path, monkeypatch):
+def test_release_0_3_applies_policies_that_had_a_byte_order_mark(tmp_path, monkeypatch):
     server = replicating_server(tmp_path / "server")
     try:
         s3 = server.start().s3

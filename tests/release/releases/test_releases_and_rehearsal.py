@@ -1,4 +1,4 @@
-"""``--for-tests`` refuses the stores of the last release, and that release refuses a store for tests."""
+"""``--for-tests`` refuses the stores of release 0.3, and that release refuses a store for tests."""
 
 import pytest
 from bleepstore.metadata.rehearsal_commands import REHEARSAL_LEVEL
@@ -29,13 +29,13 @@ def start_and_stop(server, code, settings):
     assert server.start().stop() == 0
 
 
-def test_last_release_refuses_a_store_for_tests(server, code):
+def test_release_0_3_refuses_a_store_for_tests(server, code):
     start_and_stop(server, {}, FOR_TESTS)
     with pytest.raises(RuntimeError, match=f"needs feature level {REHEARSAL_LEVEL}"):
         start_and_stop(server, code, PLAIN)
 
 
-def test_store_of_the_last_release_is_refused_and_still_opens_there(server, code):
+def test_store_of_release_0_3_is_refused_and_still_opens_there(server, code):
     start_and_stop(server, code, PLAIN)
     with pytest.raises(RuntimeError, match="this store was not created for tests"):
         start_and_stop(server, {}, FOR_TESTS)

@@ -14,7 +14,9 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import json
+import os
 import sqlite3
 import tarfile
 from collections.abc import Mapping, Sequence
@@ -28,6 +30,8 @@ from tests.support.repository import ROOT
 FOLDER = ROOT / "tests/release/releases"
 SUFFIX = ".tar.xz"
 RELEASES = sorted(path.name.removesuffix(SUFFIX) for path in FOLDER.glob(f"*{SUFFIX}"))
+LAST_RELEASE = "bc53116"
+"""Its plugin API and its feature levels are closed, and a cluster can be upgraded from it."""
 
 FIRST, *OTHERS = (Account(*keys) for keys in ACCOUNTS.values())
 SETTINGS: Mapping[str, Any] = {
@@ -65,6 +69,31 @@ def unpack(archive: Path, folder: Path, *parts: str) -> Path:
         packed.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
         packed.extractall(folder, members)
     return folder
+
+
+def restore_attributes(archive: Path, folder: Path) -> bool:
+    """Set the extended attributes of unpacked files, like ``tar --xattrs``. Returns whether this works."""
+    if not hasattr(os, "setxattr"):
+        return False
+    with tarfile.open(archive) as packed:
+        attributes = [
+            (
+                folder / member.name,
+                header.removeprefix("SCHILY.xattr."),
+                value.encode(errors="surrogateescape"),
+            )
+            for member in packed
+            for header, value in member.pax_headers.items()
+            if header.startswith("SCHILY.xattr.")
+        ]
+    try:
+        for path, name, content in attributes:
+            os.setxattr(path, name, content)
+    except OSError as error:
+        if error.errno != errno.ENOTSUP:
+            raise
+        return False
+    return True
 
 
 def read(name: str, part: str) -> str:

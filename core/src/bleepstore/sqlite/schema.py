@@ -19,7 +19,7 @@ SCHEMA_VERSION = 2
 FEATURE_LEVEL = 16
 """The highest ``level`` of the commands, and of the entries in a cluster's log, that this version knows."""
 FIRST_LEVEL = 4
-"""The level of a new store: the previous release can also open it, until a newer feature is used."""
+"""The level of a new store: release 0.2 can also open it, until a newer feature is used."""
 APPLICATION_ID = 0x426C6570
 """``Blep``, in the header of the database file: it identifies a database of BleepStore."""
 LOG_BYTES = 64 * 1024 * 1024
