@@ -49,6 +49,14 @@ def compare(before: Mapping[str, Any], now: Mapping[str, Any]) -> Comparison:
     return Comparison(compared=len(old), lost=lost, wider=frozenset(wider))
 
 
+def assert_unchanged(before: Mapping[str, Any], now: Mapping[str, Any], *, at_least: int) -> None:
+    """No fact is lost, no access is wider, and at least this number of facts was compared."""
+    comparison = compare(before, now)
+    assert not comparison.lost, "\n".join(comparison.lost)
+    assert not comparison.wider, f"no longer denied: {sorted(comparison.wider)}"
+    assert comparison.compared >= at_least, f"only {comparison.compared} facts were compared"
+
+
 def _leaves(value: Any, path: Path = ()) -> Iterator[tuple[Path, Any]]:
     """The facts of a document by their paths."""
     if isinstance(value, dict) and value:

@@ -73,7 +73,7 @@ class FeatureStore:
         shutil.copytree(self.folder / "target", office.directory / "data")
         with (
             listening(Faults(lambda _: (200, {}, b""))) as webhook,
-            _running(office),
+            running(office),
             self._serving(webhook.endpoint, office.url) as endpoint,
         ):
             yield endpoint, webhook, office.url
@@ -86,12 +86,13 @@ class FeatureStore:
             "notifications": {"targets": webhooks},
             "replication": {"targets": {"office": target(office, "copy", FIRST)}, "retry_interval": "1s"},
         }
-        with _running(self.server):
+        with running(self.server):
             yield self.server.url
 
 
 @contextmanager
-def _running(server: ServerProcess) -> Iterator[None]:
+def running(server: ServerProcess) -> Iterator[None]:
+    """Run the server during a block. It must stop with the exit status 0."""
     try:
         server.start()
         yield

@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from pathlib import Path
 
 import pytest
 from bleepstore.sqlite.feature_levels import oldest_release
 
-from tests.release.releases.fact_comparison import compare
+from tests.release.releases.fact_comparison import assert_unchanged
 from tests.release.releases.feature_facts import bucket_facts, delivered_facts, proxied_client, stored_facts
 from tests.release.releases.feature_store import RELEASE, FeatureStore
-from tests.release.releases.store_facts import Facts
 from tests.support.releases.archives import feature_level_of
 from tests.support.releases.release_code import environment_of
 from tests.support.releases.store_clients import admin
@@ -30,12 +28,6 @@ def store(request: pytest.FixtureRequest, tmp_path: Path) -> FeatureStore:
             pass
         store.server.code = environment_of(RELEASE, tmp_path / "code")
     return store
-
-
-def assert_unchanged(recorded: Mapping[str, Facts], current: Mapping[str, Facts], *, at_least: int) -> None:
-    comparison = compare(recorded, current)
-    assert (comparison.lost, comparison.wider) == ([], set())
-    assert comparison.compared >= at_least
 
 
 def test_store_reads_the_same_while_its_targets_fail(store: FeatureStore) -> None:
