@@ -59,7 +59,8 @@ def run(options: Namespace) -> int:
             )
             return DONE
     except HTTPError as error:
-        reason = error.read(1000).decode(errors="replace")
+        with error:
+            reason = error.read(1000).decode(errors="replace")
     except (OSError, HTTPException, ValueError) as error:
         reason = connection_fault(error.reason if isinstance(error, URLError) else error)
     print_error(f"{url}: not ready: {reason}")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+import stat
 from collections.abc import Callable, Iterable
 from urllib.parse import urlsplit
 
@@ -75,7 +76,9 @@ def _check_server(settings: Settings, where: Where) -> None:
         if path is None:
             continue
         try:
-            missing = not path.is_file()
+            missing = not stat.S_ISREG(path.stat().st_mode)  # since Python 3.14, `is_file` hides all errors
+        except (FileNotFoundError, NotADirectoryError, ValueError):
+            missing = True
         except OSError as error:  # others than root cannot read the folder of Let's Encrypt
             raise ConfigError(f"{where('server', 'tls', name)}: {path}: {error.strerror}") from None
         if missing:

@@ -12,7 +12,6 @@ from __future__ import annotations
 import asyncio
 import csv
 import io
-import os
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
@@ -28,6 +27,7 @@ from bleepstore.features.analytics import ANALYTICS
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.lifecycle_rules import DAY
 from bleepstore.pacer import Pacer
+from bleepstore.s3.key_prefixes import common_prefix
 from bleepstore.turns import in_turns
 from bleepstore.upkeep.reports.report_writes import FAULTS, authorize_report, problem_of, put_report
 from bleepstore.values import dataclass
@@ -166,7 +166,7 @@ async def _measure(
     sizes = {id: Sizes() for id in analyses}
     index = FilterIndex({id: analysis.filter for id, analysis in analyses.items()})
     prefixes = [analysis.filter.prefix for analysis in analyses.values()]
-    prefix = os.path.commonprefix(prefixes)  # noqa: RUF071 - keys are not paths
+    prefix = common_prefix(prefixes)
     after, last, now = ("", 0), None, services.clock()
     while True:
         page = await services.metadata.aged_versions(bucket.id, prefix=prefix, after=after, limit=PAGE)

@@ -6,7 +6,6 @@ import enum
 import logging
 from collections.abc import Sequence
 from dataclasses import replace
-from os.path import commonprefix
 
 from bleepstore.client import ClientError
 from bleepstore.errors import S3Error
@@ -28,6 +27,7 @@ from bleepstore.metadata.lifecycle_rules import Version, read_rules_in_turns
 from bleepstore.metadata.replication import DATA, PENDING, ReplicationReads, TargetState
 from bleepstore.metadata.replication_rules import Rules
 from bleepstore.metadata.version_ids import place_id
+from bleepstore.s3.key_prefixes import common_prefix
 from bleepstore.turns import in_turns
 
 PAGE = 1000
@@ -138,7 +138,7 @@ class Comparison:
     async def run(self, bucket: BucketRecord, rules: Rules, copies: CopyCheck) -> None:
         """Raises ClientError and the errors of the engine."""
         prefixes = [rule.prefix for rule in rules.by_target[copies.target.target]]
-        request = CheckRequest(commonprefix(prefixes))  # noqa: RUF071  keys are not paths
+        request = CheckRequest(common_prefix(prefixes))
         expiry, has_more = TargetExpiry(copies), True
         while has_more:
             cursor, results = replace(self._cursor), Results()
