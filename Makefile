@@ -4,6 +4,7 @@ PORT ?= 9000
 DIR ?= bleepstore-data
 VENV := .venv
 ISOLATED_VENV := .venv-isolated
+ISOLATED_TARGETS := test-slow test
 BIN := $(VENV)/bin
 PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3; do \
 	command -v $$p >/dev/null && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done)
@@ -14,11 +15,12 @@ PROJECTS := pyproject.toml core/pyproject.toml core/src/bleepstore/__init__.py $
 	constraints.txt
 SOURCES := conftest.py packaging core $(DEFAULT_PLUGINS) $(PLUGINS) tests schemas examples
 
-# Continuous integration sets `PYTEST`, which repeats failed tests. Three processes keep two
+# Continuous integration replaces PYTEST by a program that repeats tests that timed out. Three processes keep two
 # processors busy, because many tests wait for a server. A process without tests takes over tests of the others.
 PYTEST := -m pytest
+JOBS = 3
 REPORT := --verbosity=0 -p tests.support.runs.suite_report
-PARALLEL := $(REPORT) -n 3 --dist worksteal
+PARALLEL = $(REPORT) -n $(JOBS) --dist worksteal
 
 # Continuous integration prints the time of each target.
 ifdef STAGE_TIMES
@@ -26,19 +28,21 @@ SHELL := $(CURDIR)/tests/support/runs/timed_shell.sh
 .SHELLFLAGS = target=$@
 endif
 
-.PHONY: help serve test test-slow test-isolated test-system test-asgi check format schemas wheels release-check clean
+.PHONY: help serve test test-ci test-full test-slow test-isolated test-system test-asgi check format schemas wheels release-check clean
 
 help:
 	@echo "make serve [PORT=9000] [DIR=bleepstore-data]   run the server"
 	@echo "make check                                     check format, lint, types and imports"
 	@echo "make format                                    format the code"
 	@echo "make schemas                                   write the generated files: schemas, parts of docs/ and specs/"
-	@echo "make test                                      run the quick tests of each part (aim: 5 minutes)"
-	@echo "make test-slow                                 run the other tests that need only Python"
-	@echo "make test-isolated                             run both without the packages for development"
-	@echo "make test-system                               run the tests that need other programs"
-	@echo ".ci/run                                        run all of these, the checks and the clients (aim: 20 minutes)"
+	@echo "make test                                      run the quick tests (aim: 3 minutes)"
+	@echo ".ci/run                                        run the checks, the quick tests and make test-ci (aim: 20 minutes)"
+	@echo "make test-full [SUITE=NAME] [SEED=N]           run all tests, or those of one folder, with all rounds"
 	@echo
+	@echo "make test-ci                                   run the tests of the level ci"
+	@echo "make test-slow                                 run the tests that are not quick and need only Python"
+	@echo "make test-isolated                             run these and the quick ones without the packages for development"
+	@echo "make test-system                               run the tests that need other programs, without the clients"
 	@echo "make test-asgi                                 run the tests of HTTP and S3 again, through ASGI"
 	@echo "make test-clients [ONLY=http|tls]              run the tests with many S3 clients"
 	@echo "make test-terraform                            run the tests with Terraform's AWS provider (a large download)"
@@ -97,25 +101,6 @@ $(VENV)/.development: $(VENV)/.tests requirements-dev.txt
 serve: $(VENV)/.runtime
 	@exec $(BIN)/bleepstore serve $(DIR) --port $(PORT)
 
-test: $(VENV)/.tests
-	@$(BIN)/python $(PYTEST) $(PARALLEL) -m "not slow and not system and not repeated" $(OPTIONS)
-
-test-slow: $(VENV)/.tests
-	@$(BIN)/python $(PYTEST) $(PARALLEL) -m "slow and not system and not repeated" $(OPTIONS)
-
-# Other commands add packages to $(VENV), and a test that needs one of them would fail only in a fresh clone.
-# The slow tests come first, so that the last minutes have short ones for all processes.
-test-isolated:
-	@status=0; for target in test-slow test; do \
-		$(MAKE) --no-print-directory $$target VENV=$(ISOLATED_VENV) || status=1; done; exit $$status
-
-test-system: $(VENV)/.development system-tools hostile-tools emulators porcupine .tools/axe/.installed \
-		.tools/clients/go/.installed helm-tools
-	@$(BIN)/python $(PYTEST) $(PARALLEL) -m "system and not repeated" $(OPTIONS)
-
-test-asgi: $(VENV)/.tests
-	@$(BIN)/python $(PYTEST) $(PARALLEL) -m repeated tests/release/install/test_e2e_standalone.py tests/protocol/wire core/tests/http $(OPTIONS)
-
 include tests/support/system.mk
 include tests/protocol/clients/environments.mk
 include tests/protocol/hostile/environment.mk
@@ -129,6 +114,52 @@ include tests/modes/cluster/torture.mk
 include tests/release/containers/containers.mk
 include tests/release/helm/helm.mk
 include tests/performance/bench.mk
+
+# tests/README.md describes the levels, and tests/support/runs/levels.py has their rule.
+test: $(VENV)/.tests
+	@$(BIN)/python $(PYTEST) $(PARALLEL) --levels=quick $(OPTIONS)
+
+CI_TOOLS := system-tools hostile-tools emulators porcupine helm-tools $(AXE)/.installed $(ACTIONLINT)/.installed \
+	$(CI_CLIENT_SETS:%=$(CLIENTS)/%/.installed)
+
+# More of these tests wait for servers, so more of them run at once.
+test-ci test-full: JOBS = 4
+
+test-ci: $(VENV)/.development $(CI_TOOLS)
+	@$(BIN)/python $(PYTEST) $(PARALLEL) --levels=ci $(OPTIONS)
+
+# A suite is a folder in tests/, one of its groups, a plugin, or `core`.
+SUITES := $(patsubst %/,%,$(wildcard tests/*/ $(patsubst %,tests/%/*/,access faults features modes protocol release)))
+SUITE_FOLDERS = $(filter %/$(SUITE),$(SUITES)) $(wildcard plugins/$(SUITE)/tests $(SUITE)/tests)
+NEW_SEED = $(shell od -An -N3 -tu4 /dev/urandom | tr -d ' ')
+
+test-full test-slow test-system test-asgi: export TEST_ROUNDS = all
+
+ifneq ($(SUITE),)
+ifeq ($(strip $(SUITE_FOLDERS)),)
+$(error SUITE=$(SUITE) is none of: core $(filter-out __pycache__,$(notdir $(SUITES) $(wildcard plugins/*))))
+endif
+endif
+
+test-full: $(VENV)/.development $(CI_TOOLS) client-environments
+	@export TEST_SEED=$(or $(SEED),$(NEW_SEED)); echo "seed of the property tests: $$TEST_SEED"; \
+		$(BIN)/python $(PYTEST) $(PARALLEL) $(if $(SUITE),$(SUITE_FOLDERS)) $(OPTIONS)
+
+test-slow: $(VENV)/.tests
+	@$(BIN)/python $(PYTEST) $(PARALLEL) --levels=ci,full -m "not system and not repeated" \
+		--ignore=tests/protocol/clients $(OPTIONS)
+
+# Other commands add packages to $(VENV), and a test that needs one of them would fail only in a fresh clone.
+test-isolated:
+	@status=0; for target in $(ISOLATED_TARGETS); do \
+		$(MAKE) --no-print-directory $$target VENV=$(ISOLATED_VENV) || status=1; done; exit $$status
+
+test-system: $(VENV)/.development $(CI_TOOLS) $(CLIENTS)/go/.installed
+	@$(BIN)/python $(PYTEST) $(PARALLEL) -m "system and not repeated" --ignore=tests/protocol/clients $(OPTIONS)
+
+test-asgi: $(VENV)/.tests
+	@$(BIN)/python $(PYTEST) $(PARALLEL) -m repeated tests/release/install/test_e2e_standalone.py \
+		tests/protocol/wire core/tests/http $(OPTIONS)
 
 check: $(VENV)/.development
 	$(BIN)/ruff format --check $(SOURCES)

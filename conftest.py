@@ -1,4 +1,4 @@
-"""What holds for the tests of every distribution."""
+"""The set-up for the tests of all distributions. tests/README.md has the rules."""
 
 import functools
 import gc
@@ -7,22 +7,16 @@ import os
 import sys
 from collections.abc import Generator
 from contextlib import suppress
+from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
 
-pytest_plugins = [
-    f"tests.support.runs.{name}" for name in ("empty_directory", "selection", "system_programs")
-]
+from tests.support import shell
 
-with suppress(ModuleNotFoundError):  # some suites also run where there is nothing but them
-    from hypothesis import settings
-
-    # How long one example takes is the machine's load, and no property of what is tested.
-    settings.register_profile("bleepstore", deadline=None)
-    settings.load_profile("bleepstore")
-    # Tests run pytest in other folders, and each run would compute the tables of Unicode again.
-    os.environ.setdefault("HYPOTHESIS_STORAGE_DIRECTORY", str(Path(__file__).with_name(".hypothesis")))
+pytest_plugins = [f"tests.support.runs.{name}" for name in ("empty_directory", "levels", "system_programs")]
+if find_spec("hypothesis"):  # tests/smoke and tests/performance also run with only their own requirements
+    pytest_plugins.append("tests.support.runs.chance")
 
 with suppress(ModuleNotFoundError):
     from tests.support.runs import sdk_caches
@@ -49,6 +43,23 @@ with suppress(ModuleNotFoundError):
 
 # Before any conftest.py imports them: the kits say what they compared.
 pytest.register_assert_rewrite("bleepstore.testing")
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_configure() -> None:
+    """pytest has chosen its own colours by now."""
+    shell.isolate()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
+    """Only ``tests/e2e`` gets the keys of an endpoint that the user has named."""
+    names = () if item.nodeid.startswith("tests/e2e/") else os.environ.keys() & shell.ENDPOINT_KEYS
+    hidden = {name: os.environ.pop(name) for name in names}
+    try:
+        return (yield)
+    finally:
+        os.environ.update(hidden)
 
 
 @pytest.hookimpl(wrapper=True)

@@ -11,6 +11,7 @@ from bleepstore.cli.main import main
 SCHEMAS = Path(__file__).parents[2] / "schemas"
 
 
+@pytest.mark.ci
 def test_generated_files_are_those_of_the_package(monkeypatch: pytest.MonkeyPatch) -> None:
     """The contents may differ in a checkout, because each release generates the files again."""
     monkeypatch.syspath_prepend(str(SCHEMAS))

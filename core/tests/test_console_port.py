@@ -15,6 +15,8 @@ from bleepstore import testing
 
 from tests.support.ports import free_port
 
+pytestmark = pytest.mark.ci
+
 CONSOLE = """
 import asyncio
 import contextlib

@@ -11,6 +11,8 @@ from typing import Any
 
 import pytest
 
+pytestmark = pytest.mark.ci
+
 ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "core" / "src" / "bleepstore"
 ROOMS = {path.name for path in PACKAGE.iterdir() if path.is_dir()}

@@ -48,6 +48,7 @@ def bleepstore(*arguments: str, umask: int, folder: Path) -> None:
     subprocess.run(command, cwd=folder, umask=umask, check=True, capture_output=True, timeout=120)
 
 
+@pytest.mark.full
 @UMASKS
 def test_served_store_is_private_and_its_export_as_the_umask_says_below_a_private_folder(launch, umask):
     under = ("sh", "-c", f'umask {umask:03o}; exec "$@"', "sh")
@@ -69,6 +70,7 @@ def test_served_store_is_private_and_its_export_as_the_umask_says_below_a_privat
     assert others(modes(server.folder / "new")) == {}
 
 
+@pytest.mark.ci
 @UMASKS
 def test_sample_configuration_is_private(tmp_path, umask):
     bleepstore("config", "init", umask=umask, folder=tmp_path)

@@ -7,6 +7,7 @@ import pytest
 from bleepstore.auth.presign import presign
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("workers", ["1", "2"])
 @pytest.mark.parametrize("size", [5, 3_000_000], ids=["inline", "blob"])
 def test_objects_are_kept_without_the_calls_of_linux(launch, workers, size):

@@ -83,6 +83,7 @@ def run_with(site: Path, *command: str) -> subprocess.CompletedProcess[str]:
     )
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("name", "how", "reason"), BROKEN)
 def test_server_refuses_to_start_with_a_broken_plugin(distribution, name, how, reason):
     done = run_with(distribution(name, plugin="broken", **how), "serve", "data", "--port", "0")
@@ -100,6 +101,7 @@ COMMANDS = [
 ]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("command", "code", "text"), COMMANDS, ids=[command[0][0] for command in COMMANDS])
 def test_command_warns_of_a_broken_plugin_and_continues(distribution, command, code, text):
     """The file can contain sections that only the broken plugin knows."""
@@ -111,6 +113,7 @@ def test_command_warns_of_a_broken_plugin_and_continues(distribution, command, c
     assert done.stderr == f"bleepstore: plugin broken of shop-old: {reason}\n"
 
 
+@pytest.mark.ci
 def test_command_on_a_store_warns_once_of_a_broken_plugin(distribution):
     done = run_with(distribution("shop-old", plugin="broken", module="import no_such_sdk"), "scrub", "data")
     assert done.returncode == 2
@@ -121,6 +124,7 @@ def test_command_on_a_store_warns_once_of_a_broken_plugin(distribution):
     assert error == f"bleepstore: data/metadata.db: {NO_STORE}"
 
 
+@pytest.mark.ci
 def test_plugins_reports_renamed_modules_that_a_plugin_imports(distribution):
     body = "    def build(self):\n        from bleepstore.native_calls import Calls"
     folder = distribution("shop-old", body, plugin="old", requires_api="(1, 0)")
@@ -134,6 +138,7 @@ def test_plugins_reports_renamed_modules_that_a_plugin_imports(distribution):
     assert listed["local"]["renamed_modules"] == {}
 
 
+@pytest.mark.ci
 def test_command_from_functions_can_open_the_store(distribution):
     """Version 1 of the plugin API had such commands."""
     body = """
@@ -148,6 +153,7 @@ def test_command_from_functions_can_open_the_store(distribution):
     assert (done.returncode, done.stdout, done.stderr) == (1, "200 DIR True\n", "")
 
 
+@pytest.mark.ci
 def test_logged_warning_of_a_command_is_escaped(distribution):
     body = """
     @hookimpl
@@ -162,6 +168,7 @@ def test_logged_warning_of_a_command_is_escaped(distribution):
     assert (done.returncode, done.stderr) == (0, "bleepstore: no blob of a\\nb\\x1b[2J\n")
 
 
+@pytest.mark.ci
 def test_help_of_a_plugin_is_plain_text(distribution):
     spec = "CommandSpec(name='fill', help='up to 100% of it', module='filling')"
     body = "    @hookimpl\n    def bleepstore_commands(self):\n"
@@ -172,6 +179,7 @@ def test_help_of_a_plugin_is_plain_text(distribution):
     assert "up to 100% of it" in done.stdout
 
 
+@pytest.mark.ci
 def test_action_of_a_plugin_has_its_own_module_and_the_configuration(distribution):
     """The module of ``cool`` does not exist, but is not needed."""
     actions = (
@@ -196,6 +204,7 @@ def test_action_of_a_plugin_has_its_own_module_and_the_configuration(distributio
     assert "make it cold" in oven("--help")
 
 
+@pytest.mark.ci
 def test_broken_plugin_can_be_disabled(distribution, monkeypatch):
     folder = distribution("broken", plugin="broken", module="raise ValueError")
     variables = {**os.environ, "PYTHONPATH": str(folder), "BLEEPSTORE_PLUGINS_DISABLED": "broken"}
@@ -203,6 +212,7 @@ def test_broken_plugin_can_be_disabled(distribution, monkeypatch):
     assert subprocess.run(command, env=variables, capture_output=True, check=False).returncode == 0
 
 
+@pytest.mark.ci
 def test_two_plugins_with_one_name_are_listed_as_active(distribution):
     distribution("first", plugin="same")
     done = run_with(distribution("second", plugin="same"), "plugins")

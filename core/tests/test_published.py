@@ -16,6 +16,8 @@ from bleepstore import plugin
 from bleepstore.renamed_modules import VERSION_1
 from bleepstore.testing.plugin_hygiene import PUBLISHED
 
+pytestmark = pytest.mark.ci
+
 SCHEMAS = Path(__file__).parents[2] / "schemas"
 IMPLEMENTED = (
     *("StorageBackend", "StagedBlob", "BlobReader", "NativeBackend", "NativeStaged", "MetadataEngine"),

@@ -22,6 +22,7 @@ def test_import_of_unknown_module_still_fails():
         importlib.import_module("bleepstore.sqlite.never_existed")
 
 
+@pytest.mark.ci
 def test_modules_of_version_1_are_found_in_each_way():
     """In a new process, where they are not imported yet."""
     program = f"""

@@ -37,6 +37,7 @@ def test_new_plugin_has_its_name_in_all_files(folder, capsys, kind):
     assert "class DeepShelfBackend(" in written["src/bleepstore_backend_deep_shelf/backend.py"]
 
 
+@pytest.mark.full
 @pytest.mark.system
 @KINDS
 @pytest.mark.parametrize("name", ["x", "shelf", "deep_shelf"])

@@ -30,7 +30,7 @@ from bleepstore_backend_local.plugin import LocalSettings
 
 from tests.support.releases.archives import unpack
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 SECRET = Secret("secret")
 FOUNDER, ALICE = canonical_id("founder"), canonical_id("alice")
@@ -260,6 +260,7 @@ def test_old_store_is_scrubbed_clean(old, monkeypatch, capsys):
     assert capsys.readouterr().out
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("auth", "first", "buckets"),
     [

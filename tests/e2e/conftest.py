@@ -8,9 +8,11 @@ Environment:
 ``BLEEPSTORE_E2E_EXISTING=1``     without it: use http://localhost:9000 when something answers there
 ``BLEEPSTORE_E2E_WORKERS``        worker processes of a server that the suite starts itself (1)
 ``BLEEPSTORE_E2E_HTTP``           ``server.http`` of it: fast or asgi (fast)
-``AWS_ACCESS_KEY_ID`` ...         credentials, also of a server started here; the documented default
+``AWS_ACCESS_KEY_ID`` ...         the keys of a given endpoint; by default the documented ones
 ``BLEEPSTORE_E2E_ALT_ACCESS_KEY`` and ``..._ALT_SECRET_KEY``: another account of a given endpoint
-``AWS_DEFAULT_REGION``            region (us-east-1)
+``AWS_DEFAULT_REGION``            its region (us-east-1)
+
+Other variables of the shell and ``~/.aws`` have no effect (``tests/support/shell.py``).
 
 A second account is a capability: without one the tests marked ``second_account`` are skipped, and
 the header of the run says so. Nothing else is ever skipped here: what is not implemented fails.
@@ -30,6 +32,7 @@ import pytest
 from tests.support.accounts import SECOND, Account
 from tests.support.ports import answers
 from tests.support.server import ServerProcess
+from tests.support.shell import isolate
 
 KIT = Path(__file__).parents[2] / "core/src"
 if KIT.is_dir():
@@ -58,6 +61,7 @@ TARGET = pytest.StashKey[Target]()
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "second_account: needs credentials of another account")
+    isolate()
     config.stash[TARGET] = _target()
 
 

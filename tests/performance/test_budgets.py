@@ -68,6 +68,7 @@ def discovery(*disabled: str) -> tuple[float, float]:
     return milliseconds, resident
 
 
+@pytest.mark.full
 def test_unused_plugins_add_less_than_1_mb_and_20_ms_to_the_start() -> None:
     runs = [(discovery(), discovery(*CLOUDS)) for _ in range(8)]
     with_them, without = (tuple(map(min, *side)) for side in zip(*runs, strict=True))

@@ -12,7 +12,7 @@ import pytest
 
 from tests.protocol.clients.endpoint import TOOLS
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 HERE = Path(__file__).parent
 SHORT = {

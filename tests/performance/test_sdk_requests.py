@@ -21,7 +21,7 @@ import pytest
 from tests.protocol.clients.endpoint import TOOLS
 from tests.support.certificates import Authority
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 PROGRAM = TOOLS / "go" / "bin" / "load"
 REQUESTS = {

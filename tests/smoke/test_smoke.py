@@ -29,13 +29,12 @@ def aws_cli() -> Iterator[str]:
 
 def test_the_aws_cli_works(tmp_path: Path) -> None:
     server = ServerProcess(tmp_path, workers=2)
-    kept = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
     try:
         server.start()
         with aws_cli() as cli:
             done = subprocess.run(
                 ["bash", str(SCRIPT), server.url],
-                env={**kept, "AWS_CLI": cli, "TMPDIR": str(tmp_path)},
+                env={**os.environ, "AWS_CLI": cli, "TMPDIR": str(tmp_path)},
                 capture_output=True,
                 text=True,
                 timeout=900,

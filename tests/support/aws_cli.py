@@ -23,9 +23,8 @@ class AwsCli:
 
     def __init__(self, program: Path, server: ServerProcess, folder: Path, bucket: str) -> None:
         self.program, self.url, self.folder, self.bucket = program, server.url, folder, bucket
-        kept = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
         self.environment = {
-            **kept,
+            **os.environ,
             "HOME": str(folder),
             "AWS_ACCESS_KEY_ID": FIRST.access_key,
             "AWS_SECRET_ACCESS_KEY": FIRST.secret_key,

@@ -144,6 +144,7 @@ def fork(
 
     ``imported``: modules that the forking process imports first, and keeps for later commands.
     """
+    sys.audit(__name__)  # for runs/levels.py
     warm = warm or shared_warm()
     return _Forked(warm, warm.ask("fork", str(log), arguments, dict(environ), prelude, imported))
 

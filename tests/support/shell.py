@@ -14,6 +14,7 @@ import shutil
 import site
 import tempfile
 from collections.abc import Mapping
+from pathlib import Path
 from urllib.parse import urlsplit
 
 _PROXIES = re.compile(r"\w+_proxy", re.IGNORECASE)
@@ -40,6 +41,7 @@ def isolate() -> None:
         saved = {name: environ[name] for name in environ if _matches(name, _PROXIES, _FOLDERS)}
         environ[SAVED] = json.dumps(saved)
         environ.setdefault("PYTHONUSERBASE", site.getuserbase())  # packages of `pip install --user`
+        environ.setdefault("GIT_CONFIG_GLOBAL", str(Path.home() / ".gitconfig"))  # it has `safe.directory`
         environ["HOME"] = tempfile.mkdtemp(prefix="bleepstore-home-")
         atexit.register(shutil.rmtree, environ["HOME"], ignore_errors=True)
     for name in list(environ):
@@ -50,7 +52,7 @@ def isolate() -> None:
 
 
 def installer_variables() -> dict[str, str]:
-    """The user's proxies and home directory, for programs that download packages or read the clone."""
+    """The user's proxies and home directory, for programs that download packages."""
     return dict(json.loads(os.environ.get(SAVED, "{}")))
 
 

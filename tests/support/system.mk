@@ -25,3 +25,9 @@ OPTIMISED := .tools/python
 $(OPTIMISED)/.installed: tests/support/system.mk
 	$(call from_conda_forge,$(OPTIMISED),python=3.11)
 	@touch $@
+
+# The linter for .github/workflows.
+ACTIONLINT := .tools/actionlint
+$(ACTIONLINT)/.installed: tests/support/system.mk
+	$(call from_conda_forge,$(@D),actionlint shellcheck)
+	@touch $@

@@ -59,6 +59,7 @@ async def test_s3_schema_is_served():
     assert "PutObject" in reply.text
 
 
+@pytest.mark.ci
 def test_schema_and_routes_name_the_same_paths():
     served = {("get", route.path) for route in routes(services()) if isinstance(route, Route)}
     served |= {
@@ -77,6 +78,7 @@ def test_page_of_the_admin_api_has_all_calls():
     assert {row.name for row in admin_calls()} <= set(re.findall(r"\b[A-Z][A-Za-z]+\b", table))
 
 
+@pytest.mark.full
 @pytest.mark.system
 def test_schema_is_valid():
     from openapi_spec_validator import validate

@@ -35,7 +35,7 @@ from bleepstore_backend_local.plugin import LocalSettings
 
 from tests.support.waiting import async_wait_for
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 def settings(folder: Path, **more: Any) -> Settings:

@@ -16,6 +16,8 @@ from bleepstore.settings import Settings
 from built_in_operations import FEATURES
 from importlib_metadata import entry_points
 
+pytestmark = pytest.mark.ci
+
 FOLDER = Path(features.__file__).parent
 CALL = """
     @hookimpl

@@ -23,7 +23,7 @@ from bleepstore.settings import (
 )
 from bleepstore.sqlite.engine import SqliteEngine
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 ORIGIN = {"origin": "https://shop.example", "access-control-request-method": "PUT"}
 

@@ -21,7 +21,7 @@ from bleepstore.metadata.commands import CreateBucket, PutIamDocuments
 from bleepstore.settings import MetadataSettings, Settings
 from bleepstore.sqlite import reader
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 MANY = 1500
 READ = Permission(action="s3:GetObject", right=AclRight.READ, on=Scope.OBJECT)
@@ -229,6 +229,7 @@ DOCUMENTS = {
 }
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("shape", DOCUMENTS)
 async def test_compiled_policies_stay_within_their_memory(monkeypatch, allocated, shape):
     monkeypatch.setattr(user_policy, "_compiled", policy_cache.PolicyCache())
@@ -242,6 +243,7 @@ async def test_compiled_policies_stay_within_their_memory(monkeypatch, allocated
     assert MIB // 16 < allocated() - before < MIB // 2
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("shared", [False, True])
 async def test_signers_stay_within_their_memory_and_share_policies(users, monkeypatch, allocated, shared):
     monkeypatch.setattr(signer_cache, "MAX_BYTES", MIB // 2)

@@ -10,8 +10,10 @@ from bleepstore.secret import Secret
 from botocore.auth import S3SigV4Auth, S3SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
+
+from tests.support.runs.chance import WITH_FIXTURES, rounds
 
 pytestmark = pytest.mark.anyio
 NOW = 1_369_353_600_000
@@ -34,7 +36,7 @@ def parts(url: str) -> tuple[str, dict[str, str]]:
     return f"{split.path}?{split.query}", {"Host": split.netloc}
 
 
-@settings(max_examples=100, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=rounds(20, 100), suppress_health_check=WITH_FIXTURES)
 @given(key=KEY, query=st.dictionaries(st.text("abc-=&+ %\u00e9", min_size=1), KEY, max_size=3))
 async def test_presigned_url_is_accepted_by_the_authenticator(
     authenticator: Any, ask: Any, key: str, query: dict[str, str]
@@ -45,7 +47,7 @@ async def test_presigned_url_is_accepted_by_the_authenticator(
     assert found.identity.access_key == "second"
 
 
-@settings(max_examples=100, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=rounds(20, 100), suppress_health_check=WITH_FIXTURES)
 @given(key=KEY, version=st.text("abc-_=&+ %\u00e9", max_size=10), method=st.sampled_from(["GET", "PUT"]))
 def test_presigned_url_equals_that_of_botocore(key: str, version: str, method: str) -> None:
     from urllib.parse import quote
@@ -69,7 +71,7 @@ def test_presigned_url_equals_that_of_botocore(key: str, version: str, method: s
     assert urlsplit(ours).path == urlsplit(request.url).path
 
 
-@settings(max_examples=100, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=rounds(20, 100), suppress_health_check=WITH_FIXTURES)
 @given(
     key=KEY,
     query=st.dictionaries(st.text("abc-=&+ %\u00e9", min_size=1), KEY, max_size=3),

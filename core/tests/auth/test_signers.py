@@ -6,8 +6,10 @@ import pytest
 from bleepstore.auth import signer_cache, sigv4
 from bleepstore.auth.sigv4 import SKEW
 from bleepstore.errors import S3Error
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
+
+from tests.support.runs.chance import WITH_FIXTURES
 
 pytestmark = pytest.mark.anyio
 NOW = 1_369_353_600_000
@@ -135,7 +137,7 @@ _names = st.sampled_from(
     path=st.sampled_from(["/b/k", "/b/k", "/b/k2"]),
     late=st.sampled_from([0, SKEW, SKEW + 1, 3_600_001]),
 )
-@settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(suppress_health_check=WITH_FIXTURES)
 async def test_signer_cache_does_not_change_results(
     accounts: Any,
     ask: Any,

@@ -8,8 +8,10 @@ from typing import Any
 import pytest
 from bleepstore.auth.sigv4 import _USUAL_HEADER, SKEW, SignatureV4, _read_authorization
 from bleepstore.errors import S3Error
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
+
+from tests.support.runs.chance import WITH_FIXTURES, rounds
 
 pytestmark = pytest.mark.anyio
 NOW = 1_369_353_600_000
@@ -302,7 +304,7 @@ async def test_a_request_for_two_mechanisms_is_refused(
 LATIN = st.text(st.characters(max_codepoint=255, blacklist_characters="\r\n\0"), max_size=60)
 
 
-@settings(max_examples=300, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=rounds(60, 300), suppress_health_check=WITH_FIXTURES)
 @given(
     authorization=st.one_of(
         LATIN,

@@ -9,8 +9,10 @@ from typing import Any
 import pytest
 from bleepstore.auth.sigv4 import SKEW, WEEK
 from bleepstore.errors import S3Error
-from hypothesis import HealthCheck, assume, given, settings
+from hypothesis import assume, given, settings
 from hypothesis import strategies as st
+
+from tests.support.runs.chance import WITH_FIXTURES, rounds
 
 pytestmark = pytest.mark.anyio
 NOW = 1_369_353_600_000
@@ -228,7 +230,8 @@ async def test_signature_version_2_is_refused_with_a_hint(authenticator: Any, as
 TEXT = st.text(st.characters(blacklist_categories=["Cs"]), max_size=30)
 
 
-@settings(max_examples=300, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@pytest.mark.ci
+@settings(max_examples=rounds(60, 300), suppress_health_check=WITH_FIXTURES)
 @given(changes=st.dictionaries(st.sampled_from(NAMES), TEXT, min_size=1), more=st.dictionaries(TEXT, TEXT))
 async def test_randomly_changed_query_gets_4xx(
     authenticator: Any, ask: Any, presigned: Any, changes: dict[str, str], more: dict[str, str]

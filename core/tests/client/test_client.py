@@ -9,7 +9,7 @@ import pytest
 from bleepstore.client import Client, ClientError, Part
 from bleepstore.secret import Secret
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 MIB = 1024 * 1024
 ODD_KEYS = (
@@ -23,6 +23,7 @@ async def stream(*pieces: bytes) -> AsyncIterator[bytes]:
         yield piece
 
 
+@pytest.mark.full
 async def test_streamed_body_needs_little_memory_both_ways(client: Client) -> None:
     count, piece = 96, bytes(range(256)) * (MIB // 256)
     digest = hashlib.sha256()

@@ -103,6 +103,7 @@ def all_settings(schema: dict[str, Any], *at: str) -> Iterator[tuple[str, ...]]:
         yield from all_settings(inner, *at, name)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "value",
     [

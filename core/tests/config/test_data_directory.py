@@ -52,6 +52,7 @@ def files(folder: str = ".") -> set[str]:
     return {path.name for path in Path(folder).iterdir()}
 
 
+@pytest.mark.ci
 def test_new_store_with_only_root_dir_keeps_its_database_inside(run, work):
     assert database(run, "--config", "c.yaml") == str(work / "disk/blobs/metadata.db")
     assert run("import", "pictures", "--into", "photos", "--config", "c.yaml")[0] == 0
@@ -59,6 +60,7 @@ def test_new_store_with_only_root_dir_keeps_its_database_inside(run, work):
     assert files() == {"pictures", "c.yaml", "disk"}
 
 
+@pytest.mark.ci
 def test_scrub_backup_and_restore_find_the_database_inside_root_dir(run):
     run("import", "pictures", "--into", "photos", "--config", "c.yaml")
     assert run("scrub", "--config", "c.yaml")[0] == 0
@@ -80,6 +82,7 @@ def test_directory_of_the_command_line_wins_over_root_dir(run):
     assert {"metadata.db", "objects"} <= files("data")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("place", ["disk/metadata.db", "bleepstore-data/metadata.db"])
 def test_database_beside_root_dir_or_below_the_current_folder_is_used(run, place):
     options = ("--config", "c.yaml")
@@ -90,6 +93,7 @@ def test_database_beside_root_dir_or_below_the_current_folder_is_used(run, place
     assert files("out") >= {"photos"}
 
 
+@pytest.mark.ci
 def test_two_databases_are_refused_until_the_setting_names_one(run, work):
     for folder in ("disk", "bleepstore-data"):
         Path(folder).mkdir()
@@ -105,6 +109,7 @@ def test_two_databases_are_refused_until_the_setting_names_one(run, work):
     assert run("config", "check", "--config", "c.yaml")[0] == 0
 
 
+@pytest.mark.ci
 def test_start_without_the_database_of_existing_objects_is_refused(run, work, monkeypatch):
     Path("before.yaml").write_text(f"{CONFIG}\nmetadata: {{sqlite: {{path: bleepstore-data/metadata.db}}}}")
     run("import", "pictures", "--into", "photos", "--config", "before.yaml")
@@ -125,6 +130,7 @@ def test_new_store_with_only_a_database_keeps_its_objects_beside_it(run):
     assert {"names.db", "objects"} <= files("disk")
 
 
+@pytest.mark.ci
 @pytest.mark.anyio
 async def test_application_keeps_database_and_objects_together(work):
     for sections in (

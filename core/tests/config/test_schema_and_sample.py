@@ -12,6 +12,8 @@ from bleepstore.secret import Secret
 from bleepstore.settings import REQUIRED, setting
 from jsonschema import Draft202012Validator
 
+pytestmark = pytest.mark.ci
+
 SCHEMA = Path(__file__).parents[3] / "schemas" / "bleepstore.schema.json"
 
 
@@ -143,6 +145,7 @@ def test_schema_accepts_what_the_server_accepts(validator, choices):
     validator.validate({})
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "text",
     [

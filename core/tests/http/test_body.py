@@ -10,8 +10,10 @@ from bleepstore.errors import S3Error
 from bleepstore.http.framing import BYTES_PER_CHUNK, FREE_CHUNKS, LINES_PER_TURN
 from bleepstore.metadata import Checksum
 from bleepstore.objects.checksums import checksummer
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
+
+from tests.support.runs.chance import WITH_FIXTURES
 
 pytestmark = pytest.mark.anyio
 
@@ -21,7 +23,7 @@ UNSIGNED_TRAILER = "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
 EMPTY_MD5 = hashlib.md5(b"").hexdigest()
 
 UNSIGNED_CHUNKS = {"x-amz-content-sha256": UNSIGNED_TRAILER, "content-length": "9"}
-shared = settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
+shared = settings(suppress_health_check=WITH_FIXTURES)
 
 
 def b64(algorithm: str, data: bytes) -> str:
@@ -475,6 +477,7 @@ async def test_a_body_of_chunks_of_one_byte_is_refused_early(body_of: Any) -> No
     assert sum(taken) <= FREE_CHUNKS
 
 
+@pytest.mark.ci
 async def test_small_chunks_of_real_clients_are_accepted(body_of: Any) -> None:
     for count, size in ((FREE_CHUNKS, 1), (3 * FREE_CHUNKS, BYTES_PER_CHUNK)):
         headers = {**UNSIGNED_CHUNKS, "x-amz-decoded-content-length": str(count * size)}

@@ -10,7 +10,7 @@ from bleepstore.exchange import EndedReply, Exchange, Reply
 from bleepstore.s3.error_replies import error_document
 from bleepstore.settings import ServerSettings, Settings
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_ways]
 
 
 @pytest.fixture(params=[False, True], ids=["asyncio", "uvloop"])

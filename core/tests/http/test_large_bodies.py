@@ -116,6 +116,7 @@ async def test_body_of_a_request_that_waits_for_another(serve: Any) -> None:
     assert raw.index(told("/first", b"")) < raw.index(told("/k", DATA)) < raw.index(told("/end", b""))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("read", [10_007, 1 << 30])
 async def test_body_of_several_pieces_over_tls(
     serve: Any, monkeypatch: Any, tmp_path: Path, read: int
@@ -222,6 +223,7 @@ async def test_piece_read_from_a_connection_is_not_copied(serve: Any, monkeypatc
     assert all(taken)
 
 
+@pytest.mark.full
 async def test_closed_connection_leaves_nothing_for_the_garbage_collector(
     serve: Any, monkeypatch: Any
 ) -> None:

@@ -8,9 +8,10 @@ from bleepstore.http.connection_limit import Timeouts
 from bleepstore.http.entrance import authenticate
 from bleepstore.http.protocol import MAX_HEADERS, MAX_PIPELINED
 from bleepstore.settings import LimitSettings, ServerSettings, Settings
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from tests.support.runs.chance import WITH_FIXTURES, rounds
 from tests.support.waiting import async_wait_for
 
 pytestmark = pytest.mark.anyio
@@ -414,7 +415,7 @@ lines = st.sampled_from(
 ) | st.binary(max_size=20)
 
 
-@settings(suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=150)
+@settings(suppress_health_check=WITH_FIXTURES, max_examples=rounds(30, 150))
 @given(pieces=st.lists(lines, max_size=14))
 async def test_no_bytes_get_a_traceback_a_hang_or_a_500(serve: Any, caplog: Any, pieces: list[bytes]) -> None:
     async with serve(echo, timeouts=QUICK) as wire:

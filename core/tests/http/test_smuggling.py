@@ -9,10 +9,12 @@ from typing import Any
 import pytest
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.connection_limit import Timeouts
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
-pytestmark = pytest.mark.anyio
+from tests.support.runs.chance import WITH_FIXTURES, rounds
+
+pytestmark = [pytest.mark.anyio, pytest.mark.both_ways]
 
 HOST = b"Host: localhost\r\n"
 PUT = b"PUT /first HTTP/1.1\r\n" + HOST
@@ -209,6 +211,7 @@ async def test_a_refused_message_names_the_server_where_its_target_is_unknown(se
         assert b"<Resource>/k</Resource>" in await wire.send(b"GET /k?q HTTP/1.1\r\n" + HOST * 2 + b"\r\n")
 
 
+@pytest.mark.ci
 async def test_a_body_that_drips_is_read_to_its_end(serve: Any) -> None:
     """Slow is not stuck: only a client that sends nothing at all is given up."""
     seen = Seen()
@@ -228,7 +231,7 @@ PIECES = st.sampled_from(
 )
 
 
-@settings(suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=100)
+@settings(suppress_health_check=WITH_FIXTURES, max_examples=rounds(20, 100))
 @given(headers=st.lists(PIECES, max_size=3), body=st.sampled_from([b"", b"abc", b"3\r\nabc\r\n0\r\n\r\n"]))
 async def test_next_request_begins_where_the_declared_length_ends(
     serve: Any, headers: list[bytes], body: bytes

@@ -36,6 +36,7 @@ async def long_reply(x: Exchange) -> Reply:
     return Reply(body=Pieces(), length=PIECE * PIECES)
 
 
+@pytest.mark.ci
 async def test_clients_that_read_nothing_are_cut_and_one_that_reads_slowly_is_not(serve: Any) -> None:
     async with serve(long_reply) as wire, asyncio.timeout(100), AsyncExitStack() as stack:
         reader, writer = await wire.connect()

@@ -168,6 +168,7 @@ def test_invalid_setting_is_refused(settings, message):
     assert TOKEN not in str(caught.value)
 
 
+@pytest.mark.ci
 def test_plugin_does_not_import_provider():
     code = "import sys, bleepstore.keys.plugin; print(*sys.modules)"
     modules = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout

@@ -20,7 +20,7 @@ from bleepstore.settings import MetadataSettings, Settings
 from bleepstore.shared_memory import VARIABLE, SharedMemory, create_file
 from prometheus_client.parser import text_string_to_metric_families
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 READS = SharedCounter(name="shelf_reads", help="Reads.", labels=["shelf"])
 ADD = """

@@ -98,6 +98,7 @@ def test_types_have_awss_defaults_and_refusals() -> None:
         assert caught.value.code == "InvalidRequest"
 
 
+@pytest.mark.ci
 def test_importing_loads_no_checksum_library() -> None:
     code = (
         "import sys, bleepstore.http.request_body, bleepstore.s3.entry;"

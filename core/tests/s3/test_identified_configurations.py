@@ -15,7 +15,7 @@ from bleepstore.xml.shapes import MetricsConfiguration
 from botocore.loaders import Loader
 from botocore.model import ServiceModel
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 async def put(house: Any, id: str, more: str = "") -> Any:

@@ -54,6 +54,7 @@ def test_frequent_operations_call_their_handler_directly(name):
     assert inspect.iscoroutinefunction(next(row.handler for row in ROWS if row.name == name))
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("trouble", TROUBLES)
 def test_first_request_gets_the_code_of_the_start(tmp_path, trouble):
     unused = shutil.ignore_patterns("testing", "skeleton", "features", "cli", "client", "transfer")

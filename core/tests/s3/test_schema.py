@@ -61,6 +61,7 @@ def resolved(document: Any, node: Any) -> Any:
     return node
 
 
+@pytest.mark.full
 @pytest.mark.system
 def test_document_is_valid(document: Any):
     from openapi_spec_validator import validate
@@ -68,6 +69,7 @@ def test_document_is_valid(document: Any):
     validate(document)
 
 
+@pytest.mark.ci
 def test_document_is_fresh(text: str):
     generate = script("s3_openapi")
     assert generate.dump(generate.document()) == text, "run make schemas"

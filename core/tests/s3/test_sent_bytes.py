@@ -11,8 +11,10 @@ from bleepstore.metadata import commands as c
 from bleepstore.objects.streams import AT_ONCE, SegmentStream
 from bleepstore.storage import BlobMissing
 from bleepstore.upkeep.cleanup import remove_garbage
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
+
+from tests.support.runs.chance import WITH_FIXTURES
 
 pytestmark = pytest.mark.anyio
 MIB = 1024 * 1024
@@ -82,7 +84,8 @@ edges = st.builds(int.__add__, st.sampled_from(list(itertools.accumulate(SIZES))
 places = st.one_of(edges, st.integers(0, sum(SIZES))).map(lambda at: max(0, min(at, sum(SIZES))))
 
 
-@settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
+@pytest.mark.ci
+@settings(suppress_health_check=WITH_FIXTURES)
 @given(start=places, end=places)
 async def test_any_span_of_many_segments_is_a_slice(house, start: int, end: int):
     start, end = min(start, end), max(start, end)
@@ -184,6 +187,7 @@ async def test_reader_keeps_the_old_bytes_over_an_overwrite_and_a_delete(house, 
     assert await remove_garbage(house.services) == 3
 
 
+@pytest.mark.ci
 async def test_slow_client_gets_the_old_bytes_over_an_overwrite(house):
     """Over a connection with all its buffers."""
     data = await put_parts(house, "key", [8 * MIB, 8 * MIB, 8 * MIB])

@@ -31,7 +31,7 @@ from bleepstore.metadata.replication import TRACKED
 from bleepstore.s3.bucket.resource_tags import ROWS as CONTROL_ROWS
 from built_in_operations import CONFIGURATIONS, IDENTIFIED_CONFIGURATIONS, ROWS
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 LATER = "2099-01-01T00:00:00Z"
 ALL_USERS = "http://acs.amazonaws.com/groups/global/AllUsers"

@@ -91,6 +91,7 @@ async def ask(listening: list[socket.socket]) -> bytes:
     return answer
 
 
+@pytest.mark.ci
 async def test_busy_process_starts_a_worker_and_stops_it_at_its_end(
     autoscaler: Autoscaler, listening: list[socket.socket]
 ) -> None:
@@ -104,6 +105,7 @@ async def test_busy_process_starts_a_worker_and_stops_it_at_its_end(
     assert worker.returncode == 0
 
 
+@pytest.mark.ci
 async def test_busy_process_moves_connections_to_its_worker(
     autoscaler: Autoscaler, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -120,6 +122,7 @@ async def test_busy_process_moves_connections_to_its_worker(
     await asyncio.wait_for(beside, PATIENCE)
 
 
+@pytest.mark.ci
 async def test_busy_forked_worker_moves_connections_to_an_idle_one(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(rebalancer, "BUSY", 0.01)
     monkeypatch.setattr(rebalancer, "POLL_INTERVAL", 0.01)
@@ -139,6 +142,7 @@ async def test_busy_forked_worker_moves_connections_to_an_idle_one(monkeypatch: 
     assert server.surplus == 4
 
 
+@pytest.mark.ci
 async def test_number_of_workers_stays_within_the_configured_maximum(
     autoscaler: Autoscaler, listening: list[socket.socket]
 ) -> None:
@@ -152,6 +156,7 @@ async def test_number_of_workers_stays_within_the_configured_maximum(
     assert autoscaler.workers == []
 
 
+@pytest.mark.full
 async def test_killed_worker_is_replaced_while_the_server_is_busy(
     autoscaler: Autoscaler, listening: list[socket.socket], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -169,6 +174,7 @@ async def test_killed_worker_is_replaced_while_the_server_is_busy(
     await asyncio.wait_for(beside, PATIENCE)
 
 
+@pytest.mark.ci
 async def test_failed_start_of_a_worker_is_retried(
     autoscaler: Autoscaler, listening: list[socket.socket], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -196,6 +202,7 @@ async def test_restart_delay_grows_to_a_minute(autoscaler: Autoscaler) -> None:
     assert [autoscaler._postpone() for _ in range(8)] == expected
 
 
+@pytest.mark.full
 async def test_worker_with_upgraded_code_exits_before_it_opens_a_file(
     autoscaler: Autoscaler, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:

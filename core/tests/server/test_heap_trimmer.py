@@ -65,6 +65,7 @@ getattr(ctypes.CDLL(None), "malloc_stats", list)()
 USE_ONE_HEAP = "from bleepstore.server.heap_trimmer import use_one_heap; use_one_heap()"
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("before", "variables", "has_one_heap"),
     [

@@ -6,6 +6,7 @@ import re
 import sys
 import time
 
+import pytest
 from bleepstore.http.dates import parse_http_date
 
 NEW_PROCESS = (sys.executable, "-c", "import os, sys; os.execv(sys.argv[1], sys.argv[1:])")
@@ -27,6 +28,7 @@ def console_port(banner: str) -> int:
     return int(re.findall(r"console +http://127\.0\.0\.1:(\d+)", banner)[0])
 
 
+@pytest.mark.ci
 def test_uvicorn_is_imported_only_for_the_first_visitor_of_the_console(launch):
     environ = {"PYTHONPROFILEIMPORTTIME": "1"}
     server = launch("data", "--console-address", "127.0.0.1:0", through=NEW_PROCESS, environ=environ).ready()
@@ -37,6 +39,7 @@ def test_uvicorn_is_imported_only_for_the_first_visitor_of_the_console(launch):
     assert "uvicorn" in imported_packages(server.err)
 
 
+@pytest.mark.ci
 def test_date_header_follows_the_clock_on_both_ports(launch):
     server = launch("data", "--console-address", "127.0.0.1:0").ready()
     ports = {server.port: "BleepStore", console_port(server.out): None}

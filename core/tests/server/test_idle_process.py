@@ -53,6 +53,7 @@ def started(tmp_path_factory: pytest.TempPathFactory) -> subprocess.CompletedPro
     return done
 
 
+@pytest.mark.ci
 def test_idle_server_imports_no_heavy_module(started):
     imported = set(json.loads(started.stdout))
     assert "bleepstore.s3.entry" in imported

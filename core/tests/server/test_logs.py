@@ -117,6 +117,7 @@ def start(*arguments: int) -> subprocess.Popen[str]:
     )
 
 
+@pytest.mark.ci
 def test_blocked_stderr_drops_and_counts_lines_instead_of_waiting():
     with start(1, 1, 5000, 100) as process:
         assert process.stdout.readline() == "done\n"
@@ -129,6 +130,7 @@ def test_blocked_stderr_drops_and_counts_lines_instead_of_waiting():
     assert numbers == sorted(set(numbers)), "in order, and none of them twice"
 
 
+@pytest.mark.ci
 def test_queued_lines_are_written_at_exit():
     with start(1, 1, 500, 10) as process:
         _, log = process.communicate()
@@ -136,6 +138,7 @@ def test_queued_lines_are_written_at_exit():
     assert "499 x" in log
 
 
+@pytest.mark.ci
 def test_lines_of_threads_and_processes_do_not_interleave():
     with start(3, 2, 50, 10_000) as process:
         _, log = process.communicate()
@@ -159,6 +162,7 @@ FLOOD = """
 """
 
 
+@pytest.mark.ci
 def test_server_answers_while_its_stderr_is_blocked(distribution, tmp_path):
     folder = distribution("flood", FLOOD)
     command = [sys.executable, "-m", "bleepstore", "serve", str(tmp_path / "data"), "--port", "0"]

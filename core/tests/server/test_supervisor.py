@@ -163,6 +163,7 @@ def test_only_loopback_addresses_count_as_loopback(host, expected):
 # --- the end ----------------------------------------------------------------------------------------
 
 
+@pytest.mark.full
 @WORKERS
 @SIGNALS
 def test_signal_stops_the_server_with_idle_connections(launch, workers, number):
@@ -176,6 +177,7 @@ def test_signal_stops_the_server_with_idle_connections(launch, workers, number):
         connection.close()
 
 
+@pytest.mark.ci
 @WORKERS
 def test_running_request_is_answered_after_sigterm(launch, workers):
     server = launch("data", "--workers", workers, "--bucket", "bucket").ready()
@@ -203,6 +205,7 @@ def test_running_request_is_answered_after_sigterm(launch, workers):
     assert server.complaints == ""
 
 
+@pytest.mark.ci
 def test_hanging_request_is_aborted_after_the_shutdown_grace(launch):
     environ = {"BLEEPSTORE_SERVER_SHUTDOWN_GRACE": "1"}
     server = launch("data", "--bucket", "bucket", environ=environ).ready()
@@ -221,6 +224,7 @@ def test_server_exits_within_25_seconds_after_sigterm():
     assert ServerSettings().shutdown_grace + SERVER_EXIT_TIMEOUT < 25
 
 
+@pytest.mark.ci
 def test_process_with_a_hanging_thread_exits_with_0():
     code = (
         "from threading import Event\n"
@@ -234,6 +238,7 @@ def test_process_with_a_hanging_thread_exits_with_0():
     )
 
 
+@pytest.mark.full
 @WORKERS
 def test_sighup_from_a_closed_terminal_stops_the_server(launch, workers):
     terminal, end = pty.openpty()
@@ -244,6 +249,7 @@ def test_sighup_from_a_closed_terminal_stops_the_server(launch, workers):
     assert server.process.wait(120) == 0
 
 
+@pytest.mark.ci
 def test_second_ctrl_c_does_not_wait_for_requests(launch):
     server = launch("data", "--bucket", "bucket").ready()
     with connect(server.port) as connection:
@@ -281,6 +287,7 @@ for name in ("create_server", "connect_accepted_socket"):
 """
 
 
+@pytest.mark.ci
 @WORKERS
 def test_idle_tls_connection_does_not_delay_the_shutdown(launch, certificate, workers):
     """The event loop waits for a TLS client that does not answer the close: 30 seconds, here an hour."""
@@ -296,6 +303,7 @@ def test_idle_tls_connection_does_not_delay_the_shutdown(launch, certificate, wo
     assert server.complaints == ""
 
 
+@pytest.mark.ci
 def test_invalid_certificate_is_reported_in_one_line(launch, certificate, tmp_path):
     (tmp_path / "bad.pem").write_text("no certificate")
     server = launch(
@@ -306,6 +314,7 @@ def test_invalid_certificate_is_reported_in_one_line(launch, certificate, tmp_pa
     assert server.err.count("\n") == 1
 
 
+@pytest.mark.full
 @WORKERS
 def test_sighup_reloads_the_certificate_and_logs_changed_settings(launch, certificate, tmp_path, workers):
     file, key, config = tmp_path / "certificate.pem", tmp_path / "key.pem", tmp_path / "bleepstore.yaml"
@@ -350,6 +359,7 @@ def test_sighup_reloads_the_certificate_and_logs_changed_settings(launch, certif
     assert server.end() == 0
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("hard", "expected"), [(2000, 712), (400, 400)])
 def test_limit_of_open_files_is_raised_for_the_configured_connections(launch, hard, expected):
     limited = becoming(f"import resource; resource.setrlimit(resource.RLIMIT_NOFILE, (100, {hard}))")
@@ -362,6 +372,7 @@ def test_limit_of_open_files_is_raised_for_the_configured_connections(launch, ha
 # --- workers ----------------------------------------------------------------------------------------
 
 
+@pytest.mark.ci
 def test_killed_worker_is_replaced(launch):
     server = launch("data", "--workers", "2").ready()
     before = children(server.process.pid)
@@ -378,6 +389,7 @@ def test_killed_worker_is_replaced(launch):
     assert server.end() == 0
 
 
+@pytest.mark.quick
 def test_killed_writer_does_not_interrupt_reads_and_writes(launch):
     server = launch("data", "--workers", "2", "--bucket", "bucket").ready()
     supervisor, port = server.process.pid, server.port
@@ -410,6 +422,7 @@ def test_killed_writer_does_not_interrupt_reads_and_writes(launch):
     assert server.end() == 0
 
 
+@pytest.mark.ci
 def test_failed_replacement_of_a_worker_is_retried(launch):
     server = launch("data", "--workers", "2").ready()
     supervisor = server.process.pid
@@ -438,6 +451,7 @@ def test_failed_replacement_of_a_worker_is_retried(launch):
     assert server.end() == 0
 
 
+@pytest.mark.full
 @WORKERS
 def test_inherited_child_processes_are_reaped(launch, workers):
     """A shell that becomes the server by ``exec`` leaves its children to it."""
@@ -456,6 +470,7 @@ def test_inherited_child_processes_are_reaped(launch, workers):
     assert server.complaints == ""
 
 
+@pytest.mark.ci
 def test_workers_exit_when_the_supervisor_is_killed(launch):
     server = launch("data", "--workers", "2").ready()
     workers = children(server.process.pid)
@@ -464,6 +479,7 @@ def test_workers_exit_when_the_supervisor_is_killed(launch):
     server.wait_with_output(lambda: not any(is_alive(pid) for pid in workers), "end of the workers")
 
 
+@pytest.mark.ci
 def test_start_waits_for_running_requests_of_a_killed_server(launch):
     first = launch("data", "--workers", "2", "--bucket", "bucket").ready()
     with connect(first.port) as connection:
@@ -482,6 +498,7 @@ def test_start_waits_for_running_requests_of_a_killed_server(launch):
     assert second.end() == 0
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(("workers", "number"), [("1", signal.SIGTERM), ("2", signal.SIGINT)])
 def test_signal_during_the_start_stops_the_server(launch, workers, number):
     server = launch("data", "--workers", workers)
@@ -492,6 +509,7 @@ def test_signal_during_the_start_stops_the_server(launch, workers, number):
     assert launch(str(data)).ready().end() == 0
 
 
+@pytest.mark.ci
 @WORKERS
 def test_failed_start_with_many_workers_is_reported_in_one_line(launch, workers, tmp_path):
     (tmp_path / "file").write_text("no folder")
@@ -503,6 +521,7 @@ def test_failed_start_with_many_workers_is_reported_in_one_line(launch, workers,
     assert server.out == ""
 
 
+@pytest.mark.full
 @WORKERS
 def test_second_server_on_a_data_directory_is_refused(launch, workers):
     first = launch("data", "--workers", workers).ready()

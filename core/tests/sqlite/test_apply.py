@@ -39,6 +39,8 @@ from bleepstore.sqlite.shrinking import Shrink
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from tests.support.runs.chance import rounds
+
 patient = settings(suppress_health_check=[HealthCheck.too_slow])
 """How long an example takes depends on what else the machine does."""
 
@@ -236,6 +238,7 @@ class Replica:
         return list(self.connection.iterdump())
 
 
+@pytest.mark.full
 @patient
 @given(intents, st.integers(2, 20))
 def test_same_commands_give_the_same_database(
@@ -248,7 +251,8 @@ def test_same_commands_give_the_same_database(
     assert one.content() == two.content()
 
 
-@settings(patient, max_examples=300)
+@pytest.mark.full
+@settings(patient, max_examples=rounds(60, 300))
 @given(intents)
 def test_every_name_of_a_blob_is_counted(new_database: NewDatabase, wanted: list[Intent]) -> None:
     replica = Replica(new_database())
@@ -257,6 +261,7 @@ def test_every_name_of_a_blob_is_counted(new_database: NewDatabase, wanted: list
         check_blobs(replica.connection)
 
 
+@pytest.mark.ci
 @patient
 @given(intents, st.integers(1, 20))
 def test_counts_are_those_of_the_rows(new_database: NewDatabase, wanted: list[Intent], group: int) -> None:
@@ -290,6 +295,7 @@ def test_refused_commands_change_nothing(new_database: NewDatabase, wanted: list
             assert replica.connection.serialize() == before
 
 
+@pytest.mark.full
 @patient
 @given(intents)
 def test_database_read_again_after_a_rollback_goes_on_the_same(
@@ -356,6 +362,7 @@ VERSIONS = """
 """Whatever breaks an invariant of ``sqlite.apply.key_versions``."""
 
 
+@pytest.mark.ci
 @patient
 @given(intents)
 def test_versions_are_in_the_table_where_they_belong(new_database: NewDatabase, wanted: list[Intent]) -> None:

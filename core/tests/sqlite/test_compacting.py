@@ -16,6 +16,8 @@ from bleepstore.terminal import NO_STORE
 
 from tests.support.releases.archives import unpack
 
+pytestmark = pytest.mark.ci
+
 MIB = 1024 * 1024
 
 

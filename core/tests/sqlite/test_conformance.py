@@ -32,6 +32,7 @@ class Worker(SqliteEngine):
         await self.writer.stop()
 
 
+@pytest.mark.ci
 class TestWorker(MetadataKit):
     @pytest.fixture
     def make_engine(self, tmp_path: Path) -> Callable[[], MetadataEngine]:

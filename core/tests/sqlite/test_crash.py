@@ -15,7 +15,7 @@ from bleepstore.testing.metadata import Store
 
 from tests.support.waiting import PATIENCE, async_wait_for
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 PROCESS = Path(__file__).with_name("process.py")
 

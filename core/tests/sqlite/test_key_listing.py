@@ -15,6 +15,8 @@ from bleepstore.testing.metadata.listing_tests import model_listing, names
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
+pytestmark = pytest.mark.ci
+
 patient = settings(suppress_health_check=[HealthCheck.too_slow])
 """How long an example takes depends on what else the machine does."""
 

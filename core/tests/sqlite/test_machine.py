@@ -17,6 +17,10 @@ from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
+from tests.support.runs.chance import rounds
+
+pytestmark = pytest.mark.ci
+
 keys = st.sampled_from(["a", "a/", "a/b", "a/b/c", "b", "é", "\uffff", "\U0001f600"])
 bodies = st.binary(max_size=12)
 numbers = st.integers(1, 6)
@@ -197,5 +201,5 @@ class EngineAgainstDict(RuleBasedStateMachine):
 
 TestEngineAgainstDict = EngineAgainstDict.TestCase
 TestEngineAgainstDict.settings = settings(
-    max_examples=30, stateful_step_count=40, suppress_health_check=[HealthCheck.too_slow]
+    max_examples=rounds(6, 30), stateful_step_count=40, suppress_health_check=[HealthCheck.too_slow]
 )

@@ -17,6 +17,8 @@ from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD
 from bleepstore.sqlite.apply.usage_counters import COUNT
 from bleepstore.sqlite.rows import OVERHEAD, USAGE, usage_values
 
+from tests.support.runs.chance import rounds
+
 NewDatabase = Callable[[], sqlite3.Connection]
 RULES = b"""<ReplicationConfiguration><Role>r</Role><Rule><Status>Enabled</Status><Prefix/>
 <Destination><Bucket>arn:aws:s3:::far</Bucket></Destination></Rule></ReplicationConfiguration>"""
@@ -81,7 +83,7 @@ def replica(modified: int) -> Replica:
     return Replica(version=f"{modified:032x}", modified=modified)
 
 
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", range(rounds(2, 10)))
 def test_two_sites_agree_whenever_their_replicas_arrive(new_database: NewDatabase, seed: int) -> None:
     """Clocks differ and go back, writes arrive twice, and versions are deleted or restored in between."""
     chance = random.Random(seed)
@@ -135,6 +137,7 @@ def test_two_sites_agree_whenever_their_replicas_arrive(new_database: NewDatabas
         assert not site.db.execute("SELECT 1 FROM replication_queue JOIN replicas USING (seq)").fetchall()
 
 
+@pytest.mark.ci
 def test_4000_older_replicas_keep_their_order_below_one_version(new_database: NewDatabase) -> None:
     site = Site(new_database())
     site.now = 10**6

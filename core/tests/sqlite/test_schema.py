@@ -410,6 +410,7 @@ async def test_long_read_that_is_broken_off_ends_its_thread(
 # --- the write-ahead log -----------------------------------------------------------------------------------
 
 
+@pytest.mark.ci
 async def test_log_is_bounded_while_readers_come_and_go(
     start_engine: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -438,6 +439,7 @@ async def test_log_is_bounded_while_readers_come_and_go(
     await asyncio.gather(*readers)
 
 
+@pytest.mark.ci
 async def test_log_that_a_long_read_made_grow_is_given_back(
     start_engine: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -9,6 +9,8 @@ from bleepstore.metadata.version_ids import place_id
 from bleepstore.sqlite import version_listing
 from bleepstore.sqlite.version_listing import versions_page
 
+from tests.support.runs.chance import rounds
+
 ATTRIBUTES = '[{},{},"STANDARD",null]'
 
 
@@ -39,7 +41,7 @@ def rolled_up(rows: list[tuple[str, int]], prefix: str, delimiter: str) -> list[
     return found
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", range(rounds(4, 20)))
 def test_pages_of_versions_are_those_of_a_sorted_list(
     new_database: Callable[[], sqlite3.Connection], monkeypatch: pytest.MonkeyPatch, seed: int
 ) -> None:

@@ -126,6 +126,7 @@ def test_note_of_an_earlier_log_finds_an_old_database(start: Start, tmp_path: Pa
         start(killed)
 
 
+@pytest.mark.ci
 def test_killed_server_is_started_again_from_any_state(start: Start, tmp_path: Path) -> None:
     """Before and after each commit and each checkpoint, with and without the note."""
     server = start(tmp_path / "data")

@@ -1,6 +1,9 @@
 """The built-in plugins have the manners of all others."""
 
+import pytest
 from bleepstore.testing.plugin_hygiene import PluginHygiene
+
+pytestmark = pytest.mark.ci
 
 
 class TestAdmin(PluginHygiene):

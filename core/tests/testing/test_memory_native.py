@@ -10,7 +10,7 @@ from bleepstore.testing.memory_upstream import Upstream
 from bleepstore.testing.native_storage import NativeStorageKit
 from bleepstore.testing.storage import STORE, StorageFactory
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 class TestNativeMemoryBackend(NativeStorageKit):

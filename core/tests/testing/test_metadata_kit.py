@@ -29,7 +29,7 @@ from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.testing.metadata import MetadataKit, Store, race_tests
 from bleepstore.testing.metadata.kit_store import OWNER
 
-pytestmark = [pytest.mark.anyio, pytest.mark.system]  # for minutes
+pytestmark = [pytest.mark.anyio, pytest.mark.system, pytest.mark.full]  # for minutes
 
 
 class Engine(SqliteEngine):

@@ -15,6 +15,8 @@ from botocore.exceptions import ClientError
 
 from tests.support.waiting import PATIENCE
 
+pytestmark = pytest.mark.ci
+
 s3_server, s3_client = pytest_plugin.s3_server, pytest_plugin.s3_client
 bleepstore_settings = pytest_plugin.bleepstore_settings
 
@@ -134,6 +136,7 @@ with Server() as server:
 """
 
 
+@pytest.mark.full
 def test_without_pytest_forks_work_and_unused_fault_fails_at_the_end():
     command = [sys.executable, "-W", "error", "-c", FORKS]
     done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=PATIENCE)
@@ -155,6 +158,7 @@ def test_server_with_settings_is_for_tests():
         assert server.fail(required=False).hits == 0
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("settings", "name"),
     [

@@ -3,6 +3,8 @@
 import subprocess
 import sys
 
+import pytest
+
 TESTS = """
 import pytest
 from botocore.exceptions import ClientError
@@ -20,6 +22,7 @@ def test_quota_runs_out(s3_server, s3_client, s3_bucket, monkeypatch, number):
 """
 
 
+@pytest.mark.full
 def test_retry_quota_of_s3_client_is_refilled_before_each_test(tmp_path, monkeypatch):
     monkeypatch.setenv("AWS_RETRY_MODE", "standard")
     (tmp_path / "test_quota.py").write_text(TESTS)

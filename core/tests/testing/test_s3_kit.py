@@ -22,7 +22,7 @@ from bleepstore.testing.s3.report import FAILED, PASSED, SKIPPED, Report, Result
 
 from tests.support.emulators.faulty_http import closed_port
 
-pytestmark = pytest.mark.system  # for minutes
+pytestmark = [pytest.mark.system, pytest.mark.full]  # for minutes
 
 LIST = b"<ListAllMyBucketsResult><Buckets/><Owner><ID>o</ID></Owner></ListAllMyBucketsResult>"
 MISSING = b"<Error><Code>NotImplemented</Code><Message>No.</Message></Error>"
@@ -92,17 +92,20 @@ def missing_all_but_a_list(request: BaseHTTPRequestHandler) -> tuple[int, bytes]
     return (200, LIST) if request.path == "/" and request.command == "GET" else (501, MISSING)
 
 
+@pytest.mark.ci
 def test_every_area_is_listed_and_every_listed_area_is_there() -> None:
     there = {path.stem for path in Path(areas.__file__).parent.glob("*.py")} - {"__init__"}
     assert len(AREAS) == len(set(AREAS))
     assert set(AREAS) == there
 
 
+@pytest.mark.ci
 def test_every_area_is_run_by_this_projects_own_suite() -> None:
     suite = Path(__file__).parents[3] / "tests/e2e"
     assert {f"test_{area}" for area in AREAS} == {path.stem for path in suite.glob("test_*.py")}
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("absent", [["boto3"], ["pytest"], ["pytest", "boto3"]])
 def test_missing_package_is_one_line_with_the_pip_command(monkeypatch, capsys, absent) -> None:
     for name in absent:
@@ -115,6 +118,7 @@ def test_missing_package_is_one_line_with_the_pip_command(monkeypatch, capsys, a
     )
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("options", "said"),
     [
@@ -143,6 +147,7 @@ def test_wrong_option_is_one_line_and_exit_code_2(monkeypatch, capsys, options, 
     assert said in err
 
 
+@pytest.mark.ci
 def test_server_that_does_not_answer_is_one_line_and_exit_code_2(monkeypatch, capsys) -> None:
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "a")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "b")
@@ -263,12 +268,14 @@ def test_foreign_buckets_are_not_written_where_the_server_ignores_the_host(confo
     assert others <= {"", "_bleepstore"}  # which no bucket can be called
 
 
+@pytest.mark.ci
 def test_a_report_survives_json() -> None:
     results = [Result("ranges", "test_a", PASSED), Result("cors", "test_b[x]", FAILED, "why", 0.5)]
     report = Report("http://e", results, {"b": "BucketNotEmpty"}, "stopped")
     assert Report.from_json(json.loads(json.dumps(report.as_json()))) == report
 
 
+@pytest.mark.ci
 def test_the_server_never_imports_the_kit() -> None:
     program = (
         "import sys; import bleepstore.app.application, bleepstore.server.startup, bleepstore.cli.main\n"

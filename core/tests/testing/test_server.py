@@ -15,6 +15,8 @@ from bleepstore.testing import Server
 
 from tests.support.waiting import PATIENCE, wait_for
 
+pytestmark = pytest.mark.ci
+
 s3_server, s3_client, s3_bucket = pytest_plugin.s3_server, pytest_plugin.s3_client, pytest_plugin.s3_bucket
 bleepstore_settings, s3_events = pytest_plugin.bleepstore_settings, pytest_plugin.s3_events
 
@@ -201,6 +203,7 @@ def test_client(monkeypatch, request):
 """
 
 
+@pytest.mark.full
 def test_each_process_of_xdist_has_its_own_server(tmp_path):
     (tmp_path / "test_it.py").write_text(TESTS)
     options = ("-p", "bleepstore.pytest_plugin", "-p", "no:cacheprovider", "-W", "error", "-rP", "-n", "2")

@@ -45,6 +45,7 @@ def test_own_fixture(s3_settings, s3_server):
 """
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("case", CASES)
 def test_server_gets_only_the_settings_that_are_meant_for_it(case, tmp_path):
     fixtures, regions = CASES[case]

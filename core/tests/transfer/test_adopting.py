@@ -9,6 +9,8 @@ from bleepstore.storage import Unavailable
 from bleepstore.testing.memory_native import NativeMemoryBackend
 from bleepstore.testing.memory_upstream import Upstream
 
+pytestmark = pytest.mark.ci
+
 HEADERS = {"content-type": "text/plain", "cache-control": "no-store"}
 
 

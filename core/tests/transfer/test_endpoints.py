@@ -15,7 +15,7 @@ from botocore.config import Config
 from tests.support.emulators.faulty_http import faulty
 from tests.support.emulators.faulty_http import said as answered
 
-pytestmark = pytest.mark.system  # for minutes
+pytestmark = [pytest.mark.system, pytest.mark.full]  # for minutes
 
 PAIR = {"AWS_ACCESS_KEY_ID": "bleepstore", "AWS_SECRET_ACCESS_KEY": "bleepstore-secret"}
 BIG = bytes(range(256)) * 50_000
@@ -171,6 +171,7 @@ def test_interrupted_download_is_resumed(place, there, url, monkeypatch, breaks)
         assert place.keys("photos") == []
 
 
+@pytest.mark.ci
 def test_endpoint_that_is_down_ends_the_run(make_place, s3, url, monkeypatch):
     from bleepstore.transfer.s3_endpoint import Endpoint
 
@@ -208,6 +209,7 @@ def test_inaccessible_bucket_ends_the_run_with_one_error(filled, s3, url, monkey
         assert "403" in ran.err or "SignatureDoesNotMatch" in ran.err
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("source", "options", "says"),
     [
@@ -224,6 +226,7 @@ def test_invalid_source_is_reported_in_one_line(place, url, source, options, say
     assert ran.err.count("\n") == 1
 
 
+@pytest.mark.ci
 def test_missing_boto3_is_named_in_the_error(place, monkeypatch):
     find = importlib.util.find_spec
     monkeypatch.setattr(
@@ -236,6 +239,7 @@ def test_missing_boto3_is_named_in_the_error(place, monkeypatch):
         assert ran.err == ("bleepstore: s3:// needs boto3, which is not installed: pip install boto3\n")
 
 
+@pytest.mark.ci
 def test_trees_need_no_boto3(place, tmp_path, monkeypatch):
     real = builtins.__import__
 

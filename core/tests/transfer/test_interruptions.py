@@ -58,6 +58,7 @@ def files(folder: Path) -> dict[str, bytes]:
     }
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGINT, signal.SIGTERM])
 def test_import_interrupted_many_times_completes(make_place, tree, number):
     place = make_place(backend="local")
@@ -84,6 +85,7 @@ def test_import_interrupted_many_times_completes(make_place, tree, number):
     assert {f"photos/{key}": data for key, (_, data) in place.contents("photos").items()} == files(tree)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGINT])
 def test_export_interrupted_many_times_completes(make_place, tree, tmp_path, number):
     place = make_place(backend="local")

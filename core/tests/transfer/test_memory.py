@@ -40,6 +40,7 @@ def peak(*arguments: object) -> float:
     return int(done.stdout.split()[-1]) / 1024
 
 
+@pytest.mark.full
 @pytest.mark.skipif(sys.platform != "linux", reason="no /proc")
 def test_large_objects_pass_through_a_few_buffers(tmp_path: Path) -> None:
     folder = tmp_path / "tree/photos"

@@ -9,6 +9,8 @@ from bleepstore.metadata.commands import CommitObject, Content, CreateBucket, De
 from bleepstore.storage import Unavailable
 from bleepstore.testing.memory_upstream import Upstream
 
+pytestmark = pytest.mark.ci
+
 
 @pytest.fixture(params=[False, True], ids=["generations", "ETags"])
 def upstream(request) -> Upstream:

@@ -18,6 +18,8 @@ from bleepstore.upkeep.missing_buckets import find_bucket
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
+from tests.support.runs.chance import rounds
+
 pytestmark = pytest.mark.system  # for minutes
 OPTIONS = Namespace(overwrite=True, verify=False, dry_run=False)
 
@@ -135,13 +137,14 @@ def objects(draw) -> Made:
 
 
 STORES = settings(
-    max_examples=15,
+    max_examples=rounds(3, 15),
     phases=[Phase.explicit, Phase.reuse, Phase.generate],  # shrinking would create too many stores
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 numbers = itertools.count()
 
 
+@pytest.mark.full
 @STORES
 @given(made=st.lists(objects(), min_size=1, max_size=5, unique_by=lambda made: made.key), folds=st.booleans())
 def test_import_of_an_exported_tree_is_the_same_store(make_place, tmp_path, monkeypatch, made, folds):
@@ -191,7 +194,8 @@ def url(shared_server, monkeypatch) -> str:
     return f"http://127.0.0.1:{shared_server.port}"
 
 
-@settings(parent=STORES, max_examples=6)
+@pytest.mark.full
+@settings(parent=STORES, max_examples=rounds(3, 6))
 @given(made=st.lists(objects(), min_size=3, max_size=8, unique_by=lambda made: made.key))
 def test_objects_exported_to_s3_are_imported_unchanged(make_place, url, made):
     number = next(numbers)

@@ -49,6 +49,7 @@ def files(folder: Path) -> dict[str, bytes]:
     return {path.name: path.read_bytes() for path in (folder / "photos").iterdir()}
 
 
+@pytest.mark.ci
 async def test_import_and_export_work_while_the_server_runs(app, tree, tmp_path, capsys):
     data = tmp_path / "data"
     assert await run("import", data, tree) == 0
@@ -62,6 +63,7 @@ async def test_import_and_export_work_while_the_server_runs(app, tree, tmp_path,
     assert app.services.metadata.is_writer
 
 
+@pytest.mark.ci
 async def test_import_ends_in_order_when_the_server_does(app, tree, tmp_path, capsys, monkeypatch):
     monkeypatch.setattr(engine, "ROLE_TIMEOUT", 0.1)
     submit = engine.CommandClient.submit
@@ -104,6 +106,7 @@ async def test_command_that_needs_the_store_alone_is_refused(app, tmp_path, caps
     assert capsys.readouterr().err.count("is already in use by another BleepStore server") == 2
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("ended", [True, False], ids=["of a stopped server", "of a running server"])
 async def test_read_only_store_is_exported_and_scrubbed(app, tree, tmp_path, capsys, monkeypatch, ended):
     assert await run("import", tmp_path / "data", tree) == 0

@@ -10,6 +10,8 @@ from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.transfer.tree_names import ESCAPED, INDEX, PARTIAL
 from bleepstore.upkeep.missing_buckets import find_bucket
 
+pytestmark = pytest.mark.ci
+
 HOSTILE = [
     "../../up",
     "/etc/passwd",
@@ -114,6 +116,7 @@ def test_export_has_latest_versions_and_reports_number_of_older_ones(make_place,
     assert files(tmp_path / "out")["photos/k"] == b"333"
 
 
+@pytest.mark.full
 def test_import_of_an_export_gives_back_every_object(full, make_place, tmp_path):
     out = tmp_path / "out"
     full.run("export", out)

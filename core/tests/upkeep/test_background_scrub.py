@@ -79,6 +79,7 @@ async def test_scrub_catches_up_on_one_missed_round_only(walk):
     assert seen[1][0] == 11
 
 
+@pytest.mark.ci
 async def test_findings_and_rounds_are_logged(services, storage, store, bucket, caplog, monkeypatch):
     caplog.set_level(logging.INFO, "bleepstore.scrub")
     await store.put(bucket, "lost", blob="0" * 30 + "ff")

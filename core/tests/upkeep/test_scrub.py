@@ -18,7 +18,7 @@ from bleepstore.upkeep.cleanup import remove_garbage
 from bleepstore.upkeep.scrub import Finding, Kind, Scrub
 from bleepstore.upkeep.scrub_report import describe
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 class Disk(MemoryBackend):
@@ -356,6 +356,7 @@ async def test_scrub_by_slices_finds_the_same_as_a_whole_scrub(
     assert told(await scrub()) == expected
 
 
+@pytest.mark.full
 async def test_scrub_holds_one_slice_in_memory(services_of, storage, store, bucket, monkeypatch):
     """With thousands of blobs in small slices, memory does not grow with the store."""
     monkeypatch.setattr(room, "SLICE", 100)

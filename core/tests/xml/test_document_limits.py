@@ -59,6 +59,7 @@ def test_delete_with_more_than_thousand_objects_is_malformed():
         xml.read(Delete, b"<Delete>%b</Delete>" % (OBJECT * 1001))
 
 
+@pytest.mark.ci
 def test_parsing_the_longest_list_of_parts_does_not_block_the_event_loop():
     part = b"<Part><PartNumber>1</PartNumber><ETag>0123456789abcdef0123456789abcdef</ETag></Part>"
     document = b"<CompleteMultipartUpload>%b</CompleteMultipartUpload>" % (part * 10_000)

@@ -25,7 +25,9 @@ from bleepstore.xml.shapes import (
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-slow = settings(max_examples=50, suppress_health_check=[HealthCheck.too_slow])
+from tests.support.runs.chance import rounds
+
+slow = settings(max_examples=rounds(10, 50), suppress_health_check=[HealthCheck.too_slow])
 SHAPES = [*Shape.__subclasses__(), *shapes.Checksum.__subclasses__()]
 DOCUMENTS = sorted(
     set(SHAPES) - {element.kind for shape in SHAPES for element in elements(shape)},

@@ -26,7 +26,11 @@ from built_in_operations import REPLIES, REQUESTS, ROWS
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-slow = settings(max_examples=50, suppress_health_check=[HealthCheck.too_slow])
+from tests.support.runs.chance import rounds
+
+pytestmark = pytest.mark.ci
+
+slow = settings(max_examples=rounds(10, 50), suppress_health_check=[HealthCheck.too_slow])
 MODEL = ServiceModel(Loader().load_service_model("s3", "service-2"), "s3")
 BUILT = [
     row.name
@@ -186,6 +190,7 @@ def parsed(operation: str, body: bytes) -> dict[str, Any]:
     return found
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("operation", SHAPED)
 @slow
 @given(data=st.data())
@@ -218,6 +223,7 @@ def serialized(operation: str, document: dict[str, Any]) -> bytes:
     return body if isinstance(body, bytes) else body.encode()
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("operation", sorted(REQUESTS))
 @slow
 @given(data=st.data())

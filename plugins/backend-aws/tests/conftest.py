@@ -1,6 +1,5 @@
 import functools
 import itertools
-import os
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import ExitStack
 from typing import Any
@@ -32,12 +31,8 @@ def anyio_backend() -> str:
 
 @pytest.fixture(autouse=True)
 def environment(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Use the test credentials, and hide those of the machine."""
-    for name in list(os.environ):
-        if name.startswith("AWS_"):
-            monkeypatch.delenv(name)
-    nothing = {"AWS_CONFIG_FILE": os.devnull, "AWS_SHARED_CREDENTIALS_FILE": os.devnull}
-    for name, value in {**KEYS, **nothing, "AWS_EC2_METADATA_DISABLED": "true"}.items():
+    """Use the test credentials."""
+    for name, value in KEYS.items():
         monkeypatch.setenv(name, value)
 
 
@@ -60,6 +55,7 @@ def started(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[[str]
                 endpoints[name] = endpoint
             return endpoints[name]
 
+        start("bleepstore")  # here, so that it does not count as the own process of a test
         yield start
 
 

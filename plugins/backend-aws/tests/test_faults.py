@@ -203,6 +203,7 @@ async def test_a_service_that_is_busy_once_is_asked_again(
 # --- answers that are lost --------------------------------------------------------------------------
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("body", "step"),
     [

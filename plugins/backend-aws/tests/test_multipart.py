@@ -12,7 +12,7 @@ from bleepstore_backend_aws import copying
 from bleepstore_backend_aws.backend import AwsBackend
 from bleepstore_backend_aws.staging import combined
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 TARGET = Target(
     bucket="bucket", key="made of parts", headers={"content-type": "text/x-thing"}, metadata={"a": "b"}
@@ -62,6 +62,7 @@ async def put(storage: AwsBackend, key: str, data: bytes) -> Blob:
 # --- uploads ----------------------------------------------------------------------------------------
 
 
+@pytest.mark.full
 async def test_parts_become_the_object_that_the_clouds_own_sdk_reads(
     storage: AwsBackend,
     read: Read,
@@ -139,6 +140,7 @@ async def test_an_aborted_upload_is_gone_and_can_be_aborted_again(
     assert uploads() == []
 
 
+@pytest.mark.full
 async def test_bodies_beyond_the_budget_are_spooled_to_files(
     make: Callable[..., AwsBackend], storage: AwsBackend, read: Read
 ) -> None:
@@ -218,6 +220,7 @@ async def test_a_copy_of_another_state_is_missing_and_a_lost_condition_a_mismatc
     assert await read(there) == b"there"
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("large", [False, True], ids=["made of parts", "large"])
 async def test_a_source_of_parts_or_a_large_one_is_copied_in_parts(
     storage: AwsBackend,
@@ -248,6 +251,7 @@ async def test_a_source_of_parts_or_a_large_one_is_copied_in_parts(
         await storage.open(blob)
 
 
+@pytest.mark.full
 async def test_a_span_is_copied_into_a_part(storage: AwsBackend, read: Read, copies: bool) -> None:
     upload = await begin(storage)
     source = await put(storage, "source", PARTS[1])

@@ -105,6 +105,7 @@ def test_dates_of_a_clock_that_is_ahead_are_corrected(ahead: int, corrected: int
     assert age == pytest.approx(3_600_000, abs=60_000)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("data", [b"small", LARGE], ids=["small", "large"])
 async def test_the_clouds_own_sdk_reads_the_object_with_type_and_metadata(
     storage: AwsBackend, write: Write, upstream: Callable[..., dict[str, Any]], data: bytes
@@ -135,6 +136,7 @@ async def test_expiry_that_is_no_date_is_kept_or_refused_but_never_another(
     assert upstream(blob.name)["ExpiresString"] == "0"
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("data", "tag"), [(b"", hashlib.md5(b"").hexdigest()), (LARGE, TAG)])
 async def test_stat_tells_the_token_the_fingerprint_and_all_that_was_given(
     storage: AwsBackend, write: Write, data: bytes, tag: str
@@ -154,6 +156,7 @@ async def test_stat_tells_the_token_the_fingerprint_and_all_that_was_given(
     assert await storage.stat("bucket/nothing") is None
 
 
+@pytest.mark.full
 async def test_a_large_body_is_published_on_its_condition_alone(
     storage: AwsBackend, write: Write, read: Read, uploads: Callable[[], list[str]]
 ) -> None:
@@ -173,6 +176,7 @@ async def test_a_large_body_is_published_on_its_condition_alone(
         await storage.open(old)
 
 
+@pytest.mark.full
 async def test_a_large_body_that_is_discarded_leaves_nothing(
     storage: AwsBackend, write: Write, uploads: Callable[[], list[str]]
 ) -> None:
@@ -182,6 +186,7 @@ async def test_a_large_body_that_is_discarded_leaves_nothing(
     assert uploads() == []
 
 
+@pytest.mark.full
 async def test_a_large_body_that_is_published_and_discarded_leaves_nothing(
     storage: AwsBackend, write: Write, uploads: Callable[[], list[str]]
 ) -> None:
@@ -203,6 +208,7 @@ async def test_discarding_the_same_bytes_over_themselves_keeps_what_a_row_names(
     assert await read(blob) == b"same"
 
 
+@pytest.mark.full
 async def test_stopping_ends_the_writes_under_way(
     make: Callable[..., AwsBackend], storage: AwsBackend, write: Write, uploads: Callable[[], list[str]]
 ) -> None:
@@ -215,6 +221,7 @@ async def test_stopping_ends_the_writes_under_way(
     assert uploads() == []
 
 
+@pytest.mark.full
 async def test_upkeep_aborts_the_uploads_that_a_dead_process_left(
     storage: AwsBackend, write: Write, uploads: Callable[[], list[str]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -226,6 +233,7 @@ async def test_upkeep_aborts_the_uploads_that_a_dead_process_left(
     assert uploads() == []
 
 
+@pytest.mark.full
 async def test_an_upload_that_upkeep_took_for_dead_fails_and_changes_nothing(
     storage: AwsBackend, write: Write, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -239,6 +247,7 @@ async def test_an_upload_that_upkeep_took_for_dead_fails_and_changes_nothing(
     assert await storage.stat(staged.blob_name) is None
 
 
+@pytest.mark.full
 async def test_many_large_writes_at_once_are_each_whole(
     storage: AwsBackend, write: Write, read: Read
 ) -> None:
@@ -255,6 +264,7 @@ async def test_many_large_writes_at_once_are_each_whole(
 # --- listings ---------------------------------------------------------------------------------------
 
 
+@pytest.mark.full
 async def test_listing_tells_objects_and_hides_bookkeeping(storage: AwsBackend, write: Write) -> None:
     for n, key in enumerate(["a", "b/./x", "b/y", "c/ü", "zz"]):
         for bucket in ("bucket", "other"):

@@ -6,7 +6,7 @@ from bleepstore_backend_aws.backend import AwsBackend
 
 from tests.support.emulators.native_writes import staged
 
-pytestmark = [pytest.mark.anyio, pytest.mark.system]
+pytestmark = [pytest.mark.anyio, pytest.mark.system, pytest.mark.full]
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.emulators.aws_kit import AwsKit
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
 class TestOverMoto(AwsKit):

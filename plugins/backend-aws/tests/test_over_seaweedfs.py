@@ -11,7 +11,7 @@ from bleepstore_backend_aws import names
 
 from tests.support.emulators.aws_kit import AwsKit
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
 class TestOverSeaweedFS(AwsKit):

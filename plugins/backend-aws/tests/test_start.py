@@ -12,7 +12,7 @@ from bleepstore_backend_aws.backend import AwsBackend
 from tests.support.emulators.aws import BUCKET, Endpoint
 from tests.support.emulators.faulty_http import Faults, Request, faulty, refused
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 @pytest.fixture
@@ -64,6 +64,7 @@ PROBED = [
 ]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("operation", "like"), PROBED)
 @pytest.mark.parametrize("how", ["ignored", "not built"])
 async def test_an_upstream_without_a_precondition_is_refused_by_name(

@@ -1,4 +1,3 @@
-import os
 import secrets
 from collections.abc import Callable, Iterator
 
@@ -38,10 +37,7 @@ def container(emulator: str) -> Iterator[ContainerClient]:
 
 @pytest.fixture(autouse=True)
 def environment(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Use the credentials of the emulator, and hide those of the machine."""
-    for name in list(os.environ):
-        if name.startswith("AZURE_"):
-            monkeypatch.delenv(name)
+    """Use the credentials of the emulator."""
     if "container" in request.fixturenames:
         endpoint = request.getfixturevalue("emulator")
         monkeypatch.setenv("AZURE_STORAGE_CONNECTION_STRING", connection_string(endpoint))

@@ -142,6 +142,7 @@ async def test_service_that_is_busy_once_is_asked_again(storage: AzureBackend, f
     await storage.delete(blob.name, token=blob.token)
 
 
+@pytest.mark.full
 @bodies
 @pytest.mark.parametrize("step", ["comp=block&", "comp=blocklist", "the last one"])
 async def test_answer_that_is_lost_after_success_is_no_failure(
@@ -250,6 +251,7 @@ async def test_body_that_is_cut_off_is_read_again(storage: AzureBackend, faults:
     assert await read(storage, blob) == LARGE
 
 
+@pytest.mark.full
 async def test_object_that_is_replaced_while_it_is_read_is_not_mixed(storage: AzureBackend, faults: Faults):
     body = random_bytes(12 * MIB)
     blob = await put(storage, body)

@@ -231,6 +231,7 @@ async def source(storage: AzureBackend) -> Blob:
     return await staged.publish()
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("start", "length"), [(0, len(LARGE)), (5, MIB), (7, 0), (MIB, MIB + 1)])
 async def test_part_is_copied_by_the_service(
     storage: AzureBackend, source: Blob, monkeypatch: pytest.MonkeyPatch, start: int, length: int

@@ -120,6 +120,7 @@ def test_metadata_that_is_too_long_is_refused():
         names.metadata_out({"v": "x" * names.METADATA_BYTES})
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("key", [*PLAIN, *ESCAPED, "a/" * 260, "k" * 900])
 async def test_azure_holds_the_key(make: Callable[..., AzureBackend], container: ContainerClient, key: str):
     """Write, list, read and delete an object with this key."""

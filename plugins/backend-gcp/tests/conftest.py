@@ -1,4 +1,3 @@
-import os
 from collections.abc import Callable, Iterator
 
 import pytest
@@ -23,14 +22,6 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 @pytest.fixture
 def anyio_backend() -> str:
     return "asyncio"
-
-
-@pytest.fixture(autouse=True)
-def environment(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Hide the credentials and emulators of the machine."""
-    for name in list(os.environ):
-        if name.startswith(("GOOGLE_", "CLOUDSDK_", "STORAGE_EMULATOR", "GCE_", "GCLOUD_")):
-            monkeypatch.delenv(name)
 
 
 @pytest.fixture(autouse=True)

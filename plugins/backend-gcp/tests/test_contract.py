@@ -18,6 +18,8 @@ from bleepstore_backend_gcp.plugin import GcpSettings
 
 from tests.support.emulators.gcp import BUCKET
 
+pytestmark = pytest.mark.ci
+
 
 class GcpKit(NativeStorageKit):
     cannot: ClassVar[dict[str, str]] = {}
@@ -64,6 +66,7 @@ class TestGcpBackend(GcpKit):
         return functools.partial(make, threads=8)
 
 
+@pytest.mark.full
 class TestGcpBackendOverAnEmulator(GcpKit):
     """With fake-gcs-server, which honours preconditions of uploads and reads only."""
 

@@ -117,6 +117,7 @@ async def test_check_finds_what_would_fail_requests(storage: GcpBackend, stub: S
         await storage.check()
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("status", "reason", "fault"), ERRORS)
 async def test_error_is_its_fault(
     storage: GcpBackend, stub: Stub, status: int, reason: str, fault: type[StorageFault]

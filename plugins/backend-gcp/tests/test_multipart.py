@@ -27,7 +27,7 @@ from tests.support.emulators.gcp import BUCKET, client
 from tests.support.emulators.gcp_stub import Stub, refused
 from tests.support.emulators.native_writes import read
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 LARGE = random_bytes(2 * MIB + 1)
 TARGET = Target(bucket="bucket", key="key", headers={"content-type": "text/x"}, metadata={"with-dash": "é"})
@@ -117,6 +117,7 @@ async def test_upload_of_nothing_but_empty_parts_is_an_empty_object(storage: Gcp
 TREES = [(1, 1), (2, 1), (32, 1), (33, 2 + 1), (1024, 32 + 1), (1025, 33 + 2 + 1)]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("count", "calls"), TREES)
 async def test_parts_are_joined_by_a_tree(storage: GcpBackend, stub: Stub, count: int, calls: int):
     upload = await begin(storage)
@@ -134,6 +135,7 @@ async def test_parts_are_joined_by_a_tree(storage: GcpBackend, stub: Stub, count
     assert stored(stub) == ["bucket/key"]
 
 
+@pytest.mark.full
 async def test_ten_thousand_parts_become_one_object(storage: GcpBackend, stub: Stub):
     upload = await begin(storage)
     parts = []

@@ -37,10 +37,12 @@ class TestLocalBackend(ScrubbedStorageKit):
         return True
 
 
+@pytest.mark.full
 class TestRelaxedLocalBackend(TestLocalBackend):
     durable = False
 
 
+@pytest.mark.ci
 class TestSecondDisk(TestLocalBackend):
     """All files go to a second disk, because the first one is drained."""
 
@@ -65,5 +67,6 @@ class TestSecondDisk(TestLocalBackend):
         return LocalBackend(Path(storage.root).with_name("second"))
 
 
+@pytest.mark.ci
 class TestPlugin(PluginHygiene):
     name = "local"

@@ -22,7 +22,7 @@ from bleepstore_backend_local.disks.records.disk_list import read_list, write_li
 from bleepstore_backend_local.disks.writes import disk_file
 from bleepstore_backend_local.disks.writes.choosing import choose_target, least_for_database
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 MIB = 1024 * 1024
 SIZE = 1000 * MIB
@@ -195,6 +195,7 @@ async def test_write_without_room_is_unavailable_if_a_disk_is_missing(storage, d
         await stage(storage, 600 * MIB)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("way", ["write", "unverified", "whole"])
 @pytest.mark.parametrize(
     ("operation", "number", "after"),

@@ -27,7 +27,7 @@ from bleepstore_backend_local.moving.server_task import move_files, waiting_drai
 
 from tests.support.waiting import async_wait_for
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 DATA = random.Random(1).randbytes(2 * 1024 * 1024 + 17)
 STEPS = [

@@ -15,7 +15,7 @@ import pytest
 from bleepstore.testing.storage import STORE
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.journal import WIDTH, Journal
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 pytestmark = pytest.mark.anyio
@@ -86,6 +86,7 @@ def test_journal_removed_between_making_and_locking_is_made_anew(folder: Path, m
 
 
 @given(st.lists(st.tuples(st.booleans(), st.sampled_from(NAMES)), max_size=60))
+@example([(True, NAMES[0]), (True, NAMES[0]), (True, NAMES[1]), (False, NAMES[0])])
 def test_journal_holds_exactly_what_is_in_flight(tmp_path_factory, steps: list[tuple[bool, str]]):
     """In a cluster a name can be in flight twice: as copies of one blob that follow each other."""
     folder = tmp_path_factory.mktemp("journal")
@@ -155,6 +156,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.ci
 async def test_writes_of_a_killed_process_are_abandoned_and_of_a_living_one_not(root: Path):
     """Published or not, settled or not: what no settling process has decided is found."""
     storage = LocalBackend(root, token="one-server")

@@ -27,7 +27,7 @@ from bleepstore_backend_local.staging import LocalStaged
 
 from tests.support.waiting import async_wait_for
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 DATA = random.Random(1).randbytes(3 * PIECE + 5)
 SHORT = 0.6

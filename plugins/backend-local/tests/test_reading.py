@@ -1,6 +1,7 @@
 """Reading: the bytes that were written, or an error; and a reader that goes leaves nothing open."""
 
 import asyncio
+import ctypes
 import errno
 import os
 import threading
@@ -13,19 +14,22 @@ from bleepstore.testing.storage import MIB, open_files, random_bytes
 from bleepstore_backend_local import backend, reading, system_calls
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.format import BLOCK
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
+
+from tests.support.runs.chance import WITH_FIXTURES
 
 pytestmark = pytest.mark.anyio
 SIZE = MIB + 2 * BLOCK + 77
 """More than one piece, and not a whole number of blocks."""
 DATA = random_bytes(SIZE)
+RWF_NOWAIT = 8
 
 places = st.one_of(
     st.integers(0, SIZE),
     st.builds(int.__add__, st.sampled_from((BLOCK, MIB, MIB + BLOCK, SIZE - 10)), st.integers(-2, 2)),
 )
-many = settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
+many = settings(suppress_health_check=WITH_FIXTURES)
 
 
 @pytest.fixture
@@ -50,6 +54,18 @@ def way(request: pytest.FixtureRequest) -> None:
     """Reads on the event loop by Python and by the C library, and in threads."""
     if request.param != "cached":
         request.getfixturevalue(request.param)
+
+
+@pytest.fixture
+def page_cache(tmp_path: Path) -> None:
+    """Linux tells a reader whether a file is cached, but not on tmpfs, where some systems keep ``/tmp``."""
+    preadv2 = getattr(ctypes.CDLL(None), "preadv2", None)  # some builds of Python cannot pass the flag
+    buffer = ctypes.create_string_buffer(1)
+    vector = (ctypes.c_size_t * 2)(ctypes.addressof(buffer), 1)
+    with (tmp_path / "probe").open("w+b", buffering=0) as file:
+        file.write(b"x")
+        if not preadv2 or preadv2(file.fileno(), vector, 1, ctypes.c_long(0), RWF_NOWAIT) != 1:
+            pytest.skip("the temporary folder does not support reads from the cache alone")
 
 
 class Calls:
@@ -126,6 +142,7 @@ async def test_any_changed_byte_is_found_or_outside_of_the_span(
             assert found == DATA[start:end]
 
 
+@pytest.mark.ci
 @many
 @given(size=st.one_of(places, st.integers(SIZE, SIZE + 95)))
 async def test_file_of_another_length_is_found_when_opened(way, storage, blob, size: int):
@@ -171,12 +188,14 @@ async def test_damage_after_the_first_piece_comes_after_the_right_bytes(way, sto
     assert await taken(storage, blob) == DATA[:MIB]
 
 
+@pytest.mark.usefixtures("page_cache")
 async def test_cached_blob_is_read_without_a_thread(storage, blob, monkeypatch):
     calls = Calls(monkeypatch)
     assert await whole(storage, blob) == DATA
     assert calls.threads == []
 
 
+@pytest.mark.usefixtures("page_cache")
 async def test_uncached_blob_is_read_by_threads(storage, blob, monkeypatch):
     uncache(storage.path(blob.name))
     calls = Calls(monkeypatch)
@@ -184,6 +203,7 @@ async def test_uncached_blob_is_read_by_threads(storage, blob, monkeypatch):
     assert 0 in calls.threads
 
 
+@pytest.mark.usefixtures("page_cache")
 async def test_rest_that_is_not_cached_is_read_by_threads(storage, blob, monkeypatch):
     """The file's end with the trailer is cached, and its first megabyte."""
     calls = Calls(monkeypatch)
@@ -195,6 +215,7 @@ async def test_rest_that_is_not_cached_is_read_by_threads(storage, blob, monkeyp
     assert calls.threads == [MIB]
 
 
+@pytest.mark.usefixtures("page_cache")
 async def test_threads_open_blobs_after_a_slow_open(storage, blob, monkeypatch):
     monkeypatch.setattr(backend, "NOTICEABLE", -1.0)
     monkeypatch.setattr(storage, "_has_read_disk", lambda: True)
@@ -209,6 +230,7 @@ async def test_threads_open_blobs_after_a_slow_open(storage, blob, monkeypatch):
     assert calls.threads == []
 
 
+@pytest.mark.usefixtures("page_cache")
 async def test_opening_that_waited_for_the_processor_alone_was_not_slow(storage, blob, monkeypatch):
     monkeypatch.setattr(backend, "NOTICEABLE", -1.0)
     monkeypatch.setattr(storage, "_has_read_disk", lambda: False)
@@ -218,6 +240,7 @@ async def test_opening_that_waited_for_the_processor_alone_was_not_slow(storage,
     assert calls.threads == []
 
 
+@pytest.mark.usefixtures("page_cache")
 async def test_reading_the_disk_is_noticed(storage, blob):
     storage._has_read_disk()
     assert not storage._has_read_disk()

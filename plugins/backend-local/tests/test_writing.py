@@ -187,6 +187,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.ci
 async def test_file_that_the_system_refuses_to_extend_is_out_of_space(root, files):
     run = subprocess.run([sys.executable, "-c", _LIMITED, root, STORE], capture_output=True, text=True)
     assert (run.stdout, run.stderr) == (f"{'0' * 32}: File too large\n", "")
@@ -355,6 +356,7 @@ async def test_a_disk_that_syncs_slowly_does_not_hold_back_readers(storage, put,
     await asyncio.gather(*publishing)
 
 
+@pytest.mark.ci
 async def test_writes_that_are_cut_off_hold_nothing(storage, files, in_flight):
     async def write(n: int) -> None:
         staged = await storage.stage(f"{n:032x}")

@@ -11,6 +11,8 @@ import pytest
 from tests.support.accounts import FIRST
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.ci
+
 
 @pytest.fixture
 def page_with(console):
@@ -28,6 +30,7 @@ def page_with(console):
     return page_with
 
 
+@pytest.mark.full
 def test_refused_request_has_the_rule(server, page_with, s3, bucket):
     s3.put_object(Bucket=bucket, Key="secret.txt", Body=b"")
     assert httpx.get(f"{server.url}/{bucket}/secret.txt", trust_env=False).status_code == 403

@@ -83,6 +83,7 @@ def test_full_table_ends_sessions_of_the_people_with_the_most():
     assert sum(table.find([token], NONE) is not None for token in tokens) == MAX_SESSIONS - 1
 
 
+@pytest.mark.ci
 async def test_all_keys_of_a_user_share_one_limit_of_sessions(scene, monkeypatch):
     monkeypatch.setattr(sessions, "MAX_OWN_SESSIONS", 1)
     again = await scene.sign_in(await scene.new_key())
@@ -110,12 +111,14 @@ async def unfinished_forms(browser, count, start):
     await requests
 
 
+@pytest.mark.full
 async def test_too_many_requests_are_refused_only_for_their_person(scene):
     async with unfinished_forms(scene.ada, allowance.MAX_REQUESTS, b"key=a"):
         replies = [await browser.get("/") for browser in (scene.ada, scene.administrator)]
     assert [reply.status_code for reply in (*replies, await scene.ada.get("/"))] == [429, 200, 200]
 
 
+@pytest.mark.ci
 async def test_forms_without_memory_are_refused_only_for_their_person(scene, monkeypatch):
     monkeypatch.setattr(allowance, "MAX_MEMORY", 25_000)
     form, path = {"key": "a" * 10_000}, "/buckets/bucket/ask-before-deletion"
@@ -125,6 +128,7 @@ async def test_forms_without_memory_are_refused_only_for_their_person(scene, mon
     assert [reply.status_code for reply in replies] == [429, 200, 200]
 
 
+@pytest.mark.ci
 async def test_archive_without_memory_ends_and_names_the_first_missing_object(scene, monkeypatch):
     for key in ("a", "b/" * 500 + "deep", "c"):
         await scene.s3.put_object("bucket", key, b"content")
@@ -144,6 +148,7 @@ async def test_archive_with_large_offsets_has_a_directory_of_zip64(scene, monkey
     assert (b"PK\6\6" in sent, {name: archive.read(name) for name in archive.namelist()}) == (True, contents)
 
 
+@pytest.mark.ci
 async def test_only_one_session_of_a_person_remembers_a_large_deletion(scene, monkeypatch):
     monkeypatch.setattr(deletions, "MAX_SMALL_DELETION", 0)
     await scene.s3.admin("PUT", "buckets", "bucket", "keep-deleted", content={"days": 1})
@@ -177,6 +182,7 @@ LONG_WORK = {
 }
 
 
+@pytest.mark.full
 @pytest.mark.usefixtures("frozen_heap")
 @pytest.mark.parametrize(("count", "page", "headers", "body"), LONG_WORK.values(), ids=LONG_WORK)
 async def test_long_work_of_one_person_delays_another_less_than_200_ms(scene, count, page, headers, body):
@@ -200,6 +206,7 @@ async def test_long_work_of_one_person_delays_another_less_than_200_ms(scene, co
     assert max(waits) < 0.2
 
 
+@pytest.mark.full
 async def test_page_ends_when_the_browser_leaves_and_counts_until_its_call_has_ended(scene, monkeypatch):
     called, answered, call_may_end = asyncio.Event(), asyncio.Event(), asyncio.Event()
 

@@ -81,6 +81,7 @@ def test_archive_of_a_bucket_without_rights_is_refused(sign_in, bucket):
     assert sign_in(SECOND).get(f"/buckets/{bucket}/archive").status_code == 403
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("count", [3_000])
 def test_archive_of_many_selected_objects(console, s3, bucket, count):
     s3.put_object(Bucket=bucket, Key="k", Body=b"x")

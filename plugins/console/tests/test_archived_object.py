@@ -1,6 +1,7 @@
 """An archived object on a server for tests."""
 
 import boto3
+import pytest
 
 from tests.support.accounts import FIRST
 from tests.support.server import ServerProcess
@@ -8,6 +9,7 @@ from tests.support.server import ServerProcess
 REASON = "The operation is not valid for the object"
 
 
+@pytest.mark.full
 def test_panel_and_download_say_that_the_storage_class_is_the_reason(sign_in, tmp_path):
     settings = {"server": {"for_tests": True}, "storage": {"cold_classes": "archive"}, "buckets": ["cold"]}
     server = ServerProcess(tmp_path, workers=1, settings=settings)

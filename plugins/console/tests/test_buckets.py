@@ -3,6 +3,7 @@
 import asyncio
 
 import httpx
+import pytest
 from bleepstore.app import create_app
 from bleepstore.client import AsgiTransport, Client
 from bleepstore.settings import Settings
@@ -22,6 +23,7 @@ def test_bucket_has_its_size_against_the_quota_and_a_mark_if_public(console, s3,
     assert 'class="badge public"' in console.get("/", params={"bucket": bucket}).text
 
 
+@pytest.mark.full
 def test_last_of_more_than_a_thousand_buckets_is_found_with_its_size(tmp_path):
     async def pages() -> list[str]:
         settings = Settings()

@@ -19,6 +19,8 @@ from bleepstore_console.objects.previews import shown
 from tests.support.accounts import FIRST
 from tests.support.waiting import PATIENCE
 
+pytestmark = pytest.mark.ci
+
 VALUES = {
     "empty": b"",
     "word": b"soon",
@@ -72,6 +74,7 @@ def send(server):
     return request
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("value", VALUES.values(), ids=VALUES)
 def test_pages_show_any_value_of_a_client(console, s3, send, value, bucket):
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
@@ -116,6 +119,7 @@ def test_preview_takes_every_codec_of_python_as_charset():
         assert preview.kind in ("text", "none")
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "content",
     [b'[{"a": "\\ud800"}]', b'[{"\\udfff": 1e999999}]', b"[" * 60_000, b"[" + b"9" * 9000 + b"]"],
@@ -134,6 +138,7 @@ def test_panel_shows_the_latest_possible_lock(console, s3, bucket):
     assert "until 9999-12-31" in console.get(f"/buckets/{bucket}", params={"object": "k"}).text
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "value", ["9" * 4000, "٣²", "http://[", "0001-01-01T00:00+23:59", "\0"], ids=range(5)
 )

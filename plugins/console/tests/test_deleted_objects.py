@@ -8,6 +8,8 @@ import pytest
 
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.ci
+
 
 @pytest.fixture
 def bucket(s3, bucket):
@@ -62,6 +64,7 @@ def test_only_folders_with_deleted_objects_are_listed(console, s3, bucket):
     assert rows(console, bucket, "mixed/") == ["mixed/deep/"]
 
 
+@pytest.mark.full
 def test_deleted_objects_are_found_across_pages_of_versions(console, s3, bucket):
     write(s3, bucket, "a/first", "b/many", "d/last", "e", deleted=True)
     for keys in ([f"a/marker-{number}" for number in range(1000)], ["b/many"] * 1000, ["c/marker"] * 1000):
@@ -72,6 +75,7 @@ def test_deleted_objects_are_found_across_pages_of_versions(console, s3, bucket)
     assert current(s3, bucket) == ["a/first", "b/many", "d/last", "e"]
 
 
+@pytest.mark.full
 def test_whole_folder_is_restored_with_its_last_content(console, s3, bucket, strange_key):
     key = f"a/{strange_key}"[:500]
     write(s3, bucket, "a/", "a/b/twice", key, "a2/other", deleted=True)

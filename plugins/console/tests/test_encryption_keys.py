@@ -10,6 +10,8 @@ from tests.support.commands import run
 from tests.support.encryption import MODES, encrypting_server, key_file
 from tests.support.status_client import call
 
+pytestmark = pytest.mark.ci
+
 ONE_AT_A_TIME = """
 from bleepstore.keys import outdated_versions
 outdated_versions.SECONDS = 0
@@ -40,6 +42,7 @@ def counts(server):
     return +versions, pages
 
 
+@pytest.mark.full
 def test_page_follows_a_store_from_no_key_through_a_rotation(store, sign_in, tmp_path):
     s3 = store.start().s3
     s3.create_bucket(Bucket="vault")
@@ -85,6 +88,7 @@ def test_key_provider_that_does_not_answer_is_reported_without_its_token(store, 
         assert "secret-token" not in console.get("/encryption").text
 
 
+@pytest.mark.full
 def test_count_in_parts_has_each_version_once(store, sign_in):
     store.prelude = ONE_AT_A_TIME
     s3 = store.start().s3

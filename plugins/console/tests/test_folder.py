@@ -40,6 +40,7 @@ def test_folder_shows_its_folders_and_objects(console, s3, bucket):
     assert "three.txt" not in page
 
 
+@pytest.mark.full
 def test_pages_of_a_large_folder_have_every_object_once(console, s3, bucket):
     keys = {f"{number:04}.txt" for number in range(450)}
     for key in keys:
@@ -107,6 +108,7 @@ def test_chosen_folder_is_deleted_with_everything_in_it_and_nothing_else(console
     assert [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["ab"]
 
 
+@pytest.mark.full
 def test_thousands_of_chosen_objects_are_deleted_and_too_many_refused(console, s3, bucket):
     s3.put_object(Bucket=bucket, Key="last", Body=b"x")
     for count, status in ((100_010, 400), (2_500, 303)):

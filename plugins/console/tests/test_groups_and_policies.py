@@ -14,6 +14,8 @@ from tests.support.iam_policies import allow, deny, policy
 from tests.support.query_calls import connect
 from tests.support.server import ServerProcess
 
+pytestmark = pytest.mark.ci
+
 EDIT = "/users/policies/edit"
 
 
@@ -65,6 +67,7 @@ def test_group_gives_its_rights_to_members_until_it_is_deleted(console, iam, nam
     assert iam.list_groups_for_user(UserName=name)["Groups"] == []
 
 
+@pytest.mark.full
 def test_groups_and_policies_of_configuration_are_read_only(tmp_path, sign_in):
     settings = {
         "groups": {"staff": {"rights": ["lake"]}},
@@ -219,6 +222,7 @@ def test_delegate_creates_users_with_boundary_and_keeps_refused_text(iam, sign_i
     assert iam.get_group(GroupName=name)["Users"]
 
 
+@pytest.mark.full
 def test_pages_offer_only_the_changes_that_the_visitor_may_make(console, sign_in, iam, name):
     def buttons(visitor) -> set[str]:
         queries = (f"?user={name}", f"/groups?group={name}", "/policies", f"/policies/edit?arn={arn}")

@@ -13,6 +13,8 @@ from tests.support.query_calls import connect
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.ci
+
 TAG = {"action": "add-tags", "added_tags": "kind = photo"}
 
 
@@ -70,6 +72,7 @@ def test_job_for_folder_keeps_white_space_of_its_name(console, s3, bucket, folde
     assert len(s3.list_objects_v2(Bucket=bucket)["Contents"]) == 3
 
 
+@pytest.mark.full
 def test_job_for_search_has_results_of_all_pages(console, s3, bucket):
     put(s3, bucket, *(f"in/Café {number}.pdf" for number in range(205)), "in/cafe.txt", "cafe.pdf")
     search = urlencode({"text": "cafe *.pdf", "folder": "in/", "only": "1", "by": "newest"})
@@ -178,6 +181,7 @@ def test_form_offers_only_the_operations_that_the_visitor_may_run(server, consol
     assert offered(tagger, "out/") == {"copy"}
 
 
+@pytest.mark.full
 def test_disabled_jobs_have_no_page(tmp_path, sign_in):
     server = ServerProcess(tmp_path, settings={"plugins": {"disabled": ["jobs"]}})
     try:

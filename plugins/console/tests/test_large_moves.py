@@ -16,6 +16,8 @@ from starlette.datastructures import FormData
 
 from tests.support.accounts import FIRST
 
+pytestmark = pytest.mark.ci
+
 KEYS = [f"a/{number:02}" for number in range(60)]
 CONDITIONS = ("if-match", "if-none-match")
 
@@ -181,6 +183,7 @@ def test_person_has_few_operations_and_keeps_the_running_ones():
         remembered.remember(session, SimpleNamespace(id="further", state="new", memory=0))
 
 
+@pytest.mark.full
 def test_folder_of_several_pages_moves_and_returns(run, console, s3, bucket):
     keys = [f"a/{number:04}" for number in range(plan.PAGE + 100)]
 

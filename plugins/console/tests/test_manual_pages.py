@@ -27,6 +27,7 @@ def test_other_file_is_not_found(console, name):
     assert console.get(f"/manual/{name}").status_code == 404
 
 
+@pytest.mark.full
 def test_links_between_pages_have_their_files_and_anchors():
     pages = {name: rendered(name).html for name in files() if name.endswith(".md")}
     broken = []

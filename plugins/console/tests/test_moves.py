@@ -7,6 +7,8 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+pytestmark = pytest.mark.ci
+
 JSON = {"Accept": "application/json"}
 READ_WRITE = ("GetObject", "PutObject", "DeleteObject")
 
@@ -77,6 +79,7 @@ def test_impossible_name_is_refused(files, name):
     assert files.contents() == {"k": "k"}
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("versioning", ["", "Enabled", "Suspended"])
 def test_selection_moves_and_undo_brings_it_back(files, versioning):
     if versioning:

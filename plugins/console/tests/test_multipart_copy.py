@@ -12,6 +12,8 @@ from starlette.datastructures import FormData
 
 from tests.support.accounts import FIRST
 
+pytestmark = pytest.mark.ci
+
 PART = 5 * 1024 * 1024
 CONTENT = b"1" * PART + b"2" * PART + b"end"
 KEY = "a b+ü?.bin"
@@ -72,6 +74,7 @@ def test_metadata_of_large_object_is_replaced(run, s3, bucket):
     )
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("written", [KEY, "new"])
 def test_write_to_source_or_target_during_the_move_is_kept(run, s3, bucket, monkeypatch, written):
     copy_part = multipart_copy._copy_part

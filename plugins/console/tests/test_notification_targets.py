@@ -2,6 +2,8 @@
 
 import re
 
+import pytest
+
 from tests.support.accounts import SECOND
 from tests.support.notifications import (
     follow,
@@ -12,6 +14,7 @@ from tests.support.replication import replicating_server
 from tests.support.waiting import wait_for
 
 
+@pytest.mark.full
 def test_target_is_shown_with_its_state_and_tested(tmp_path, webhook, sign_in):  # noqa: F811 - the fixture
     server = replicating_server(tmp_path, console={"enabled": True})
     set_webhook(server, webhook)

@@ -11,6 +11,8 @@ from botocore.exceptions import ClientError
 
 from tests.support.accounts import SECOND
 
+pytestmark = pytest.mark.ci
+
 PUBLIC_READ = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject"}
 
 

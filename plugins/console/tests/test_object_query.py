@@ -32,6 +32,7 @@ def rows(page):
     return [[html.unescape(cell) for cell in row] for row in cells]
 
 
+@pytest.mark.full
 def test_parquet_is_a_table_of_its_first_rows(console, s3, bucket, tmp_path):
     with duckdb.connect() as database:
         database.sql("SELECT range AS n FROM range(500)").write_parquet(str(tmp_path / "n"))
@@ -41,6 +42,7 @@ def test_parquet_is_a_table_of_its_first_rows(console, s3, bucket, tmp_path):
     assert ">SELECT * FROM S3Object s LIMIT 100</textarea>" in page
 
 
+@pytest.mark.ci
 def test_result_of_query_is_escaped_and_links_drop_the_query(console, s3, bucket):
     s3.put_object(Bucket=bucket, Key="a.csv", Body=CITIES)
     query = "SELECT s.city FROM S3Object s WHERE s.people = '230' OR s.city = '</textarea>'"
@@ -49,6 +51,7 @@ def test_result_of_query_is_escaped_and_links_drop_the_query(console, s3, bucket
     assert ("<b>" in page, page.count("</textarea>"), "sql=" in leaving(page)) == (False, 1, False)
 
 
+@pytest.mark.ci
 def test_rows_columns_and_cells_are_bounded(console, s3, bucket):
     record = json.dumps({"long": "x" * 300, **{f"c{n}": n for n in range(60)}})
     s3.put_object(Bucket=bucket, Key="a.jsonl", Body=f"{record}\n" * 150)
@@ -65,6 +68,7 @@ def test_error_is_next_to_the_field_and_the_preview_stays(console, s3, bucket):
     assert rows(page)[0] == ["city", "people"]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("sql", ["", "SELECT * FROM S3Object"], ids=["preview", "query"])
 def test_csv_shows_assumptions_and_follows_choices(console, s3, bucket, sql):
     s3.put_object(Bucket=bucket, Key="a.csv", Body=REPORT)
@@ -82,6 +86,7 @@ def test_invalid_choices_are_ignored(console, s3, bucket):
     assert (rows(page)[0], "Comma (automatic)" in page) == (["city", "people"], True)
 
 
+@pytest.mark.ci
 def test_numbers_in_text_order_get_a_note_with_the_cast(console, s3, bucket):
     s3.put_object(Bucket=bucket, Key="a.csv", Body=CITIES)
     page = panel(console, bucket, "a.csv", sql="SELECT MAX(s.people) FROM S3Object s")
@@ -97,6 +102,7 @@ def test_single_json_record_is_text_and_other_text_has_no_field(console, s3, buc
     assert 'id="sql"' not in panel(console, bucket, "a.txt")
 
 
+@pytest.mark.full
 def test_preview_stays_without_select(sign_in, tmp_path):
     server = ServerProcess(tmp_path, settings={"plugins": {"disabled": ["select"]}, "buckets": ["lake"]})
     try:

@@ -9,6 +9,8 @@ import pytest
 from bleepstore_console.file_types import file_type
 from bleepstore_console.folders.ordering import natural
 
+pytestmark = pytest.mark.ci
+
 NAMES = ("IMG_10.jpg", "img_2.jpg", "Zebra.txt", "apple.pdf", "Äpfel.txt")
 """In the order of their sizes and times."""
 FOLDERS = ["f/b 9/", "f/B 10/"]
@@ -60,6 +62,7 @@ def test_grid_is_remembered_and_asks_for_thumbnails_of_pictures(folder):
     assert [page.text.count("data-thumbnail=") for page in pages] == [0, 2, 2, 0, 0]
 
 
+@pytest.mark.full
 def test_pages_follow_the_order_and_show_the_open_object(console, s3, bucket):
     keys = [f"{number}" for number in range(205, 0, -1)]
     for key in keys:

@@ -17,6 +17,8 @@ from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE
 
+pytestmark = pytest.mark.full
+
 NEED_VERSIONS = {"versioning", "replication", "object-lock"}
 
 
@@ -78,6 +80,7 @@ def test_gateway_offers_nothing_that_needs_versions(tmp_path, sign_in):
             assert ("Add tags" in form, "Change the encryption key" in form) == (True, False)
 
 
+@pytest.mark.ci
 def test_earlier_release_has_all_settings_forms_and_checks_only_saved_policies(tmp_path):
     server = ServerProcess(
         tmp_path / "server", code=environment_of("d012972", tmp_path / "code"), forked=False

@@ -71,6 +71,7 @@ def test_sign_in_leads_only_an_administrator_to_the_overview(server, account, pa
     assert reply.headers["location"] == path
 
 
+@pytest.mark.full
 def test_overview_has_usage_and_requests_from_before_the_first_visitor(start, sign_in):
     server = start()
     s3 = client(server, "s3")
@@ -97,6 +98,7 @@ def test_overview_has_usage_and_requests_from_before_the_first_visitor(start, si
         assert text in page
 
 
+@pytest.mark.full
 def test_history_has_all_workers_and_outlasts_their_end(start):
     server = start(workers=2)
     before = total(server, "client_errors")
@@ -125,6 +127,7 @@ def test_unknown_span_is_refused_by_the_call(server):
         call(server, "GET", "history", span="week")
 
 
+@pytest.mark.full
 def test_disabled_features_have_no_pages_and_no_charts(start, sign_in):
     settings = {"metrics": {"enabled": False}, "plugins": {"disabled": ["notify", "keys"]}}
     server = start(settings=settings)
@@ -137,6 +140,7 @@ def test_disabled_features_have_no_pages_and_no_charts(start, sign_in):
     assert "There is no bucket yet" in page
 
 
+@pytest.mark.full
 def test_gateway_has_an_overview_and_no_keys(server, bucket, start, sign_in):
     section = {"bucket": bucket, "region": server.region, "endpoint_url": server.url}
     environ = {"AWS_ACCESS_KEY_ID": FIRST.access_key, "AWS_SECRET_ACCESS_KEY": FIRST.secret_key}

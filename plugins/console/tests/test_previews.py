@@ -155,6 +155,7 @@ def test_browser_gets_only_types_that_run_nothing(content_type, sent):
     assert shown_type(content_type) == sent
 
 
+@pytest.mark.full
 def test_packed_text_is_unpacked_up_to_a_limit():
     from bleepstore_console.objects.previews import START, _unpacked
 

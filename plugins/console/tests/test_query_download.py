@@ -20,6 +20,7 @@ def download(console, bucket, key, sql, **query):
     return console.get(f"/buckets/{bucket}/query", params={"key": key, "sql": sql, **query})
 
 
+@pytest.mark.full
 def test_links_of_cut_table_download_all_rows_with_chosen_format(console, s3, bucket):
     expected = [["city", "note"], *([f"Łódź {n}", "a,\n" + "x" * 300] for n in range(4000))]
     content = "title\n" + "".join(f'{city}|"{note}"\n' for city, note in expected)
@@ -52,6 +53,7 @@ def test_later_column_keeps_its_values(monkeypatch, sample, expected):
     assert rows(asyncio.run(converted())) == expected
 
 
+@pytest.mark.ci
 def test_error_before_first_rows_is_page_with_reason(console, sign_in_with, s3, bucket):
     for key in ("a.csv", "a.txt"):
         s3.put_object(Bucket=bucket, Key=key, Body=b"a,b\n1,2\n")
@@ -66,6 +68,7 @@ def test_error_before_first_rows_is_page_with_reason(console, sign_in_with, s3, 
     assert not any("content-disposition" in reply.headers for reply in replies)
 
 
+@pytest.mark.full
 def test_error_after_first_rows_leaves_download_incomplete(console, s3, bucket):
     s3.put_object(Bucket=bucket, Key="a.csv", Body="a,b\n" + f"1,{'x' * 500}\n" * 20_000 + "one,x\n")
     with pytest.raises(httpx.TransportError):

@@ -43,6 +43,7 @@ def test_bucket_without_rules_is_shown_as_not_copied(console, bucket):
     assert console.post(f"/buckets/{bucket}/settings/replication").status_code == 400
 
 
+@pytest.mark.full
 def test_copied_versions_show_their_status_and_no_warning(console, s3, bucket, copy):
     older = s3.put_object(Bucket=bucket, Key="a/1", Body=b"old")["VersionId"]
     for key in ("a/1", "other"):
@@ -56,6 +57,7 @@ def test_copied_versions_show_their_status_and_no_warning(console, s3, bucket, c
     assert "Replication needs attention" not in console.get("/server").text
 
 
+@pytest.mark.full
 def test_failing_rule_is_shown_with_its_error_and_on_the_server_page(console, sign_in_with, s3, bucket, copy):
     s3.delete_bucket(Bucket=copy)
     s3.put_object(Bucket=bucket, Key="a/1", Body=b"text")
@@ -83,6 +85,7 @@ def test_rule_has_a_warning_if_it_fails_or_lags(changes, warning):
     assert idle._replace(**changes).warning == warning
 
 
+@pytest.mark.full
 def test_problem_but_no_tab_is_shown_while_replication_is_disabled(sign_in, tmp_path):
     server = replicating_server(tmp_path, console={"enabled": True})
     try:

@@ -2,6 +2,8 @@
 
 import pytest
 
+pytestmark = pytest.mark.ci
+
 MIB = 1024 * 1024
 PART = 8 * MIB
 DATE = 1_600_000_000_123

@@ -2,6 +2,8 @@
 
 import pytest
 
+pytestmark = pytest.mark.ci
+
 CHANGES = (
     'class="upload"',
     'data-action="delete"',

@@ -8,6 +8,8 @@ from bleepstore.client import ClientError
 from bleepstore_console.folders.object_search import Search
 from bleepstore_console.rendering import address
 
+pytestmark = pytest.mark.ci
+
 
 @pytest.fixture
 def found(console):
@@ -63,6 +65,7 @@ def test_search_shows_the_biggest_and_the_newest_first(found, filled):
     assert len(found(filled, by="newest")) == 3
 
 
+@pytest.mark.full
 def test_search_page_has_a_link_to_the_rest(console, s3, bucket):
     for number in range(250):
         s3.put_object(Bucket=bucket, Key=f"{number:03}", Body=b"")

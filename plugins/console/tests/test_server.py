@@ -3,6 +3,7 @@
 import re
 import subprocess
 
+import pytest
 from bleepstore import __version__
 from bleepstore_console.server.server_page import disks, duration
 
@@ -28,6 +29,7 @@ def test_administrator_sees_version_disk_and_tasks(console):
     assert "Nodes" not in reply.text
 
 
+@pytest.mark.full
 def test_time_of_the_last_backup_is_shown(console, server, tmp_path):
     backup = [*command(), "backup", str(server.directory / "data"), str(tmp_path / "copy")]
     assert facts(console.get("/server").text)["Last backup"].startswith("never")

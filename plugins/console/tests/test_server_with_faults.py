@@ -2,6 +2,7 @@
 
 import asyncio
 
+import pytest
 from bleepstore.client import Client, HttpTransport
 from bleepstore.secret import Secret
 
@@ -18,6 +19,7 @@ async def rehearse(server, method, *path, **arguments):
         await transport.aclose()
 
 
+@pytest.mark.full
 def test_pages_work_while_all_requests_of_tests_fail(sign_in, tmp_path):
     server = ServerProcess(
         tmp_path, workers=1, settings={"server": {"for_tests": True}, "buckets": ["photos"]}

@@ -15,6 +15,8 @@ from tests.support.accounts import FIRST, Account
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE, wait_for
 
+pytestmark = pytest.mark.ci
+
 
 @pytest.fixture
 def page(console, bucket):
@@ -222,6 +224,7 @@ def test_user_is_offered_only_what_it_may_change(console, sign_in, bucket):
     assert (refused.status_code, "is for administrators" in refused.text) == (403, True)
 
 
+@pytest.mark.full
 def test_notification_shows_the_last_delivery(tmp_path, sign_in):
     """The target is a web server of this test."""
     received = queue.SimpleQueue()
@@ -263,6 +266,7 @@ def test_notification_shows_the_last_delivery(tmp_path, sign_in):
             thread.join()
 
 
+@pytest.mark.full
 def test_forms_of_disabled_features_show_the_refusal(tmp_path, sign_in):
     settings = {"buckets": ["images"], "plugins": {"disabled": ["lifecycle", "notifications", "undo"]}}
     server = ServerProcess(tmp_path, settings=settings, forked=False)

@@ -56,6 +56,7 @@ def titles(page):
     return re.findall(">([^<]+)</a>", page.partition('aria-label="Settings"')[2].partition("</nav>")[0])
 
 
+@pytest.mark.ci
 def test_all_tabs_open_as_form_and_as_text(tabs):
     names = titles(tabs.open("versioning"))
     assert (names[:3], len(names)) == (["Versioning", "Policy", "Lifecycle"], 14)
@@ -115,6 +116,7 @@ def test_cors_form_keeps_the_other_parts_of_its_rule(s3, bucket, tabs):
     ]
 
 
+@pytest.mark.ci
 def test_replication_rule_is_added_edited_paused_and_removed(s3, bucket, other, tabs):
     def stored():
         return s3.get_bucket_replication(Bucket=bucket)["ReplicationConfiguration"]["Rules"][0]
@@ -149,6 +151,7 @@ def test_replication_rule_is_added_edited_paused_and_removed(s3, bucket, other, 
     s3.delete_bucket_replication(Bucket=bucket)
 
 
+@pytest.mark.ci
 def test_encryption_form_keeps_blocked_types_and_names_what_is_missing(s3, bucket, tabs):
     def stored():
         return s3.get_bucket_encryption(Bucket=bucket)["ServerSideEncryptionConfiguration"]["Rules"][0]
@@ -167,6 +170,7 @@ def test_encryption_form_keeps_blocked_types_and_names_what_is_missing(s3, bucke
     assert stored() == rule
 
 
+@pytest.mark.full
 def test_inventory_is_added_run_edited_and_removed(s3, bucket, other, tabs):
     def stored():
         return s3.get_bucket_inventory_configuration(Bucket=bucket, Id="all")["InventoryConfiguration"]
@@ -191,6 +195,7 @@ def test_inventory_is_added_run_edited_and_removed(s3, bucket, other, tabs):
     assert "has no inventory" in tabs.send("inventory", do="remove", id="all")
 
 
+@pytest.mark.ci
 def test_access_log_form_keeps_the_format_of_keys(s3, bucket, other, tabs, sign_in_with):
     log = {"TargetBucket": other, "TargetPrefix": "a/", "TargetObjectKeyFormat": {"SimplePrefix": {}}}
     s3.put_bucket_logging(Bucket=bucket, BucketLoggingStatus={"LoggingEnabled": log})
@@ -201,6 +206,7 @@ def test_access_log_form_keeps_the_format_of_keys(s3, bucket, other, tabs, sign_
     assert "needs your right s3:PutObject" in user.send("access-log", 400, do="save", target=other)
 
 
+@pytest.mark.ci
 def test_website_is_turned_on_made_public_and_opened_by_its_link(server, s3, bucket, tabs):
     page = tabs.send("website", do="save", index="index.html", error="404.html")
     assert "Not public" in page
@@ -222,6 +228,7 @@ def test_website_is_turned_on_made_public_and_opened_by_its_link(server, s3, buc
     assert (stored["IndexDocument"], stored["RoutingRules"]) == ({"Suffix": "b"}, rules)
 
 
+@pytest.mark.full
 def test_tabs_follow_the_configuration(tmp_path, sign_in, server):
     target = {"endpoint": server.url, "access_key": FIRST.access_key, "secret_key": FIRST.secret_key}
     settings = {

@@ -7,6 +7,8 @@ from urllib.parse import parse_qs, urlsplit
 import httpx
 import pytest
 
+pytestmark = pytest.mark.ci
+
 
 @pytest.mark.parametrize("seconds", [3600, 86_400, 604_800])
 def test_link_opens_the_object_without_keys(console, s3, bucket, strange_key, seconds):

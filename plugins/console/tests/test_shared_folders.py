@@ -5,6 +5,8 @@ import re
 
 import pytest
 
+pytestmark = pytest.mark.ci
+
 
 @pytest.fixture
 def filled(s3, bucket):

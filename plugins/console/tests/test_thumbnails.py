@@ -9,6 +9,8 @@ import pytest
 from bleepstore_console.thumbnails.requests import MAX_SIZE, has_thumbnail
 from PIL import Image, ImageCms
 
+pytestmark = pytest.mark.ci
+
 RED, BLUE = (200, 30, 30), (30, 30, 200)
 
 

@@ -17,6 +17,8 @@ from tests.support.accounts import FIRST, Account
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.ci
+
 SECRET = "chosen-secret-4711"
 LATER = "2099-01-31T12:00"
 
@@ -210,6 +212,7 @@ def test_missing_bucket_and_missing_rights_get_notes(console, add_user, name):
     assert "no rights yet" not in panel + created
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("access_key", ["0", "<b>\"'&amp;%41+#?\\`$(x);=", "k" * 128], ids=len)
 def test_unusual_access_key_signs_in_and_is_deleted(console, sign_in, iam, add_user, name, access_key):
     page = add_user(rights="read-only", access_key=access_key, secret_key=f" {SECRET} ")
@@ -233,6 +236,7 @@ def test_lines_for_programs_quote_the_access_key():
     assert 'AWS_ACCESS_KEY_ID="`a\'b\\"\\$c\\\\"\n' in texts[".env"]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("limit", [{"expires": LATER}, {"key_rights": "admin"}])
 def test_limited_key_is_offered_no_forms_and_gets_the_reason(sign_in, add_user, add_key, name, limit):
     add_user(rights="admin")
@@ -249,6 +253,7 @@ def test_limited_key_is_offered_no_forms_and_gets_the_reason(sign_in, add_user, 
         assert (reply.status_code, "cannot manage users or keys" in alert(reply)) == (403, True)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("rights", ["read-write", "write-only"])
 @pytest.mark.parametrize("limited", ["user", "key"])
 def test_rights_for_a_folder_open_it_and_break_no_page(
@@ -322,6 +327,7 @@ def test_temporary_key_at_the_sign_in_gets_the_reason(console, connect):
     assert (reply.status_code, "needs a permanent access key" in alert(reply)) == (403, True)
 
 
+@pytest.mark.full
 def test_key_from_the_configuration_is_marked(sign_in, tmp_path):
     server = ServerProcess(tmp_path, settings={"users": [f"app:{SECRET}:read-only"]}, forked=False)
     try:

@@ -6,6 +6,8 @@ from datetime import datetime
 
 import pytest
 
+pytestmark = pytest.mark.ci
+
 
 @pytest.fixture
 def bucket(s3, bucket):

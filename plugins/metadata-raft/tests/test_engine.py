@@ -38,7 +38,7 @@ from bleepstore_metadata_raft.settings import ClusterSettings
 
 from tests.support.waiting import PATIENCE, async_wait_for
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 LEVEL = schema.FEATURE_LEVEL

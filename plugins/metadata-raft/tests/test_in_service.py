@@ -167,6 +167,7 @@ def results(size: int) -> Iterator[Cluster]:
         yield cluster
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("size", [2, 3, 5])
 def test_reads_in_service_see_every_answered_write(size: int) -> None:
     clusters = list(results(size))

@@ -58,6 +58,7 @@ def test_nodes_with_one_configuration_find_their_own_addresses(tmp_path: Path) -
         network.close()
 
 
+@pytest.mark.full
 def test_new_node_with_a_single_peer_replaces_dead_node(make: Callable[..., Node]) -> None:
     first, second, dead = nodes = [make(number, node_id=f"node-{number}") for number in (1, 2, 3)]
     for node in nodes:

@@ -9,7 +9,7 @@ from tests.support.cluster.cluster_nodes import Node, client, running
 from tests.support.cluster.postgres_process import PostgresProcess
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
 @pytest.fixture(scope="module")

@@ -21,18 +21,22 @@ from bleepstore_minio_compat.admin.minio_errors import MinioError
 from minio import crypto
 from urllib3 import HTTPResponse
 
+from tests.support.waiting import PATIENCE
+
 pytestmark = pytest.mark.anyio
 
 SECRET = Secret("the-secret")
 KEY = BodyKey(bytes(32), 0, bytes(32))
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("algorithm", "size"), [(0, 10), (0, PIECE), (1, 2 * PIECE + 1)])
 def test_minio_py_decrypts_replies(algorithm, size):
     body = derive(SECRET, bytes(32), algorithm).encrypt(b"x" * size)
     assert crypto.decrypt(HTTPResponse(io.BytesIO(body), preload_content=False), "the-secret") == b"x" * size
 
 
+@pytest.mark.ci
 async def test_request_of_minio_py_with_several_pieces_is_decrypted():
     body = crypto.encrypt(b"x" * (PIECE + 1), "the-secret")
     assert (await KeyDerivation().key_of(body, SECRET)).decrypt(body) == b"x" * (PIECE + 1)
@@ -79,9 +83,18 @@ async def test_keys_are_derived_one_at_a_time_and_the_queue_is_bounded(monkeypat
 
 
 async def test_user_with_a_full_queue_does_not_delay_another(monkeypatch):
-    order = []
-    monkeypatch.setattr(body_encryption, "derive", lambda secret, *_: order.append(secret.reveal()))
+    order, all_are_waiting = [], threading.Event()
+
+    def derive(secret, *_):
+        assert all_are_waiting.wait(PATIENCE)
+        order.append(secret.reveal())
+
+    monkeypatch.setattr(body_encryption, "derive", derive)
     derivation = KeyDerivation()
     users = ["greedy"] * (MAX_WAITING + 1) + ["other"]
-    await asyncio.gather(*(derivation.new_key(Secret(user), user) for user in users))
+    keys = asyncio.gather(*(derivation.new_key(Secret(user), user) for user in users))
+    for _ in range(2):  # each call starts a task, which then asks for its turn
+        await asyncio.sleep(0)
+    all_are_waiting.set()
+    await keys
     assert order.index("other") == 1

@@ -169,6 +169,7 @@ def test_denied_access_is_reported(root, monkeypatch, refused):
     assert str(result(root, "large")) == f"inaccessible: {refused}: Permission denied"
 
 
+@pytest.mark.full
 def test_key_with_512_levels_is_found(root):
     folder = root / "plain"
     for _ in range(512):
@@ -188,6 +189,7 @@ def allocated_blocks():
     return sys.getallocatedblocks()
 
 
+@pytest.mark.full
 def test_walk_does_not_keep_objects(root):
     for index in range(2000):
         folder = root / "plain" / f"object-{index}"

@@ -106,6 +106,7 @@ def test_every_truncation_is_harmless_or_reported(sample):
         sample.assert_original_or_reported(sample.data[:size])
 
 
+@pytest.mark.full
 def test_every_flipped_bit_is_harmless_or_reported(sample):
     for bit in range(len(sample.data) * 8):
         sample.assert_original_or_reported(flipped(sample.data, bit))
@@ -120,6 +121,7 @@ def test_overwritten_ranges_are_harmless_or_reported(sample):
         sample.assert_original_or_reported(sample.data[:start] + inserted + sample.data[end:])
 
 
+@pytest.mark.full
 def test_changed_values_with_valid_checksum_are_harmless_or_reported(sample):
     document = unpacked(sample.data)
     assert sample.outcomes(packed(document)) == sample.original
@@ -133,6 +135,7 @@ def test_changed_values_with_valid_checksum_are_harmless_or_reported(sample):
             sample.assert_original_or_reported(changed, only_content=only_content)
 
 
+@pytest.mark.ci
 def test_flipped_bits_with_valid_checksum_never_change_the_content(sample):
     end = 13 + int.from_bytes(sample.data[9:13])
     generator = random.Random(SEED)

@@ -18,6 +18,8 @@ from tests.support.waiting import wait_for
 from tests.support.wire.bystander import Bystander
 from tests.support.wire.signed_wire import Unsigned
 
+pytestmark = pytest.mark.ci
+
 ALL = "SELECT * FROM S3Object"
 ROWS = b"".join(b"%d,%b\n" % (number, b"x" * 90) for number in range(60_000))
 BOMB = bz2.compress(b"%b\n" % (b"a" * 99) * 10_000) * 10_000
@@ -95,6 +97,7 @@ def test_stream_has_records_progress_stats_and_end(server):
     assert events[-3:] == [{"Progress": details}, {"Stats": details}, {"End": {}}]
 
 
+@pytest.mark.full
 def test_quoted_line_ends_need_less_memory_than_the_object_has(server):
     part = gzip.compress(b'1,"%b\n%b"\n' % (b"x" * 497, b"y" * 497) * 1000)
     server.s3.put_object(Bucket="data", Key="object", Body=part * 300)  # 300 MB, and the limit is 256 MiB
@@ -158,6 +161,7 @@ def test_syntax_error_has_code_and_position(server):
     assert error["Message"] == "Expected FROM but found 'FRM' at line 1, column 10."
 
 
+@pytest.mark.full
 def test_error_after_the_first_records_is_a_message_in_the_stream(server):
     data = gzip.compress(b"1,%b\n" % (b"x" * 1000) * 60_000 + b"\xff\n", 1)
     server.s3.put_object(Bucket="data", Key="object", Body=data)
@@ -176,6 +180,7 @@ def test_query_that_needs_100_gb_is_stopped_at_the_memory_limit(server):
     assert "256 MiB" in error["Message"]
 
 
+@pytest.mark.full
 def test_endless_query_is_stopped_at_the_timeout(tmp_path):
     with running(tmp_path, select={"timeout": "1s"}) as server:
         error = error_of(server.s3, **ENDLESS)
@@ -204,6 +209,7 @@ def test_unsigned_query_of_a_public_object_is_refused(server):
     assert reply.error() == (403, "AccessDenied")
 
 
+@pytest.mark.full
 def test_account_that_holds_all_slots_delays_neither_requests_nor_query_of_another(tmp_path):
     with running(tmp_path, select={"queue_timeout": "10m"}) as server, ExitStack() as stack:
         bystander, other = Bystander(server), server.client(THIRD)
@@ -217,6 +223,7 @@ def test_account_that_holds_all_slots_delays_neither_requests_nor_query_of_anoth
         bystander.check(query_next_to_unread_results)
 
 
+@pytest.mark.full
 def test_client_that_does_not_read_loses_its_slot_to_a_waiting_query(tmp_path):
     with running(tmp_path, select={"queries": 1, "queue_timeout": "2s"}) as server:
         server.s3.put_object(Bucket="data", Key="object", Body=b"1\n")

@@ -38,8 +38,6 @@ def anyio_backend():
 @pytest.fixture(scope="module", autouse=True)
 def environment():
     with pytest.MonkeyPatch.context() as patch:
-        for name in [name for name in os.environ if name.startswith("AWS_")]:
-            patch.delenv(name)
         for name, value in ISOLATED.items():
             patch.setenv(name, value)
         yield

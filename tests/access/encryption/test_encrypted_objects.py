@@ -88,6 +88,7 @@ def test_multipart_upload_is_encrypted_and_read_by_parts(server, s3, bucket, mod
     assert server.files_with(*(part[:16] for part in parts)) == []
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("source", "target"), list(itertools.product(("plain", *ENCRYPTED), MODES)))
 def test_copy_of_objects_parts_and_old_versions_gets_the_requested_mode(server, s3, bucket, source, target):
     """Wire trap 170"""

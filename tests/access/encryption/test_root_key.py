@@ -128,6 +128,7 @@ def test_variable_of_minio_is_a_root_key(start, tmp_path):
     assert key[:30] not in output
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("fault", "reason"),
     [

@@ -25,6 +25,7 @@ def explain(run, monkeypatch):
     return explain
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "kind", ["key", "limited key", "expiring key", "session", "limited session", "account"]
 )

@@ -71,6 +71,7 @@ def test_writer_cannot_list_its_folder(run, connect, name, lake):
     assert outcome(user.get_object, Bucket=lake, Key="raw/1") == DENIED
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("folder", ["a b,c:ü@+=/", "x" * 200 + "/", "*/", "ra?/", "${aws:username}/"])
 def test_folder_has_any_characters(run, connect, name, lake, folder):
     rights = f"read-write:{lake}/{folder}"
@@ -96,9 +97,8 @@ def test_explanation_takes_the_folder_as_prefix_of_a_listing(run, name, lake):
 
 @pytest.mark.system
 def test_aws_cli_works_in_the_folder(run, s3, name, lake, tmp_path):
-    kept = {variable: value for variable, value in os.environ.items() if not variable.startswith("AWS_")}
     keys = exported(run("add", name, "--rights", f"read-write:{lake}/raw/")[1])
-    environment = {**kept, **keys, "HOME": str(tmp_path), "AWS_EC2_METADATA_DISABLED": "true"}
+    environment = {**os.environ, **keys, "HOME": str(tmp_path), "AWS_EC2_METADATA_DISABLED": "true"}
     (tmp_path / "up").mkdir()
     (tmp_path / "up/large").write_bytes(bytes(9 << 20))
     with warm_program(Path(sys.executable).with_name("aws"), "awscli.handlers") as program:

@@ -79,6 +79,7 @@ def test_new_secret_of_the_first_account_ends_only_its_sessions(old, keys):
     assert reads_of_all(old.restart().url, keys) == WORKING | {"session of account": INVALID_TOKEN}
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("command", ["restore", "salvage"])
 def test_copy_has_keys_and_sessions_as_soon_as_it_has_the_key_file(old, keys, new_server, tmp_path, command):
     new = new_server("new")

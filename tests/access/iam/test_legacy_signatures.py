@@ -102,7 +102,10 @@ def test_a_presigned_put_carries_its_headers(s3: Any, setting: str) -> None:
         assert send(url, "PUT", b"new", {"x-amz-acl": "public-read"}).code == "SignatureDoesNotMatch"
 
 
-@pytest.mark.parametrize("change", ["&versionId=null", "&acl", "&tagging", "&uploads", "&attributes"])
+@pytest.mark.parametrize(
+    "change",
+    ["&versionId=null", "&acl", "&tagging", "&uploads", "&attributes", "&%61cl", "&version%49d=null"],
+)
 def test_signature_is_valid_for_its_sub_resource_only(s3: Any, setting: str, change: str) -> None:
     answer = fetch(url_of(s3) + change)
     assert answer.status in (400, 403, 405)

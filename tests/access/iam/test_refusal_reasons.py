@@ -99,6 +99,7 @@ def test_iam_request_has_the_missing_permission(recorded, connect, new_user):
     assert one["rule"] == f"no policy of user {pair.user} allows iam:ListUsers"
 
 
+@pytest.mark.full
 def test_refused_request_is_kept_longer_than_successful_ones(server, recorded, s3, bucket):
     assert Unsigned(server).ask("GET", f"/{bucket}/a").status == 403
     for _ in range(2 * 160 * 1024 // 300):  # more than the memory of two processes, as all are recorded

@@ -5,6 +5,8 @@ from bleepstore.cli.main import main
 
 from tests.support.accounts import FIRST
 
+pytestmark = pytest.mark.full
+
 
 @pytest.mark.parametrize(
     "line",

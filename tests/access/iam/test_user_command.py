@@ -27,6 +27,7 @@ def test_added_user_has_rights_only_in_the_named_buckets(run, s3, connect, bucke
     }
 
 
+@pytest.mark.full
 def test_added_user_has_managed_policies_by_name_and_arn(run, iam, connect, name, bucket):
     document = policy(allow("s3:ListBucket", bucket))
     arn = iam.create_policy(PolicyName=name, PolicyDocument=document)["Policy"]["Arn"]
@@ -59,6 +60,7 @@ def test_removed_user_is_deleted_with_keys_and_policies(run, iam, connect, name)
         iam.get_user(UserName=name)
 
 
+@pytest.mark.full
 def test_key_is_replaced_by_another_one(run, connect, name):
     old = pair_in(run("add", name, "--rights", "read-only")[1])
     new = pair_in(run("key", name)[1])

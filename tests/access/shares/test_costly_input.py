@@ -20,6 +20,8 @@ from tests.support.wire.raw_http import request_bytes
 from tests.support.wire.signed_wire import Unsigned, Wire
 from tests.support.wire.sigv4_by_hand import UNSIGNED
 
+pytestmark = pytest.mark.full
+
 MIB = 1024 * 1024
 CASES = []
 FORM = "multipart/form-data; boundary=b"

@@ -1,4 +1,4 @@
-# Clients fill file systems of 200, 400 and 800 MB. `make test-system` runs the same with half the size.
+# Clients fill file systems of 200, 400 and 800 MB. `make test-full` runs the same with half the size.
 
 .PHONY: fill-disks
 fill-disks: $(VENV)/.tests

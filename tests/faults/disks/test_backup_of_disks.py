@@ -94,6 +94,7 @@ def test_backup_finds_files_on_a_second_disk_that_is_added_while_it_runs(tmp_pat
         store.server.kill()
 
 
+@pytest.mark.full
 def test_backup_and_scrub_find_all_files_during_a_drain(store):
     for number in range(60):
         store.put(str(number), store.disks["b"])
@@ -106,6 +107,7 @@ def test_backup_and_scrub_find_all_files_during_a_drain(store):
     assert len(files_on(store.backup / "objects")) == 63
 
 
+@pytest.mark.full
 def test_backup_that_needs_a_missing_disk_fails_and_leaves_the_earlier_one(store):
     store.run("backup", store.backup)
     before, noted = tree(store.backup), (store.root / "backed-up").stat().st_mtime_ns
@@ -144,6 +146,7 @@ def test_backup_among_the_files_of_a_disk_is_refused(store, key):
     assert not folder.exists()
 
 
+@pytest.mark.full
 def test_interrupted_restore_with_disks_continues_with_the_same_command(store, tmp_path):
     store.run("backup", store.backup)
     data, disks = tmp_path / "new" / "data", [tmp_path / "one", tmp_path / "two"]
@@ -167,6 +170,7 @@ def test_restore_refuses_a_disk_that_the_old_store_uses(store, tmp_path):
     assert tree(store.disks["b"]) == before
 
 
+@pytest.mark.full
 def test_restore_after_the_loss_of_root_dir_reuses_the_files_of_the_other_disks(store):
     store.run("backup", store.backup)
     store.server.stop()
@@ -177,6 +181,7 @@ def test_restore_after_the_loss_of_root_dir_reuses_the_files_of_the_other_disks(
     assert_serves(store.server.directory, "abc")
 
 
+@pytest.mark.full
 def test_restore_spreads_a_backup_that_fits_on_no_single_disk_of_an_unused_store(loop_disk, store, tmp_path):
     for number in range(20):
         assert store.ask("PUT", f"/photos/{number}", content("large", 2_000_000)).status == 200

@@ -115,6 +115,7 @@ def test_commands_refuse_a_gateway_and_a_missing_store(tmp_path):
     assert [path.name for path in tmp_path.iterdir()] == ["gateway.yaml"]
 
 
+@pytest.mark.full
 def test_forget_lists_and_records_the_lost_objects_and_the_disk_can_return(server, tmp_path):
     second, s3, odd = added(server, "second"), client(server), "a\x1b[2J\nb"
     s3.create_bucket(Bucket="photos")
@@ -202,6 +203,7 @@ def fill(path):
     assert shutil.disk_usage(path).free < 4096
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("is_running", [True, False], ids=["running", "stopped"])
 def test_add_works_while_the_first_disk_has_no_free_block(loop_disk, tmp_path, is_running):
     first, second = loop_disk("data", 64 * MB), loop_disk("second", 200 * MB)
@@ -258,6 +260,7 @@ def test_commands_of_root_create_only_files_of_the_servers_user(server):
         assert {(path.stat().st_uid, path.stat().st_gid) for path in top.rglob("*")} == {(NOBODY, NOBODY)}
 
 
+@pytest.mark.full
 def test_forget_on_a_node_lists_only_what_no_node_has_and_list_needs_no_quorum(tmp_path):
     with running(tmp_path, None) as nodes, contextlib.closing(client(nodes[0])) as s3:
         node, *others = nodes

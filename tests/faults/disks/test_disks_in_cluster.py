@@ -93,6 +93,7 @@ def kill_during_writes(node):
     return sizes
 
 
+@pytest.mark.full
 def test_small_node_takes_three_times_its_size_and_later_gets_its_files(loop_disk, tmp_path):
     """The added disk has more free bytes than the first, and a smaller free share."""
     loop_disk("node-1/data", 64 * MB)
@@ -160,6 +161,7 @@ def drain_root(node, disk):
     assert "belongs to no object" not in node.log.read_text()[before:]
 
 
+@pytest.mark.full
 def test_lost_disk_is_read_around_and_repaired_after_it_is_forgotten(tmp_path):
     with running(tmp_path, None) as nodes:
         first, second, third = nodes

@@ -188,6 +188,7 @@ def test_progress_of_a_drain_is_shown_by_each_worker(server, tmp_path):
         assert "25% done" in console_page(server)
 
 
+@pytest.mark.full
 def test_warning_for_the_first_disk_ends_by_following_its_remedies(loop_disk, tmp_path):
     loop_disk("data", 100 * MB)
     large = loop_disk("large", 400 * MB).folder

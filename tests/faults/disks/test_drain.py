@@ -68,6 +68,7 @@ def states(server):
     return [disk.state for disk in read_list(root_of(server))]
 
 
+@pytest.mark.full
 def test_drain_under_reads_and_writes_empties_the_disk_and_loses_nothing(server, disk):
     with ThreadPoolExecutor(1) as thread:
         command = thread.submit(disks, server, "drain", disk, "--json")
@@ -137,6 +138,7 @@ def test_drain_with_unreadable_file_moves_the_others_and_fails(server, disk):
     assert states(server) == ["active", "draining"]
 
 
+@pytest.mark.full
 def test_command_takes_over_when_the_server_stops_and_ends_at_ctrl_c_or_a_cancellation(
     server, disk, tmp_path
 ):
@@ -180,6 +182,7 @@ def test_drain_with_server_that_moves_nothing_says_so(server, disk):
     assert len(files_on(disk)) == len(KEYS)
 
 
+@pytest.mark.full
 def test_drain_without_room_is_refused_or_waits_until_there_is_room(loop_disk, server):
     put_all(server, MB)
     small = loop_disk("small", 40 * MB).folder
@@ -202,6 +205,7 @@ def test_drain_without_room_is_refused_or_waits_until_there_is_room(loop_disk, s
     check_all(server, MB)
 
 
+@pytest.mark.full
 def test_adding_a_disk_to_a_full_store_moves_a_few_files_and_ends_the_507(loop_disk, tmp_path):
     first, second = loop_disk("first", 80 * MB).folder, loop_disk("second", 200 * MB).folder
     server = ServerProcess(first).start()

@@ -210,6 +210,7 @@ def make_read_only(folder: Path) -> None:
     wait_for(lambda: not subprocess.run(["mount", "-o", "remount,ro", folder], check=False).returncode)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("spoil", [take_inodes, make_read_only])
 def test_writes_go_to_other_disk_if_least_full_one_takes_no_more_files(start, spoil):
     store = start(100 * MB, 20 * MB)

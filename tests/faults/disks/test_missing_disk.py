@@ -96,6 +96,7 @@ def frozen(folder):
         subprocess.run(["fsfreeze", "--unfreeze", folder], check=True)
 
 
+@pytest.mark.full
 def test_unmounted_disk_loses_nothing_and_its_garbage_waits(disk, server):
     fill(server, disk.folder)
     assert server.stop() == 0
@@ -129,6 +130,7 @@ def test_disk_that_hangs_is_missing_until_it_answers(server, tmp_path):
     wait_until_mended(server)
 
 
+@pytest.mark.full
 def test_server_and_commands_start_and_exit_while_a_disk_hangs(server, tmp_path):
     (folder := tmp_path / "second").mkdir()
     fill(server, folder)
@@ -142,6 +144,7 @@ def test_server_and_commands_start_and_exit_while_a_disk_hangs(server, tmp_path)
         assert run(server, "scrub").returncode != 0
 
 
+@pytest.mark.full
 def test_frozen_disk_serves_reads_and_holds_up_no_write(disk, server):
     fill(server, disk.folder)
     with frozen(disk.folder):

@@ -15,12 +15,12 @@ from tests.support.cluster.cluster_nodes import client, running
 from tests.support.commands import run_command
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 PART = content("part", 5 * 1024 * 1024)
 DELETE_BEFORE_COPY = """
 from bleepstore_backend_local.backup import spreading
-from s3_client import S3Client
+from tests.support.wire.s3_client import S3Client
 copy = spreading.copy_blob
 async def delete_and_copy(*arguments):
     with S3Client({port}) as client:

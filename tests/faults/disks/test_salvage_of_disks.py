@@ -5,7 +5,7 @@ import pytest
 from tests.faults.disks.disk_server import content, files_on
 from tests.faults.disks.stored_disks import DiskStore, assert_serves, run, store_fixture, unmounted  # noqa: F401
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
 def test_salvage_reads_the_listed_disks_and_those_that_are_named(store, tmp_path):
@@ -19,6 +19,7 @@ def test_salvage_reads_the_listed_disks_and_those_that_are_named(store, tmp_path
     assert_serves(tmp_path / "new", "abc")
 
 
+@pytest.mark.ci
 def test_salvage_reports_a_missing_disk_first_and_last(store, tmp_path):
     store.server.stop()
     with unmounted(store.disks["b"]):

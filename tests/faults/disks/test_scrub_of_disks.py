@@ -15,7 +15,7 @@ from tests.faults.disks.disk_server import content
 from tests.faults.disks.stored_disks import damage, store_fixture, unmounted  # noqa: F401
 from tests.support.waiting import async_wait_for
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 MOVE_BEFORE_READ = """
 from pathlib import Path
@@ -47,6 +47,7 @@ def test_scrub_finds_faults_on_each_disk_and_moves_files_within_their_disk(store
     assert any(f"on the disk {second}" in one["detail"] for one in findings)
 
 
+@pytest.mark.ci
 def test_scrub_reports_nothing_for_files_that_move(store):
     prelude = MOVE_BEFORE_READ.format(target=str(store.disks["c"]))
     assert "3 blobs" in store.run("scrub", "--quarantine", "--trash", prelude=prelude)

@@ -1,4 +1,4 @@
-# Servers that are killed, and power that is cut, as often as one likes; `make test-slow` and `make test-system` do a little of both.
+# Servers that are killed, and power that is cut, as often as one likes; `make test-full` does a little of both.
 # `make crash BACKEND=aws|gcp|azure`: a gateway is killed, in front of an emulator of that cloud.
 
 BACKEND ?= local

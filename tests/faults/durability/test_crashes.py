@@ -20,6 +20,7 @@ def test_everything_acknowledged_survives_rounds_of_kills_and_no_orphan_does(
     assert run(tmp_path / "server", workers=workers, rounds=8, seed="tests").acknowledged > 0
 
 
+@pytest.mark.full
 @pytest.mark.system
 @pytest.mark.parametrize("what", ["ROW_BEFORE_BYTES", "REPLY_BEFORE_COMMIT"])
 def test_rounds_find_a_server_that_promises_too_early(what: str, tmp_path: Path) -> None:

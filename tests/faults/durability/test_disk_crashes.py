@@ -13,6 +13,7 @@ from tests.support.forking import shared_warm
 pytestmark = pytest.mark.system
 
 
+@pytest.mark.full
 def test_kills_during_adds_and_drains_lose_nothing(tmp_path):
     assert kill_rounds(tmp_path / "server", workers=2, rounds=4, seed="tests").acknowledged > 0
 
@@ -23,6 +24,7 @@ def test_power_cuts_during_adds_and_drains_lose_nothing(tmp_path):
     assert check_cuts(recording, shared_warm(), cuts(recording, 6, "tests")) == 6
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("fault", ["MOVED_BYTES_UNSYNCED", "MOVED_NAMES_UNSYNCED"])
 def test_power_cut_finds_a_move_without_sync(fault, tmp_path):
     recording = record(tmp_path, workers=1, commands=3, seed="tests", prelude=getattr(broken_servers, fault))

@@ -40,6 +40,8 @@ from tests.support.stored_versions import (
 )
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.full
+
 KEY_FILE_UNSYNCED = "import os; os.fsync = lambda descriptor: None"
 KILL = """
 import os, signal

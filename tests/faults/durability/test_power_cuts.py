@@ -73,6 +73,7 @@ def _is_mapped(path: Path) -> bool:
     return path.name.endswith("-shm") or path.parent.name.endswith("-readers")
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("what", "when"),
     [

@@ -115,6 +115,7 @@ def check_all(s3: Any, outcomes: Outcomes) -> None:
     assert listed == sorted(key for key, found in outcomes.items() if found != {""})
 
 
+@pytest.mark.full
 def test_acknowledged_writes_survive_kills_during_writes(server: ServerProcess) -> None:
     client_of(server).create_bucket(Bucket="kept")
     outcomes: Outcomes = {}
@@ -124,6 +125,7 @@ def test_acknowledged_writes_survive_kills_during_writes(server: ServerProcess) 
         check_all(client_of(server), outcomes)
 
 
+@pytest.mark.full
 def test_a_multipart_upload_goes_on_after_the_server_was_killed(server: ServerProcess) -> None:
     s3 = client_of(server)
     s3.create_bucket(Bucket="kept")
@@ -162,6 +164,7 @@ def test_a_multipart_upload_goes_on_after_the_server_was_killed(server: ServerPr
     assert hashlib.sha256(reply["Body"].read()).digest() == hashlib.sha256(whole).digest()
 
 
+@pytest.mark.quick
 def test_acknowledged_changes_survive_an_immediate_kill(server: ServerProcess) -> None:
     s3 = client_of(server)
     s3.create_bucket(Bucket="kept")
@@ -274,6 +277,7 @@ def assert_identical(one: Path, two: Path) -> None:
     assert filecmp.cmpfiles(one, two, names, shallow=False) == (names, [], [])
 
 
+@pytest.mark.full
 @pytest.mark.system
 @pytest.mark.parametrize("server", [2], ids=["2 workers"], indirect=True)
 def test_a_tree_of_a_thousand_files_is_synced_up_listed_and_synced_down(

@@ -1,4 +1,4 @@
-# Random damages of metadata.db, for scrub and salvage. `make test-slow` runs the first five.
+# Random damages of metadata.db, for scrub and salvage. `make test-full` runs the first five.
 
 COUNT ?= 100
 FIRST_SEED ?= 0

@@ -25,6 +25,8 @@ from tests.support.encryption import (
 from tests.support.server import ServerProcess
 from tests.support.stored_versions import SMALL_BLOBS, SMALL_PARTS
 
+pytestmark = pytest.mark.full
+
 FOUND = "lost-and-found"
 PARTS = [content(70 * KIB, number) for number in range(4)] + [b"the end"]
 RANDOM, TEXT = content(200 * KIB), b"plain text\n" * 10_000
@@ -199,6 +201,7 @@ def test_completed_upload_without_its_last_file_is_incomplete(start):
     assert (cut[0].split("/", 2)[2], cut[1]) == ("parts-1-2/photos/cut", PARTS[0] + PARTS[1])
 
 
+@pytest.mark.ci
 def test_bucket_is_new_and_private_and_has_no_deleted_objects(start):
     store = start()
     other = store.client(SECOND)
@@ -215,6 +218,7 @@ def test_bucket_is_new_and_private_and_has_no_deleted_objects(start):
         other.get_object(Bucket=f"{FOUND}-2", Key=f"{FOUND}/theirs")
 
 
+@pytest.mark.ci
 def test_nameless_files_of_a_store_without_encryption_keep_their_file_names(start):
     store = start(**WITHOUT_LABELS)
     store.put("file", RANDOM)
@@ -248,6 +252,7 @@ def test_nameless_ciphertext_is_decrypted_or_listed(start, has_keys):
     assert sum("look random" in line for line in store.findings("lost")) == (2 if has_keys else 3)
 
 
+@pytest.mark.ci
 def test_pieces_of_a_rekeyed_object_are_joined(start):
     store = start()
     store.put("large", RANDOM, "s3")

@@ -61,6 +61,7 @@ def salvage(old: ServerProcess, new: ServerProcess, *options: object, status: in
     return done.stdout + done.stderr
 
 
+@pytest.mark.quick
 def test_store_of_a_killed_server_is_salvaged_and_not_changed(old: ServerProcess, new: ServerProcess) -> None:
     client(old).delete_object(Bucket="kept", Key="empty")
     old.kill()
@@ -103,6 +104,7 @@ def test_damaged_backup_can_be_salvaged(old: ServerProcess, new: ServerProcess) 
     assert read_all(new.start()) == OBJECTS
 
 
+@pytest.mark.full
 def test_list_with_a_wrong_offset_is_not_returned(old: ServerProcess, new: ServerProcess) -> None:
     s3 = client(old)
     for key in ("wrong", "right"):
@@ -128,6 +130,7 @@ def test_list_with_a_wrong_offset_is_not_returned(old: ServerProcess, new: Serve
     assert "clean" in run_command("scrub", data(new)).stdout
 
 
+@pytest.mark.full
 def test_running_server_used_directory_and_foreign_backup_are_refused(
     old: ServerProcess, new: ServerProcess
 ) -> None:
@@ -194,6 +197,7 @@ def test_schema_with_invalid_text_is_refused_and_salvaged(old: ServerProcess, ne
     assert read_all(new.start()) == OBJECTS
 
 
+@pytest.mark.full
 @pytest.mark.system
 def test_node_of_a_cluster_becomes_a_single_server(tmp_path: Path, new: ServerProcess) -> None:
     objects = {f"key-{number}": os.urandom(100_000) for number in range(12)}

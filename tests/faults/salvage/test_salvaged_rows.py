@@ -86,6 +86,7 @@ def test_random_damages_are_reported_and_give_no_wrong_byte(sample: SampleStore,
     assert damages.totals["objects with the right bytes"] > 1000
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("statement", "finding"),
     [
@@ -133,6 +134,7 @@ def test_backup_fills_a_gap_without_deleted_and_replaced_objects(salvage: Salvag
     }
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("header", ["intact", "destroyed"])
 def test_destroyed_root_keeps_the_leaves_and_ignores_free_pages(salvage: Salvage, header: str) -> None:
     assert b"prefix/04" in salvage.database.read_bytes()  # deleted keys
@@ -275,6 +277,7 @@ def test_objects_whose_data_key_is_lost_are_listed(salvage: Salvage) -> None:
     assert not salvage.unexpected()
 
 
+@pytest.mark.full
 def test_damaged_file_is_replaced_from_the_backup_or_listed(salvage: Salvage) -> None:
     row = next(row for row in salvage.before["current"] if row["blob"] and not row["inline"])
     file = salvage.data / "objects" / "blobs" / row["blob"][-2:] / row["blob"]
@@ -290,6 +293,7 @@ def test_damaged_file_is_replaced_from_the_backup_or_listed(salvage: Salvage) ->
     assert salvage.versions == salvage.sample.latest
 
 
+@pytest.mark.full
 def test_missing_database_gives_a_private_store_from_the_backup(salvage: Salvage) -> None:
     salvage.database.unlink()
     salvage.run(backup=True)

@@ -170,6 +170,7 @@ def test_store_in_order_is_clean(store: Store) -> None:
     )
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("harm", ["first byte", "last byte", "trailer", "cut", "emptied", "grown"])
 def test_damaged_blob_is_found_and_told_with_its_objects(store: Store, harm: str) -> None:
     blob = store.blob_of("one")
@@ -193,6 +194,7 @@ def test_damaged_blob_is_found_and_told_with_its_objects(store: Store, harm: str
     assert line.startswith(f"damaged {blob.name} of {BUCKET}/copy\\nof one, {BUCKET}/one: ")
 
 
+@pytest.mark.full
 def test_quarantined_blob_is_kept_and_its_object_is_an_error_until_it_comes_back(store: Store) -> None:
     """Never wrong bytes: before, after, and of a part that was whole."""
     blob = store.blob_of("large")
@@ -231,6 +233,7 @@ def test_missing_blob_is_told_with_the_object_it_is_a_part_of(store: Store) -> N
         assert summary["missing"] == 1
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("change", ["UPDATE inline SET data = zeroblob(length(data))", "DELETE FROM inline"])
 def test_damaged_inline_object_is_found_and_never_read(store: Store, change: str) -> None:
     database = sqlite3.connect(store.data / "metadata.db")
@@ -245,6 +248,7 @@ def test_damaged_inline_object_is_found_and_never_read(store: Store, change: str
     assert read(store.s3, "inline", Range="bytes=0-9") is None
 
 
+@pytest.mark.full
 def test_stranger_goes_to_the_trash_and_comes_back(store: Store) -> None:
     """Moved when asked and only then; what was not asked for stays readable, and so does the rest."""
     stranger = store.objects / "blobs" / "ab" / ("0" * 30 + "ab")
@@ -270,6 +274,7 @@ def test_stranger_goes_to_the_trash_and_comes_back(store: Store) -> None:
     assert [one["blob"] for one in store.scrub()[1]] == [stranger.name]
 
 
+@pytest.mark.full
 def test_blobs_of_rows_that_were_lost_come_back_with_them(store: Store) -> None:
     """An older copy of the metadata makes strangers of newer blobs; nothing of them is lost."""
     database = store.data / "metadata.db"
@@ -360,6 +365,7 @@ def test_running_server_scrubs_by_itself_where_it_is_told_to(store: Store) -> No
     assert read(store.s3, "large") is None
 
 
+@pytest.mark.full
 @pytest.mark.anyio
 @pytest.mark.parametrize("anyio_backend", ["asyncio"])
 async def test_scrub_of_a_busy_server_reports_nothing(tmp_path: Path) -> None:

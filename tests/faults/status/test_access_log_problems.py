@@ -7,6 +7,8 @@ import pytest
 from tests.support.replication import replicating_server
 from tests.support.status_client import acknowledge, problems, wait_for_problem, wait_until_mended
 
+pytestmark = pytest.mark.full
+
 DENY = {
     "Effect": "Deny",
     "Principal": {"Service": "logging.s3.amazonaws.com"},

@@ -12,6 +12,8 @@ from tests.support.encryption import encrypting_server
 from tests.support.server import ServerProcess
 from tests.support.status_client import problems, status
 
+pytestmark = pytest.mark.full
+
 LARGE = 100_000
 
 

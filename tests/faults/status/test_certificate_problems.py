@@ -71,6 +71,7 @@ def test_dates_are_read_without_cryptography(tmp_path):
     subprocess.run([sys.executable, "-c", code, file], check=True)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("left", "kind", "workers"), [(3, EXPIRING, 1), (-1, EXPIRED, 2)])
 def test_renewed_certificate_stays_a_problem_until_the_server_reloads_it(left, kind, workers, tmp_path):
     tls = write_certificate(tmp_path, 90, left)

@@ -11,6 +11,8 @@ from tests.support.commands import run_command
 from tests.support.encryption import encrypting_server
 from tests.support.status_client import problems, status, wait_for_problem, wait_until_mended
 
+pytestmark = pytest.mark.full
+
 LARGE = 3_000_000
 KIND = "damaged-object"
 
@@ -68,6 +70,7 @@ def test_read_finds_damage_and_new_upload_mends_it(server, damage):
     assert status(server)["safe"]
 
 
+@pytest.mark.ci
 def test_problem_follows_the_data_to_a_copy_and_to_an_older_version(server):
     flip(put(server, "key"), 10)
     read_fails(server, "key")
@@ -96,6 +99,7 @@ def test_scrub_finds_damage_and_ends_it_after_the_file_is_put_back(server):
     assert status(server)["last_scrub"]
 
 
+@pytest.mark.ci
 def test_read_finds_damaged_object_in_the_database(server):
     put(server, "small", size=100)
     with closing(sqlite3.connect(server.directory / "data" / "metadata.db")) as database, database:

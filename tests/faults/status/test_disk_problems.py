@@ -83,6 +83,7 @@ def test_disks_of_metadata_and_objects_are_checked_separately(tmp_path):
         server.kill()
 
 
+@pytest.mark.full
 def test_sessions_are_issued_and_keys_are_disabled_on_a_full_disk(tmp_path):
     server = encrypting_server(tmp_path)
     server.prelude = REPORTED_SPACE
@@ -115,6 +116,7 @@ def can_mount():
 
 if can_mount():  # other users have only the test above
 
+    @pytest.mark.full
     @pytest.mark.system
     def test_real_disk_is_nearly_full_then_full_until_objects_are_deleted(tmp_path):
         server, keys, seen = encrypting_server(tmp_path), [], {}

@@ -48,6 +48,7 @@ def gauge(server):
         return [line for line in reply.read().decode().splitlines() if line.startswith("bleepstore_problems")]
 
 
+@pytest.mark.quick
 def test_status_of_healthy_server_is_safe_and_has_size_and_space(server):
     for account, bucket in ((server.accounts[0], "first"), (SECOND, "second")):
         server.client(account).create_bucket(Bucket=bucket)
@@ -84,6 +85,7 @@ def test_problem_appears_without_a_question(server, records):
     wait_for(lambda: "problem broken-shelf began" in server.log.read_text())
 
 
+@pytest.mark.full
 def test_loss_stays_over_a_restart_until_it_is_acknowledged(server, records):
     records.record(LOSS)
     records.record(DAMAGE)

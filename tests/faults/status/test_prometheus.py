@@ -23,6 +23,8 @@ from tests.support.repository import ROOT
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE, wait_for
 
+pytestmark = pytest.mark.full
+
 PROGRAM = ROOT / ".tools/system/bin/prometheus"
 EXAMPLES = ROOT / "examples/monitoring"
 

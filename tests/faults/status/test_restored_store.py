@@ -17,6 +17,8 @@ from tests.support.releases.release_code import environment_of
 from tests.support.status_client import problems, status, wait_for_problem, wait_until_mended
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.full
+
 NAMES = ["a", "b", "c"]
 STOPPED = {
     "Ready": "from bleepstore.features.jobs import runner as m; m.Runner.statuses = ('none',)",
@@ -78,7 +80,7 @@ def test_restored_job_waits_until_it_is_confirmed_or_cancelled(new_server, state
     old, new = new_server("old"), new_server("new", workers=2)
     bucket, job = backup_with_deletion(old, state)
     assert f"  {job}: S3DeleteObject, objects " in restore(old, new)
-    assert new.start().wait(job, "Suspended")["Status"] == "Suspended"
+    assert new.start().jobs.wait(job, "Suspended")["Status"] == "Suspended"
     problem = wait_for_problem(new, "restored-jobs")
     assert (job in problem["text"], f"bleepstore batch {action} JOB" in problem["remedy"]) == (True, True)
     assert "Confirm or cancel the job" in command(new, "batch", "show", job)
@@ -96,13 +98,14 @@ def test_job_that_waits_for_its_first_confirmation_is_not_a_problem(new_server):
     assert problems(server) == []
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("state", ["Ready", "New"])
 def test_release_opens_a_restored_store_and_waits_for_the_confirmation(new_server, code, state):
     old, new = new_server("old"), new_server("new")
     bucket, job = backup_with_deletion(old, state)
     restore(old, new)
     new.code = code
-    assert (new.start().wait(job, "Suspended")["Status"], count(new, bucket)) == ("Suspended", 3)
+    assert (new.start().jobs.wait(job, "Suspended")["Status"], count(new, bucket)) == ("Suspended", 3)
     new.jobs.control.update_job_status(AccountId=ACCOUNT, JobId=job, RequestedJobStatus="Ready")
     assert (new.jobs.wait(job)["Status"], count(new, bucket)) == ("Complete", 0)
 
@@ -221,7 +224,7 @@ def test_gateway_has_a_backup_of_its_metadata(new_server, tmp_path):
         assert (new.process.wait(120), [*new.directory.glob("data/metadata.db*")]) == (2, [])
         assert "bleepstore rescan --fix" in restore(old, new)
         new.run("rescan", then=["--fix"], status=1)
-        assert (new.start().describe(job)["Status"], count(new, bucket)) == ("Suspended", 4)
+        assert (new.start().jobs.describe(job)["Status"], count(new, bucket)) == ("Suspended", 4)
 
         (copy := tmp_path / "copy").mkdir()
         with closing(sqlite3.connect(old.directory / "data" / "metadata.db")) as database:

@@ -40,6 +40,7 @@ def act(browser, script, notice):
     browser.wait(NOTICE, notice)
 
 
+@pytest.mark.full
 def test_deletion_and_its_undo_change_only_the_selected_keys(browser, keys):
     browser.run(SELECT, list(SELECTED))
     act(browser, "$('#list .selection [data-action=delete]').click()", "Deleted 6 objects.")
@@ -48,6 +49,7 @@ def test_deletion_and_its_undo_change_only_the_selected_keys(browser, keys):
     assert (keys(), browser.url.endswith("?prefix=in%0D/")) == (KEYS, True)
 
 
+@pytest.mark.full
 def test_copy_and_upload_stay_in_their_folder(browser, keys):
     browser.run(SELECT, list(SELECTED))
     browser.run("document.querySelector('#list .selection [data-action=copy]').click()")

@@ -8,6 +8,8 @@ import pytest
 
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.full
+
 ACT = """
 async function act() {
   const body = new URLSearchParams({key: 'victim', prefix: ''});
@@ -35,6 +37,7 @@ def test_script_can_act_from_a_page_of_the_console(browser, console, bucket, vic
     assert not victim()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("content_type", "content"),
     [

@@ -39,6 +39,7 @@ def folder(browser, server, s3, bucket):
     return address
 
 
+@pytest.mark.full
 def test_typed_text_is_searched_in_the_whole_bucket(browser, folder):
     for text, keys in (
         ("CATE", "dogs/category"),
@@ -52,6 +53,7 @@ def test_typed_text_is_searched_in_the_whole_bucket(browser, folder):
     assert browser.wait(FOUND, "s/c") == "found: cats/c,dogs/category"
 
 
+@pytest.mark.full
 def test_folder_is_shown_again_without_text(browser, folder):
     browser.run(TYPE, "rex")
     browser.wait(FOUND, "rex")

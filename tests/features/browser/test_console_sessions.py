@@ -11,7 +11,7 @@ from tests.features.browser.relay import Relay
 from tests.support.accounts import FIRST, SECOND
 from tests.support.server import ServerProcess
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
 @pytest.fixture

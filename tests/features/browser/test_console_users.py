@@ -2,8 +2,12 @@
 
 import uuid
 
+import pytest
+
 from tests.features.browser.console_sign_in import sign_in
 from tests.support.accounts import Account
+
+pytestmark = pytest.mark.full
 
 SEND = """
 let field;

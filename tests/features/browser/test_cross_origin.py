@@ -67,6 +67,7 @@ def test_a_page_uploads_by_a_presigned_put_and_reads_its_etag(page, s3, bucket, 
     assert (stored["ContentType"], stored["Metadata"]) == ("text/x-page", {"from": "a page"})
 
 
+@pytest.mark.full
 def test_a_page_uploads_a_large_blob_and_sees_its_progress(page, s3, bucket, presigned):
     script = """
         const [url, size] = arguments;
@@ -112,6 +113,7 @@ def test_a_page_uploads_by_a_form_that_it_fills(page, s3, bucket):
     assert "<Key>up/a name.txt</Key>" in answer["text"]
 
 
+@pytest.mark.full
 def test_a_form_of_a_page_without_scripts_leads_back_to_the_site(browser, app, s3, bucket, tmp_path: Path):
     """Wire trap 15: a plain form needs no rule, it is no request of a script."""
     done = app.make("done")
@@ -167,6 +169,7 @@ def test_a_page_reads_why_it_was_refused(page, bucket, presigned):
     assert page.run(FETCH, presigned("GET", "missing"), {})["status"] == 404
 
 
+@pytest.mark.full
 def test_cached_reply_for_one_origin_is_not_used_for_another(
     browser, app, elsewhere, s3, make_bucket, presigned
 ):

@@ -5,7 +5,7 @@ import pytest
 from tests.features.browser.screen_checks import Screen, faults_of_screen, open_screen
 from tests.support.accounts import FIRST
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 MARKUP = "<img src=x onerror=alert(1)>"
 LONG = "a_long_name_without_any_spaces_" * 3

@@ -31,6 +31,7 @@ def batch(server, *words):
     return run("batch", *words, "--endpoint", server.url, environ=keys)
 
 
+@pytest.mark.full
 def test_job_waits_while_another_is_cancelled_and_runs_after_enabling(server):
     kept_bucket, cancelled_bucket = server.bucket("key"), server.bucket("key")
     kept, cancelled = (
@@ -61,7 +62,7 @@ def test_jobs_cannot_be_created_or_confirmed_and_cancelling_ends_the_problem(ser
     bucket = server.bucket("key")
     job = server.jobs.create(TAGGING, generated(bucket), ConfirmationRequired=True)
     server.jobs.wait(job, "Suspended")
-    control, named = server.restart(plugins=DISABLED).control, {"AccountId": ACCOUNT, "JobId": job}
+    control, named = server.restart(plugins=DISABLED).jobs.control, {"AccountId": ACCOUNT, "JobId": job}
     wait_for_problem(server, "disabled-feature")
     with refused(*REFUSAL):
         server.jobs.create(TAGGING, generated(bucket))

@@ -47,6 +47,7 @@ def is_overdue(server):
     return len(due) >= 2 and parsedate_to_datetime(now) > last + timedelta(seconds=1)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("name", ["lifecycle", "upkeep"])
 def test_nothing_expires_until_the_feature_is_enabled_again(server, name):
     server.restart(plugins={"disabled": [name]}, lifecycle={"day": "1s"})

@@ -13,6 +13,7 @@ __all__ = ["server", "webhook"]
 DISABLED = "The feature notifications is disabled on this server"
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("name", ["notifications", "notify"])
 def test_events_wait_until_the_feature_is_enabled_again(server, webhook, name):
     server.prelude = IMPATIENT

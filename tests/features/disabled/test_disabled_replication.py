@@ -20,6 +20,8 @@ from tests.support.short_patience import IMPATIENT
 from tests.support.status_client import call, problems, wait_for_problem, wait_until_mended
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.full
+
 DISABLED, ENABLED = {"disabled": ["replication"]}, {"disabled": []}
 REFUSAL = "The feature replication is disabled on this server"
 

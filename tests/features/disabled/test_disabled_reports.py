@@ -67,6 +67,7 @@ def reports(server):
     return "".join(server.read("reports", key).decode() for key in keys)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("names", [REPORTS, ["upkeep"]], ids=["names", "old name"])
 def test_disabled_features_refuse_new_configurations_and_keep_stored_ones(server, names):
     for feature in REPORTS:
@@ -133,6 +134,7 @@ def test_first_logged_request_has_a_line_also_with_a_wrong_signature(server):
     wait_for(lambda: "SignatureDoesNotMatch" in reports(server))
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("reason", ["deleted", "disabled"])
 def test_stored_problem_ends_if_its_task_does_not_run(server, reason):
     configure(server.s3, "analytics")
@@ -150,6 +152,7 @@ def test_stored_problem_ends_if_its_task_does_not_run(server, reason):
     assert problems(server, "analytics-failing") == []
 
 
+@pytest.mark.full
 def test_console_explains_that_undo_is_disabled(server):
     server.s3.put_bucket_versioning(Bucket="photos", VersioningConfiguration={"Status": "Enabled"})
     server.s3.put_object(Bucket="photos", Key="cat")
@@ -167,6 +170,7 @@ def test_console_explains_that_undo_is_disabled(server):
             assert "The feature undo is disabled" in page.text
 
 
+@pytest.mark.full
 def test_import_names_the_settings_of_disabled_features(server, tmp_path):
     for feature in REPORTS:
         configure(server.s3, feature)

@@ -12,6 +12,7 @@ from bleepstore.testing import Server
 from built_in_operations import FEATURES
 
 
+@pytest.mark.full
 @pytest.mark.system
 def test_kit_passes_with_all_features_disabled(tmp_path):
     areas = ("buckets", "objects", "ranges", "deletes", "listing", "multipart")

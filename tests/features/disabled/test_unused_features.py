@@ -3,6 +3,10 @@
 import subprocess
 import sys
 
+import pytest
+
+pytestmark = pytest.mark.quick
+
 SERVER = """
 import asyncio, sys
 from bleepstore.app import create_app

@@ -17,6 +17,8 @@ from tests.support.query_calls import KeyPair, add_access_key, connect, outcome,
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE
 
+pytestmark = pytest.mark.full
+
 BUILT_IN = {"consoleAdmin", "diagnostics", "readonly", "readwrite", "writeonly"}
 _numbers = count()
 
@@ -80,6 +82,7 @@ def test_built_in_policies_are_listed_and_not_stored_before_their_use(tmp_path: 
         server.kill()
 
 
+@pytest.mark.ci
 def test_create_replaces_beyond_the_limit_of_versions(server: ServerProcess, admin: MinioAdmin) -> None:
     user = new_user(server, *writing("first")["Statement"])
     for number in range(7):
@@ -95,6 +98,7 @@ def test_create_replaces_beyond_the_limit_of_versions(server: ServerProcess, adm
     assert admin_error(admin.policy_info, user.user).startswith("404 XMinioAdminNoSuchPolicy")
 
 
+@pytest.mark.ci
 def test_create_with_the_same_document_keeps_path_and_version(admin: MinioAdmin, iam: Any) -> None:
     created = iam.create_policy(PolicyName="deep", Path="/team/", PolicyDocument=json.dumps(writing("a")))
     for _ in range(2):
@@ -102,6 +106,7 @@ def test_create_with_the_same_document_keeps_path_and_version(admin: MinioAdmin,
     assert iam.get_policy(PolicyArn=created["Policy"]["Arn"])["Policy"]["DefaultVersionId"] == "v2"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("name", "policy", "error"),
     [
@@ -180,6 +185,7 @@ def test_calls_need_the_rights_of_an_administrator(server: ServerProcess, admin:
     assert admin_error(session.policy_set, "consoleAdmin", user=user.user).startswith("403")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "statement",
     [
@@ -195,6 +201,7 @@ def test_allow_does_not_open_iam(server: ServerProcess, statement: dict[str, Any
     assert outcome(connect(server.url, "iam", user).list_users) == "403 AccessDenied"
 
 
+@pytest.mark.ci
 def test_deny_of_admin_action_also_applies_to_iam(server: ServerProcess) -> None:
     user = new_user(server, {"Action": "admin:*"}, {"Effect": "Deny", "Action": "admin:CreatePolicy"})
     iam = connect(server.url, "iam", user)

@@ -19,6 +19,8 @@ from tests.support.minio_admin import admin_error, minio_admin
 from tests.support.query_calls import connect
 from tests.support.waiting import PATIENCE, wait_for
 
+pytestmark = pytest.mark.full
+
 READ_ONLY = "arn:aws:iam::aws:policy/read-only"
 ALL_CREATED = "events=s3%3AObjectCreated%3A%2A"
 
@@ -120,6 +122,7 @@ def test_disabled_user_loses_its_stream_and_its_presigned_urls(scene):
     assert (httpx.get(url, trust_env=False).status_code, scene.read(key)) == (403, UNKNOWN_KEY)
 
 
+@pytest.mark.ci
 def test_stream_ends_when_its_presigned_url_expires(scene):
     def listen():
         url, deadline = presigned(f"{scene.url}/lake?{ALL_CREATED}", FIRST, seconds=2), monotonic() + PATIENCE
@@ -130,17 +133,20 @@ def test_stream_ends_when_its_presigned_url_expires(scene):
     wait_for(listen, "a request that arrives before the expiry")
 
 
+@pytest.mark.ci
 def test_url_of_version_2_cannot_be_changed_to_listen(scene):
     s3 = connect(scene.url, "s3", FIRST, signature_version="s3")
     url = s3.generate_presigned_url("list_objects", {"Bucket": "lake"})
     assert httpx.get(f"{url}&{ALL_CREATED}", trust_env=False).status_code == 400
 
 
+@pytest.mark.ci
 def test_deny_of_the_list_of_buckets_refuses_listening_to_all(scene):
     with EventStream(scene.url, "", scene.user(deny("s3:ListAllMyBuckets"))) as stream:
         assert f"{stream.status} AccessDenied" == DENIED
 
 
+@pytest.mark.ci
 def test_anonymous_listener_gets_no_metadata_and_ends_with_public_access(scene):
     s3, bucket = connect(scene.url, "s3", FIRST), scene.name()
     s3.create_bucket(Bucket=bucket)

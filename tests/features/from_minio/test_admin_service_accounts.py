@@ -12,6 +12,8 @@ from tests.support.minio_admin import admin_error, minio_admin
 from tests.support.query_calls import KeyPair, request_session
 from tests.support.repository import ROOT
 
+pytestmark = pytest.mark.full
+
 PAGE = ROOT / "docs" / "mc-admin.md"
 LATER = "2099-01-31T12:00:00Z"
 
@@ -173,6 +175,7 @@ def test_mc_shows_the_server_and_our_command_for_other_calls(scene, tmp_path):
     assert "Total size: 4 B" in mc("stat", "s3/lake")
 
 
+@pytest.mark.ci
 @pytest.mark.system
 def test_mc_lists_own_keys_of_user_who_may_not_list_users(scene, tmp_path):
     user = scene.user()

@@ -25,6 +25,8 @@ from tests.support.releases.archives import feature_level_of
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.full
+
 
 @pytest.fixture(scope="module")
 def scene(tmp_path_factory):
@@ -67,6 +69,7 @@ def test_failed_add_user_leaves_no_user(scene):
     assert not any(exists(scene, user) for user in (name, taken, FIRST.access_key, "root@service-accounts"))
 
 
+@pytest.mark.ci
 def test_add_user_refuses_name_that_differs_only_in_case(scene):
     user = scene.user()
     assert "differ only in case" in admin_error(scene.root.user_add, user.user.upper(), "long-enough")
@@ -111,6 +114,7 @@ def test_removed_user_leaves_no_keys_rights_or_memberships(scene):
     assert json.loads(scene.root.group_info(group))["members"] == []
 
 
+@pytest.mark.ci
 def test_list_shows_users_of_iam_and_of_the_configuration(scene):
     name, group = scene.name(), scene.name()
     scene.iam.create_user(UserName=name)
@@ -147,6 +151,7 @@ def test_disabled_group_grants_nothing_and_its_denies_hold(scene):
     assert admin_error(scene.root.group_info, group).startswith("404 XMinioAdminNoSuchGroup")
 
 
+@pytest.mark.ci
 def test_group_with_missing_user_is_not_created(scene):
     group = scene.name()
     error = admin_error(scene.root.group_add, group, [scene.user().user, "missing"])
@@ -186,6 +191,7 @@ def test_denies_and_conditions_of_an_administrator_hold(scene):
     assert other.user in json.loads(client.user_list())
 
 
+@pytest.mark.ci
 def test_session_reads_replies_with_its_own_secret_key(scene):
     assert CONFIGURED.user in json.loads(
         minio_admin(scene.url, request_session(scene.url, FIRST)).user_list()
@@ -200,6 +206,7 @@ def test_user_changes_its_own_secret_only_with_its_first_key(scene):
     assert scene.read(KeyPair(user.user, user.user, "secret-of-mine")) == ALLOWED
 
 
+@pytest.mark.ci
 def test_users_of_iam_and_of_the_configuration_cannot_add_own_keys(scene):
     name = scene.name()
     scene.iam.create_user(UserName=name)
@@ -207,6 +214,7 @@ def test_users_of_iam_and_of_the_configuration_cannot_add_own_keys(scene):
         assert admin_error(minio_admin(scene.url, pair).add_service_account).startswith(DENIED)
 
 
+@pytest.mark.ci
 def test_other_calls_name_our_command(scene):
     assert "501 NotImplemented" in (error := admin_error(scene.root.bucket_quota_get, "lake"))
     assert "`bleepstore admin quota`" in error
@@ -215,12 +223,14 @@ def test_other_calls_name_our_command(scene):
         assert client.get("/minio/admin/v3/groups").json()["Code"] == "AccessDenied"
 
 
+@pytest.mark.ci
 def test_presigned_url_is_not_an_admin_call(scene):
     parameters = {"Bucket": "minio", "Key": "admin/v3/groups"}
     s3 = connect(scene.url, "s3", FIRST, signature_version="s3v4")
     assert httpx.get(s3.generate_presigned_url("get_object", parameters), trust_env=False).status_code == 403
 
 
+@pytest.mark.ci
 def test_bucket_named_minio_keeps_its_keys_and_admin_calls_name_it(scene):
     s3, key = connect(scene.url, "s3", FIRST), {"Bucket": "minio", "Key": "admin/v3/groups"}
     s3.create_bucket(Bucket="minio")
@@ -245,6 +255,7 @@ def test_add_user_without_usable_key_file_names_the_setting(tmp_path):
         server.kill()
 
 
+@pytest.mark.ci
 def test_refused_caller_causes_no_decryption(scene):
     client = minio_admin(scene.url, SECOND)
     for method, command in [("PUT", _COMMAND.ADD_USER), ("PUT", _COMMAND.SERVICE_ACCOUNT_ADD)]:
@@ -253,6 +264,7 @@ def test_refused_caller_causes_no_decryption(scene):
         assert admin_error(scene.root._url_open, **request).startswith("400 XMinioAdminConfigBadJSON")
 
 
+@pytest.mark.ci
 def test_restored_backup_has_disabled_user_and_the_log_has_the_calls(tmp_path):
     old, new = encrypting_server(tmp_path / "old"), encrypting_server(tmp_path / "new")
     try:

@@ -65,6 +65,7 @@ def test_only_the_image_of_the_server_changes():
     assert services("Change one line") == {**before, "minio": {**before["minio"], "image": "bleepstore"}}
 
 
+@pytest.mark.full
 def test_file_works_on_an_empty_volume_and_after_a_restart(tmp_path):
     container = Container(tmp_path, SERVER["environment"])
     with container.serving(COMMAND) as process:
@@ -79,6 +80,7 @@ def test_file_works_on_an_empty_volume_and_after_a_restart(tmp_path):
         assert "shop" in container.execute("bleepstore", "user", "list").stdout
 
 
+@pytest.mark.full
 def test_volume_of_minio_is_refused_and_then_imported(tmp_path):
     (tmp_path / "old").mkdir()
     with aws.minio(tmp_path / "old") as minio:

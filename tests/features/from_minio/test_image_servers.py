@@ -10,7 +10,7 @@ import pytest
 from tests.features.from_minio.image_process import Container, instruction, stop
 from tests.support.certificates import Authority
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 KEY = "minioadmin"
 KEYS = {"MINIO_ROOT_USER": KEY, "MINIO_ROOT_PASSWORD": KEY}
 OLD_KEYS = {"MINIO_ACCESS_KEY": KEY, "MINIO_SECRET_KEY": KEY}
@@ -50,6 +50,7 @@ def test_testcontainers_module_gets_a_server(tmp_path, module):
         assert stop(process) == 0
 
 
+@pytest.mark.ci
 def test_testcontainers_module_for_rust_sees_its_log_line(tmp_path):
     """Older versions of the module read standard output, newer ones standard error."""
     container = Container(tmp_path, {**KEYS, **CONSOLE})
@@ -59,6 +60,7 @@ def test_testcontainers_module_for_rust_sees_its_log_line(tmp_path):
         assert_stores_objects(container)
 
 
+@pytest.mark.ci
 def test_server_without_keys_names_the_variables(tmp_path):
     done = Container(tmp_path).run("server", "/data")
     assert done.returncode != 0

@@ -120,6 +120,7 @@ def id_of(bucket):
     return f"(SELECT id FROM buckets WHERE name = '{bucket}')"
 
 
+@pytest.mark.full
 def test_later_rule_sends_imported_versions_with_their_ids_and_their_changes(server, volume):
     s3, ids = server.s3, import_into(server, volume, "source")
     put_rules(s3, "source", rule(versioned_bucket(s3, "copy", ObjectLockEnabledForBucket=True)))
@@ -134,6 +135,7 @@ def test_later_rule_sends_imported_versions_with_their_ids_and_their_changes(ser
     assert ids[0] in check(server, "source", status=1)[0]
 
 
+@pytest.mark.full
 def test_existing_rule_sends_imported_versions_to_a_server_with_own_ids(server, volume, tmp_path):
     versioned_bucket(server.s3, "foreign")
     with foreign(server) as proxy, started(tmp_path, {"far": target(proxy.endpoint, "foreign")}) as source:
@@ -175,6 +177,7 @@ def test_versions_are_noncurrent_since_the_date_of_the_next_one(server, volume):
     assert rows[-1][1] < began
 
 
+@pytest.mark.full
 def test_undo_restores_an_imported_version(server, volume):
     import_into(server, volume, "undone")
     moment = datetime.now(UTC).isoformat()
@@ -183,6 +186,7 @@ def test_undo_restores_an_imported_version(server, volume):
     assert len(server.read("undone", "k")) == 3
 
 
+@pytest.mark.full
 def test_imported_versions_stay_the_same_through_rekey_backup_and_salvage(volume, tmp_path):
     with started(tmp_path / "first") as first:
         default = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}

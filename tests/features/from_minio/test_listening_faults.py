@@ -46,6 +46,7 @@ def flood(s3, count):
         s3.delete_objects(Bucket="bucket", Delete={"Objects": objects, "Quiet": True})
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("http", [{}, {"http": "asgi"}], ids=["own protocol", "asgi"])
 def test_stop_waits_neither_for_idle_nor_for_blocked_listeners(tmp_path, http):
     prelude = FEED + "bucket_listener.READ_TIMEOUT = 3600"
@@ -61,6 +62,7 @@ def test_stop_waits_neither_for_idle_nor_for_blocked_listeners(tmp_path, http):
         assert watch_rows(server) == 0
 
 
+@pytest.mark.full
 def test_listener_that_does_not_read_is_dropped_and_its_events_are_deleted(tmp_path):
     prelude = FEED + "bucket_listener.READ_TIMEOUT, event_feed.RENEW_INTERVAL = 1, 0.2"
     with serving(tmp_path, prelude) as (server, s3), EventStream(server.url, "bucket"):
@@ -97,6 +99,7 @@ def test_account_with_all_listeners_yields_one_to_another(tmp_path):
         assert (streams[1].keys(1), streams[2].keys()) == (["a"], [])
 
 
+@pytest.mark.full
 def test_events_of_a_crashed_server_are_deleted(tmp_path):
     prelude = FEED + "event_feed.LEASE, event_feed.RENEW_INTERVAL = 1000, 3600"
     with serving(tmp_path, prelude, settings={"upkeep": {"interval": 3600}}) as (server, s3):
@@ -132,6 +135,7 @@ def test_listening_gets_501_without_the_plugin(tmp_path):
         assert stream.status == 501
 
 
+@pytest.mark.full
 @pytest.mark.system
 def test_listener_outlasts_a_full_disk(tmp_path):
     faults = DiskFaults(tmp_path, tmp_path)

@@ -158,6 +158,7 @@ def test_parameter_added_to_version_2_url_shows_nothing(url, bucket):
     assert "UserMetadata" not in reply.text
 
 
+@pytest.mark.full
 @pytest.mark.system
 def test_clients_read_the_same_as_from_minio(url, tmp_path):
     with aws.minio(tmp_path / "minio") as minio:

@@ -125,6 +125,7 @@ def test_sighup_reports_no_changes(shared: ServerProcess) -> None:
     wait_for_log(shared, "no changed settings need a restart")
 
 
+@pytest.mark.quick
 def test_commands_find_port_and_keys_in_the_run_file(shared: ServerProcess) -> None:
     assert stat.S_IMODE((shared.directory / "run.json").stat().st_mode) == 0o600
     assert command(shared.directory, "health") == (0, f"{shared.url}: ready\n")
@@ -170,6 +171,7 @@ def test_rules_of_a_bucket_replace_the_default_origins(shared: ServerProcess) ->
     assert "access-control-allow-origin" not in send(shared, "GET", "/kept/key", {"Origin": SHOP}).headers
 
 
+@pytest.mark.full
 def test_second_start_creates_no_buckets(tmp_path: Path) -> None:
     for name in ("deleted", "images"):
         (tmp_path / "data" / name).mkdir(parents=True)
@@ -182,6 +184,7 @@ def test_second_start_creates_no_buckets(tmp_path: Path) -> None:
         assert "Ctrl-C" not in server.log.read_text()
 
 
+@pytest.mark.full
 def test_certs_dir_turns_on_https(tmp_path: Path) -> None:
     authority = Authority.issue(tmp_path)
     authority.certificate.rename(tmp_path / "public.crt")
@@ -191,6 +194,7 @@ def test_certs_dir_turns_on_https(tmp_path: Path) -> None:
         assert command(tmp_path, "admin", "server")[0] == 0
 
 
+@pytest.mark.full
 def test_key_file_is_left_out_of_backups_and_found_by_serve(tmp_path: Path) -> None:
     data, backup, restored = tmp_path / "data", tmp_path / "backup", tmp_path / "restored/data"
     with running(tmp_path):

@@ -34,7 +34,7 @@ from tests.support.minio_admin import minio_admin
 from tests.support.query_calls import connect
 from tests.support.server import ServerProcess
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
 @dataclass

@@ -42,7 +42,7 @@ from tests.support.shell import environment
 from tests.support.stored_versions import Command
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 MEASURED = """
 import re, sys
@@ -246,6 +246,7 @@ def test_store_inside_the_volume_is_refused(volume, tmp_path, store):
     assert files(copy) == before
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("changes", "reason"),
     [

@@ -175,6 +175,7 @@ def test_manifest_in_json_is_an_inventory(server, batch):
     assert server.tags(bucket, "a") == {}
 
 
+@pytest.mark.full
 def test_jobs_are_listed_awaited_shown_and_cancelled(server, batch):
     bucket = server.bucket("a")
     job = batch("untag", f"s3://{bucket}", "--no-wait", "--priority", "7", "--json")["id"]

@@ -75,6 +75,7 @@ def add_tasks(server, job, query, body, account=FIRST):
         connection.close()
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("encoding", "end"), [("utf-8", "\n"), ("utf-8-sig", "\r\n"), ("utf-16", "\r\n")])
 def test_delete_with_keys_deletes_exactly_the_literal_keys(
     server, batch, tmp_path, monkeypatch, encoding, end
@@ -132,6 +133,7 @@ def test_only_the_creator_adds_tasks_in_order_and_before_the_confirmation(server
     assert (described["Status"], described["ProgressSummary"]["TotalNumberOfTasks"]) == ("Suspended", 2)
 
 
+@pytest.mark.full
 def test_upload_fails_if_it_stalls_or_exceeds_the_limit_of_the_account(tmp_path):
     server = job_server(tmp_path)
     server.prelude = FAST_CLOCK.format(path=str(tmp_path / "hurry"))

@@ -33,6 +33,7 @@ def test_tags_are_replaced_and_deleted_and_a_missing_object_is_in_the_report(ser
     assert server.tags(bucket, ODD) == {}
 
 
+@pytest.mark.quick
 def test_copy_sets_prefix_metadata_tags_class_acl_and_encryption(server, s3):
     source, target = server.bucket(ODD, versions=True), server.bucket()
     older = s3.head_object(Bucket=source, Key=ODD)["VersionId"]
@@ -88,6 +89,7 @@ def test_acl_is_set_by_name_or_by_grants(server, s3):
         ] == permissions
 
 
+@pytest.mark.full
 def test_retention_and_legal_hold_are_set_and_a_retention_is_removed_only_with_bypass(server, s3):
     bucket = server.bucket("a", ObjectLockEnabledForBucket=True)
     until = datetime.now(UTC).replace(microsecond=0) + timedelta(days=1)
@@ -102,6 +104,7 @@ def test_retention_and_legal_hold_are_set_and_a_retention_is_removed_only_with_b
     assert "ObjectLockMode" not in s3.head_object(Bucket=bucket, Key="a")
 
 
+@pytest.mark.full
 def test_encryption_is_changed_for_encrypted_objects(server, s3):
     bucket = server.bucket("plain")
     s3.put_object(Bucket=bucket, Key="secret", Body=b"data", ServerSideEncryption="AES256")
@@ -120,6 +123,7 @@ def test_deletion_adds_one_marker_and_none_for_a_missing_key(server, s3):
     assert [marker["Key"] for marker in s3.list_object_versions(Bucket=bucket)["DeleteMarkers"]] == ["a"]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "save",
     [
@@ -197,6 +201,7 @@ def test_report_has_no_cell_that_a_spreadsheet_runs_and_serves_as_a_manifest(ser
     assert [row["Key"] for row in server.jobs.report(job)] == texts
 
 
+@pytest.mark.full
 def test_filters_select_by_name_size_date_and_class(server, s3):
     bucket = server.bucket("a/1.jpg", "a/b/22.jpg", "a/3.png", "b/4.jpg", "c/5.jpg")
     s3.put_object(Bucket=bucket, Key="cold", StorageClass="STANDARD_IA")
@@ -222,6 +227,7 @@ def of_inventory(location):
     return {"Manifest": {"Spec": {"Format": "S3InventoryReport_CSV_20161130"}, "Location": location}}
 
 
+@pytest.mark.full
 def test_inventory_report_names_each_version_also_the_one_without_id(server, s3):
     bucket = server.bucket(ODD)
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})

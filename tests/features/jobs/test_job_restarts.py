@@ -9,6 +9,8 @@ from tests.support.emulators.aws import BUCKET, KEYS, bleepstore, settings
 from tests.support.jobs import ENDED, arn, generated, job_server
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.full
+
 KILLS = 10
 SLOW = """
 from bleepstore.features.jobs import preparation as job_preparation

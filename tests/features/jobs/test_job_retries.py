@@ -47,6 +47,7 @@ def server(tmp_path_factory):
         server.kill()
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("code", "text", "cause"),
     [

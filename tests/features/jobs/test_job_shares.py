@@ -12,6 +12,8 @@ from tests.support.jobs import ACCOUNT, NO_REPORT, REPORTS, TAGGING, generated, 
 from tests.support.waiting import wait_for
 from tests.support.wire.bystander import processor_time
 
+pytestmark = pytest.mark.full
+
 MAX_PRIORITY = (1 << 31) - 1
 MAX_WAIT = 0.2
 """Processor time in seconds that the server may use while a request waits."""
@@ -135,7 +137,7 @@ def test_stalled_work_delays_no_other_account_and_ends_when_the_server_stops(ser
     wait_for(lambda: server.log_lines("a request is stalled"))
     preparing = endless(server, "empty lines")
     check_other_account(server)
-    server.restart().check_other_account()
+    check_other_account(server.restart())
     assert [server.jobs.describe(job)["Status"] for job in (reporting, preparing)] == [
         "Completing",
         "Preparing",

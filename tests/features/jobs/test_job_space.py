@@ -11,6 +11,8 @@ from tests.support.encryption import MIB, refused
 from tests.support.jobs import ACCOUNT, DELETION, NO_REPORT, REPORTS, TAGGING, deleting, generated, job_server
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.full
+
 FITTING = MIB // (TASK_BYTES + 20)
 """About as many tasks with short keys fit into the limit."""
 

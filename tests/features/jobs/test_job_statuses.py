@@ -48,6 +48,7 @@ def test_job_waits_for_its_confirmation_and_is_described_as_it_was_sent(server):
     wait_for(lambda: not server.rows(f"SELECT * FROM job_tasks WHERE bucket = '{bucket}'"))
 
 
+@pytest.mark.full
 def test_higher_priority_pauses_a_job_and_a_cancelled_job_reports_what_it_did(server):
     bucket = server.bucket("long", "short")
     long = suspended(server, server.jobs.manifest([(bucket, "long")] * 20_000))
@@ -66,6 +67,7 @@ def test_higher_priority_pauses_a_job_and_a_cancelled_job_reports_what_it_did(se
     assert described["ProgressSummary"]["NumberOfTasksSucceeded"] == len(server.jobs.report(long)) < 20_000
 
 
+@pytest.mark.full
 def test_job_fails_when_more_than_half_of_1000_tasks_have_failed(server):
     bucket = server.bucket("a")
     manifest = server.jobs.manifest([(bucket, "a"), (bucket, "x"), (bucket, "y")] * 600)
@@ -187,6 +189,7 @@ def user(server, iam):
     return user
 
 
+@pytest.mark.full
 def test_job_has_exactly_the_rights_of_its_creator(server, user):
     bucket = server.bucket("mine/a", "theirs/a")
     manifest = server.jobs.manifest([(bucket, "mine/a"), (bucket, "theirs/a")])
@@ -223,6 +226,7 @@ CHANGES = {
 }
 
 
+@pytest.mark.full
 def test_only_the_creator_and_administrators_change_a_job(server, user):
     (creator, _), (other, _) = user(("*", "*")), user(("*", "*"))
     administrator, _ = user(("*", "*"), ("bleepstore:*", "*"))
@@ -255,6 +259,7 @@ def test_new_user_with_the_name_of_the_creator_gets_neither_its_job_nor_its_toke
         suspended(server, objects, control=control, ClientRequestToken="twice")
 
 
+@pytest.mark.full
 def test_dry_run_cannot_be_confirmed_and_fails_if_an_earlier_release_has_confirmed_it(server):
     bucket = server.bucket("a")
     run("batch", "delete", f"s3://{bucket}", "--dry-run", "--endpoint", server.url)

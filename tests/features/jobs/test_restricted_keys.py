@@ -39,6 +39,7 @@ def suspended_job(server, bucket, keys):
     return {"AccountId": ACCOUNT, "JobId": job}
 
 
+@pytest.mark.full
 def test_restricted_key_changes_only_the_jobs_that_it_created(server, new_key):
     bucket, permanent = server.bucket("a"), new_key()
     restricted = new_key(PolicyDocument=S3), new_key(Expiration="2099-01-01T00:00:00Z")
@@ -59,6 +60,7 @@ def test_session_of_the_first_account_can_cancel_but_not_confirm_a_job(server):
     control.update_job_status(**job, **CANCELLED)
 
 
+@pytest.mark.full
 def test_job_fails_after_its_key_has_expired(server, new_key):
     bucket = server.bucket("a")
     for seconds in (3, 10, 60):  # under load, the key can expire before the job is prepared

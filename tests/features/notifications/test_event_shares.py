@@ -9,6 +9,8 @@ from tests.support.replication import versioned_bucket
 from tests.support.waiting import wait_for
 from tests.support.wire.bystander import Bystander
 
+pytestmark = pytest.mark.full
+
 NEVER_SKIPS = "from bleepstore.features.notifications import delivery; delivery.REFUSALS = 10**9"
 
 

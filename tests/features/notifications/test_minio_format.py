@@ -94,6 +94,7 @@ def check_messages(s3, consumer):
     assert received == EXPECTED
 
 
+@pytest.mark.full
 @pytest.mark.system
 def test_minio_sends_the_expected_fields(tmp_path, consumer):
     with aws.minio(tmp_path, {**variables(consumer), "MINIO_UPDATE": "off"}) as minio:

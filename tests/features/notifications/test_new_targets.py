@@ -29,6 +29,7 @@ def test_server_adds_its_sinks_before_the_first_request(server, webhook, tmp_pat
     wait_for(lambda: webhook.keys("photos") == ["cat"])
 
 
+@pytest.mark.full
 @pytest.mark.system
 def test_node_adds_its_sinks_before_it_accepts_a_rule(tmp_path, webhook):
     targets = {"jobs": {"type": "webhook", "url": f"http://127.0.0.1:{webhook.server_port}/"}}

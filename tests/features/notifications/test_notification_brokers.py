@@ -22,7 +22,7 @@ from tests.support.repository import ROOT
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.system, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.system, pytest.mark.timeout(300), pytest.mark.full]
 
 PAGE = ROOT / "docs" / "notifications.md"
 EXAMPLES = {

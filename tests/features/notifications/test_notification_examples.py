@@ -89,6 +89,7 @@ def example(command: str) -> Any:
     return json.JSONDecoder().raw_decode(text[begin.start() :].lstrip())[0]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("suffix", ["-configuration", ""], ids=["current", "deprecated"])
 def test_example_of_aws_cli_configures_notifications(
     aws: AwsCli, webhook: tuple[str, Messages], suffix: str

@@ -13,6 +13,8 @@ from tests.support.short_patience import IMPATIENT, PATIENT
 from tests.support.status_client import acknowledge, problems, wait_for_problem, wait_until_mended
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.full
+
 FAILING, ORPHANED = "notification-target-failing", "notification-rule-without-target"
 STORED = "SELECT 1 FROM iam WHERE name = 'problems/failing'"
 
@@ -44,6 +46,7 @@ def test_failing_target_is_a_problem_across_a_restart_until_it_works(server, web
     wait_for(lambda: not server.rows(STORED))
 
 
+@pytest.mark.ci
 def test_short_failure_is_no_problem(server, webhook):
     server.prelude = PATIENT
     follow(server.start().s3, "photos")

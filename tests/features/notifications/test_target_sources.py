@@ -2,6 +2,7 @@
 
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 from bleepstore.features.notifications.targets import TESTS
 
 from tests.support.accounts import SECOND, THIRD
@@ -27,6 +28,7 @@ def test_rule_of_bucket_outside_of_sources_is_refused_without_test_event(server,
         wait_for(lambda bucket=bucket: webhook.keys(bucket) == ["key"])
 
 
+@pytest.mark.quick
 def test_stored_rule_of_bucket_outside_of_sources_delivers_nothing(server, webhook):
     follow(server.start().s3, "first")
     follow(server.client(SECOND), "second")
@@ -52,7 +54,7 @@ def test_test_events_of_one_account_leave_room_for_another(server, webhook):
     clients = [server.start().client(SECOND)]
     clients += [server.client(SECOND) for _ in range(2 * TESTS)]
     with ThreadPoolExecutor(len(clients)) as threads:
-        puts = [threads.submit(server.follow, s3, f"second-{n}") for n, s3 in enumerate(clients)]
+        puts = [threads.submit(follow, s3, f"second-{n}") for n, s3 in enumerate(clients)]
         wait_for(lambda: len(server.rows("SELECT id FROM buckets")) == len(clients))
         wait_for(lambda: len(webhook.tried) >= TESTS)
         follow(server.s3, "first")

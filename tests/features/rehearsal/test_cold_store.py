@@ -10,6 +10,8 @@ from tests.support.encryption import encrypting_server, refused
 from tests.support.status_client import call
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.full
+
 OBJECT = {"Bucket": "cold", "Key": "k"}
 RESTORE = {**OBJECT, "RestoreRequest": {"Days": 1}}
 

@@ -50,6 +50,7 @@ def dump(data):
         return list(database.iterdump())
 
 
+@pytest.mark.quick
 def test_store_with_locked_object_is_refused_and_unchanged(tmp_path):
     with running(tmp_path) as server:
         server.s3.create_bucket(Bucket="vault", ObjectLockEnabledForBucket=True)
@@ -71,6 +72,7 @@ def test_empty_store_of_an_earlier_start_is_refused_and_kept(tmp_path):
     assert dump(tmp_path / "data") == before
 
 
+@pytest.mark.full
 def test_mark_stays_after_a_start_without_the_option_which_reports_it(tmp_path):
     with running(tmp_path, server=FOR_TESTS) as server:
         server.s3.create_bucket(Bucket="photos")
@@ -83,6 +85,7 @@ def test_mark_stays_after_a_start_without_the_option_which_reports_it(tmp_path):
         assert server.read("photos", "k") == b"kept"
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("is_marked", [True, False])
 def test_restored_backup_has_the_mark_of_its_origin(tmp_path, is_marked):
     with running(tmp_path / "origin", server={"for_tests": is_marked}) as server:

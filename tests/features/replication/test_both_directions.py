@@ -67,6 +67,7 @@ def sites(request, tmp_path_factory):
         yield sites
 
 
+@pytest.mark.full
 def test_writers_on_both_sides_and_a_partition_leave_the_same_versions_in_the_same_order(sites):
     """Wire trap 183."""
     sites.connect("load")
@@ -103,6 +104,7 @@ def test_each_write_crosses_once_and_follows_the_versions_that_its_server_had(si
     assert sent == [["PUT", "PUT", "PUT", "DELETE"], ["PUT", "PUT"]]
 
 
+@pytest.mark.full
 def test_key_written_on_both_sides_during_a_partition_gets_the_write_with_the_later_date(sites):
     """Wire trap 183. The other write stays as an older version. A clock that is ahead wins."""
     sites.connect("conflicts")

@@ -18,7 +18,7 @@ from tests.support.replication import (
     wait_until_sent,
 )
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 KEYS = ("a.txt", "a/b", "a/c d+e%20", "a0", "ü")
 
 

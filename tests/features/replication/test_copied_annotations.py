@@ -16,6 +16,7 @@ def annotations(s3, bucket):
     return {n: s3.get_object_annotation(**place, AnnotationName=n)["AnnotationPayload"].read() for n in names}
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("mode", ["plain", "kms"])
 def test_existing_and_changed_annotations_are_copied(server, s3, mode):
     source, copy = versioned_bucket(s3), versioned_bucket(s3)

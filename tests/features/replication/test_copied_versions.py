@@ -48,6 +48,7 @@ def described(s3, bucket, key):
     return {name: reply[name] for name in reply.keys() - {"ResponseMetadata", "ReplicationStatus"}}
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("size", [0, 5, 100 * KIB, 2 * MIB])
 def test_replica_has_bytes_id_date_headers_and_checksum_of_its_source(server, s3, source, copy, size):
     """Wire trap 176."""
@@ -73,6 +74,7 @@ def test_replica_has_bytes_id_date_headers_and_checksum_of_its_source(server, s3
     assert tags_of(s3, copy, key) == {"a": "1", "b c": "+"}
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("algorithm", [None, "SHA256"])
 def test_multipart_replica_has_the_same_parts(server, s3, source, copy, algorithm):
     put_rules(s3, source, rule(copy))

@@ -82,6 +82,7 @@ WRITES = {
 }
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("kind", WRITES)
 def test_100_retries_with_lost_replies_leave_one_version(pair, kind):
     """Wire trap 179. No reply to the write arrives, nor to the next 100 questions whether it is stored."""
@@ -97,6 +98,7 @@ def test_100_retries_with_lost_replies_leave_one_version(pair, kind):
     assert listed(pair.copy, pair.bucket)[0].version != listed(pair.source, pair.bucket)[0].version
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("kind", WRITES)
 def test_equal_writes_in_a_row_stay_apart_if_requests_and_replies_get_lost(pair, kind):
     """Wire trap 179. The copy of the previous write is not taken for the copy of the next one."""
@@ -109,6 +111,7 @@ def test_equal_writes_in_a_row_stay_apart_if_requests_and_replies_get_lost(pair,
     assert len(listed(pair.copy, pair.bucket)) == 3
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("kind", ["marker", "object"])
 def test_source_killed_before_the_reply_does_not_write_again(pair, kind):
     """Wire trap 179."""
@@ -130,6 +133,7 @@ def test_source_killed_before_the_reply_does_not_write_again(pair, kind):
     assert len(writes(pair.proxy)) == 1
 
 
+@pytest.mark.full
 def test_load_with_lost_requests_and_replies_keeps_versions_and_order(pair):
     """Wire trap 179."""
     faults = itertools.cycle([passed_on] * 4 + [lost] + [passed_on] * 5 + [reset])

@@ -7,6 +7,8 @@ from tests.support.replication import put_rules, rule, target, versioned_bucket,
 from tests.support.stored_versions import SMALL_PARTS
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.full
+
 KEYS = [f"key-{number}" for number in range(40)]
 
 

@@ -1,9 +1,13 @@
 """Lifecycle rules wait for replication, and their deletions stay in their bucket."""
 
+import pytest
+
 from tests.features.replication.replication_load import QUICK, listed
 from tests.support.emulators.faulty_http import faulty, refused
 from tests.support.replication import put_rules, rule, status, target, versioned_bucket, wait_until_sent
 from tests.support.waiting import wait_for
+
+pytestmark = pytest.mark.full
 
 EXPIRE = {"ID": "expire", "Status": "Enabled", "Filter": {}, "Expiration": {"Date": "2020-01-01T00:00:00Z"}}
 REMOVE = {**EXPIRE, "NoncurrentVersionExpiration": {"NoncurrentDays": 1}}

@@ -24,6 +24,8 @@ from tests.support.short_patience import IMPATIENT
 from tests.support.status_client import acknowledge, problems, wait_for_problem, wait_until_mended
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.full
+
 FILLING = "replica-filling"
 WATCHING = f"""{IMPATIENT}{WATCH_INTERVAL.format(0.1)}
 from bleepstore.features.replication import replica_watch
@@ -118,6 +120,7 @@ def test_loss_is_noticed_if_the_source_was_stopped_and_has_newer_versions(sites)
     both.wait_until_equal()
 
 
+@pytest.mark.ci
 def test_restored_replica_of_an_earlier_release_is_filled(sites, tmp_path):
     both = sites(code=environment_of("d012972", tmp_path / "code"))
     data = both.far.directory / "data"

@@ -24,7 +24,7 @@ from tests.support.replication import (
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 PUBLIC = "http://acs.amazonaws.com/groups/global/AllUsers"
 KEYS = ["a b+c", "é/日本", "q?x=1&y#z", "100%25", "'\"<&>", "back\\slash", "~!*();:@$,=", "x/" * 100 + "y"]

@@ -37,6 +37,8 @@ from tests.support.replication import (
 from tests.support.waiting import wait_for
 from tests.support.wire.s3_client import S3Client
 
+pytestmark = pytest.mark.full
+
 INTERVAL = 0.1
 WRONG = Account(FIRST.access_key, "a-wrong-secret")
 
@@ -214,6 +216,7 @@ def test_refused_version_fails_once_with_an_event_and_holds_back_no_others(
     assert listed(copy, bucket) == listed(source, bucket)
 
 
+@pytest.mark.ci
 def test_failure_event_names_rule_destination_and_reason(start, bucket, proxy, hook):
     source = source_of(start, bucket, target(proxy.endpoint, bucket), notifications=hook.settings)
     s3 = source.s3
@@ -253,6 +256,7 @@ def test_keys_that_always_get_a_temporary_error_hold_back_no_others(start, bucke
     assert queued(source, bucket) == ["PENDING"] * 20
 
 
+@pytest.mark.ci
 def test_unexpected_error_of_one_version_stops_no_others(start, bucket, proxy):
     broken = """
 from bleepstore.features.replication import version_upload
@@ -287,6 +291,7 @@ def test_target_that_is_down_leaves_versions_pending_and_delays_nothing_else(sta
     assert listed(copy, bucket) == listed(source, bucket)
 
 
+@pytest.mark.ci
 def test_target_works_again_if_its_waiting_versions_were_deleted(start, bucket, proxy):
     source = source_of(start, bucket, target(proxy.endpoint, bucket))
     proxy.arm(reset, times=10**9)

@@ -26,7 +26,7 @@ from tests.support.replication import (
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 SHARED = "shared"
 """The bucket of MinIO that is the target ``minio``."""

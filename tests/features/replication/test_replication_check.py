@@ -196,6 +196,7 @@ def test_replicas_fill_lost_bucket_again(server, s3):
     assert exact_histories(s3, lost) == exact_histories(s3, survivor)
 
 
+@pytest.mark.full
 def test_failed_versions_show_their_errors_and_repair_retries_them_at_once(start):
     server = start(retry_interval="1h")
     s3 = server.s3
@@ -224,6 +225,7 @@ def test_failed_versions_show_their_errors_and_repair_retries_them_at_once(start
     wait_for(lambda: queued(server, source) == ["UNSUPPORTED"])
 
 
+@pytest.mark.full
 def test_target_that_is_down_is_an_error_without_url_for_others(start):
     remote = start()
     versioned_bucket(remote.s3, "copy")
@@ -276,6 +278,7 @@ def test_version_that_waits_for_busy_target_is_pending(start):
             busy.shutdown()
 
 
+@pytest.mark.full
 def test_pages_continue_within_key_and_after_limit_of_findings(server, s3):
     source, copy = pair(s3)
     put(s3, source, "first")
@@ -294,6 +297,7 @@ def test_pages_continue_within_key_and_after_limit_of_findings(server, s3):
     assert (+checked.counts, checked.calls > 1) == ({"checked": 1101}, True)
 
 
+@pytest.mark.full
 def test_writes_during_check_cause_no_differences(server, s3):
     source, _ = pair(s3)
     stop, rounds, kinds = threading.Event(), [], set()

@@ -2,12 +2,16 @@
 
 import json
 
+import pytest
+
 from tests.features.replication.checked_buckets import Checked, put
 from tests.support.encryption import MODES
 from tests.support.replication import put_rules, rule, set_targets, status, target, versioned_bucket
 from tests.support.short_patience import IMPATIENT, PATIENT
 from tests.support.status_client import acknowledge, problems, wait_for_problem, wait_until_mended
 from tests.support.waiting import wait_for
+
+pytestmark = pytest.mark.full
 
 FAILING = "replication-target-failing"
 

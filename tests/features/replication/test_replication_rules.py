@@ -114,6 +114,7 @@ def test_configuration_is_returned_in_the_form_in_which_it_was_sent(s3, source, 
         s3.get_bucket_replication(Bucket=source)
 
 
+@pytest.mark.full
 def test_thousand_long_rules_are_accepted(s3, source, copy):
     rules = [rule(copy, priority=n, Filter={"Prefix": f"{n:0900}"}) for n in range(1001)]
     put_rules(s3, source, *rules[:1000])
@@ -195,6 +196,7 @@ def test_source_itself_and_destination_without_object_lock_are_refused(s3, sourc
         put_rules(s3, versioned_bucket(s3, ObjectLockEnabledForBucket=True), rule(copy))
 
 
+@pytest.mark.full
 def test_user_cannot_have_objects_copied_that_it_may_not_read_or_write(server, source, copy):
     rights = [
         allow("PutReplicationConfiguration", source),
@@ -247,6 +249,7 @@ def test_name_of_a_deleted_destination_gives_another_account_nothing(server, s3,
     assert histories(third, copy) == {}
 
 
+@pytest.mark.full
 def test_target_is_checked_and_works_with_the_policy_of_the_manual(server, s3, start):
     copy = versioned_bucket(s3, ObjectLockEnabledForBucket=True)
     s3.create_bucket(Bucket="far-unversioned")
@@ -315,6 +318,7 @@ def test_replica_needs_its_own_right_a_signed_header_and_versioning(server, s3, 
         with_header(server.client(), value).put_object(**at)
 
 
+@pytest.mark.full
 def test_inventory_has_the_replication_status(server, s3, source):
     other, reports = versioned_bucket(s3), versioned_bucket(s3)
     put_rules(s3, source, rule(other, Filter={"Prefix": "in/"}))

@@ -116,6 +116,7 @@ def test_versions_of_a_replaced_rule_are_still_counted(source, bucket):
     assert [(one["rule"], one["pending"]) for one in rules(source, bucket)] == [("new", 1)]
 
 
+@pytest.mark.full
 def test_versions_for_a_refusing_target_are_failed_and_shown_without_secret(source, bucket):
     put_rules(source.s3, bucket, rule("wrong-keys"))
     put(source, bucket, "a", "b")
@@ -158,6 +159,7 @@ def test_url_of_a_target_is_shown_only_to_administrators(source, bucket):
             call(source, *path, account=account)
 
 
+@pytest.mark.full
 def test_add_appends_a_rule_and_replaces_the_one_with_the_same_target_and_prefix(source, bucket):
     def stored():
         return source.s3.get_bucket_replication(Bucket=bucket)["ReplicationConfiguration"]["Rules"]

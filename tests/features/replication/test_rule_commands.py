@@ -85,6 +85,7 @@ def test_add_leaves_a_bucket_with_the_name_of_a_remote_target_unchanged(source, 
     assert versioning(source, namesake) == [None]
 
 
+@pytest.mark.full
 def test_remove_needs_one_matching_rule_and_a_confirmation(source, replication):
     bucket, copy = versioned_bucket(source.s3), versioned_bucket(source.s3)
     for prefix in ("", "a/", "b/", "c/"):

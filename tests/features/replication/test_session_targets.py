@@ -19,6 +19,8 @@ from tests.support.replication import (
 from tests.support.status_client import call
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.full
+
 
 @pytest.mark.parametrize("statuses", [["Inactive"], ["Inactive", "Active"]], ids=" and ".join)
 def test_versions_fail_after_the_end_of_the_session_and_are_sent_with_a_new_one(server, start, statuses):

@@ -28,6 +28,8 @@ from tests.support.replication import (
 )
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.full
+
 BUCKETS = 12
 
 
@@ -101,6 +103,7 @@ def test_proxy_of_the_environment_is_used_and_its_password_is_not_logged(copy, b
     assert not any(word in log + source.log.read_text() for word in (USER, PASSWORD, "a-guess"))
 
 
+@pytest.mark.ci
 def test_session_token_is_signed_and_its_end_is_an_error_of_the_target(copy, bucket, source_for):
     with faulty(copy.url) as far:
         far.arm(refused(400, "ExpiredToken"), times=10**9, target="/late")
@@ -183,6 +186,7 @@ def test_temporary_errors_inside_a_200_do_not_fail_the_version(copy, bucket, sou
         assert [request.method for request in writes(far)] == ["POST", "PUT", *["POST"] * 5]
 
 
+@pytest.mark.ci
 def test_archive_class_is_refused_only_for_a_bucket_of_this_server(copy, bucket, source_for):
     s3, archive = source_for(target(copy.url, bucket)).s3, {"StorageClass": "GLACIER"}
     with refused_call(501, "NotImplemented", "storage.cold_classes"):

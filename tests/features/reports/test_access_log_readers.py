@@ -20,7 +20,7 @@ from tests.support.aws_cli import example_text
 from tests.support.repository import ROOT
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 GOACCESS = ROOT / ".tools/system/bin/goaccess"
 BUCKET = "demo-bucket"

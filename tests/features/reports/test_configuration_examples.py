@@ -14,7 +14,7 @@ from tests.support.aws_cli import AwsCli, example_text
 from tests.support.server import ServerProcess
 from tests.support.warm_program import warm_program
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 BUCKET = "photos"
 

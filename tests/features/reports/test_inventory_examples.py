@@ -44,7 +44,7 @@ def program() -> Iterator[Path]:
 def run(server: ServerProcess, program: Path, tmp_path_factory: pytest.TempPathFactory) -> Any:
     """Runs ``aws s3api`` or ``bleepstore admin inventory`` with the keys of the server."""
     folder = tmp_path_factory.mktemp("home")
-    environment = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")} | {
+    environment = os.environ | {
         "HOME": str(folder),
         "AWS_ACCESS_KEY_ID": FIRST.access_key,
         "AWS_SECRET_ACCESS_KEY": FIRST.secret_key,

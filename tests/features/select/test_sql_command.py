@@ -67,15 +67,18 @@ def test_chosen_encoding_and_lines_are_used_without_a_notice(server):
     assert (result.stdout, result.stderr) == ("Тула,100\nУфа,52\n", "")
 
 
+@pytest.mark.quick
 def test_items_of_json_array_are_rows(server):
     assert sql(server, "cities.json").stdout == 'city   tags\nPorto  ["a"]\nFaro\n'
 
 
+@pytest.mark.full
 def test_rows_without_values_are_reported(server):
     result = sql(server, "cities.json", "SELECT s.town FROM S3Object[*][*] s")
     assert (result.stdout, "2 row(s) have none of the selected values" in result.stderr) == ("", True)
 
 
+@pytest.mark.full
 def test_programs_get_json_or_csv(server):
     query = "SELECT s.city FROM S3Object s WHERE CAST(s.people AS INT) < 500"
     assert json.loads(sql(server, "cities.csv.gz", query, "--json").stdout) == {"city": "Porto\x1b"}
@@ -88,6 +91,7 @@ def test_options_name_the_format_of_a_long_result(server):
     assert lines == ["_1", *map(str, range(1000)), "_1", *map(str, range(1000, 1500))]
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [

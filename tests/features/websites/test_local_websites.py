@@ -121,6 +121,7 @@ def test_console_refuses_the_name_of_a_website(server):
     assert send(server, f"localhost:{port}", "/sign-in", port=port)[0] == 200
 
 
+@pytest.mark.full
 def test_settings_decide_about_the_host(restart):
     server = restart(server={"domains": [], "websites": {"www.example": "site"}})
     assert send(server, SITE) == (200, "site/index.html")

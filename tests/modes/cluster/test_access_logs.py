@@ -11,7 +11,7 @@ from tests.support.cluster.cluster_nodes import client, running
 from tests.support.emulators.upstreams import UPSTREAMS
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
 @pytest.mark.parametrize("storage", ["local", "aws(bleepstore)"])

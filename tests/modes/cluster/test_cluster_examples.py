@@ -6,7 +6,7 @@ from tests.release.pages.help_examples import Shell, parsers, runnable, shell_of
 from tests.support.cluster.cluster_commands import node_id, wait_until_green
 from tests.support.cluster.cluster_nodes import running
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
 def test_examples_remove_a_node_bring_it_back_and_leave_the_cluster(tmp_path):

@@ -12,7 +12,7 @@ from tests.support.cluster.cluster_commands import wait_until_green
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.commands import run_command
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
 def test_drain_of_a_nodes_first_disk_keeps_all_its_copies(tmp_path: Path) -> None:

@@ -125,6 +125,7 @@ def test_renamed_page_with_annotation_is_served_by_all_nodes(cluster: Cluster) -
     cluster.wait_until_equal()
 
 
+@pytest.mark.full
 def test_rotate_and_rekey_on_one_node_apply_to_all_nodes(cluster: Cluster) -> None:
     nodes, root_key, versions = cluster
     Command(nodes[0], "key", "add", root_key, then=None).finish()
@@ -144,6 +145,7 @@ def test_rotate_and_rekey_on_one_node_apply_to_all_nodes(cluster: Cluster) -> No
     assert Command(nodes[0], "rekey").finish().splitlines()[-1].startswith("0 versions rewritten")
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("way", ["backup", "cluster export"])
 def test_copy_of_the_cluster_is_encrypted_and_complete(cluster: Cluster, way: str, tmp_path: Path) -> None:
     node = cluster.nodes[0]
@@ -170,6 +172,7 @@ def fails_with_500(request: Callable[[], object]) -> bool:
     return bool(caught.value.response["ResponseMetadata"]["HTTPStatusCode"] == 500)
 
 
+@pytest.mark.full
 def test_node_without_root_key_repairs_its_lost_disk(cluster: Cluster, tmp_path: Path) -> None:
     """It answers 500 for encrypted objects until it has the key."""
     nodes, node = cluster.nodes, cluster.nodes[2]

@@ -13,7 +13,7 @@ from tests.faults.durability.event_consumer import BUCKET, Consumer
 from tests.support.cluster.cluster_nodes import Node, client, running
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 RULE = {"QueueArn": "arn:bleepstore:sqs::jobs:webhook", "Events": ["s3:ObjectCreated:*"]}
 

@@ -12,7 +12,7 @@ from botocore.exceptions import ClientError
 from tests.support.cluster.cluster_nodes import Node, client, running
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 DAY = 24 * 60 * 60
 POLL_OFTEN = """

@@ -29,6 +29,7 @@ def runs_tasks(node: Node) -> bool:
     return "this node runs tasks" in node.log.read_text()
 
 
+@pytest.mark.full
 def test_job_continues_on_another_node_and_copies_each_object_once(tmp_path: Path) -> None:
     with running(tmp_path, None, prelude=ANNOUNCING) as nodes:
         s3, keys, jobs = client(nodes[0]), [f"{number:02}" for number in range(80)], []

@@ -10,7 +10,7 @@ import pytest
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
 def test_deleted_objects_are_removed_after_their_time_on_all_nodes(tmp_path: Path) -> None:

@@ -84,6 +84,7 @@ def check_reads_and_writes(nodes):
         assert s3.get_object(Bucket="vault", Key="old")["Body"].read() == b"old"
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("file", "kind"), [("root.key", "root-key"), ("users.key", "user-key-file")])
 def test_node_without_a_key_is_not_ready_unless_all_nodes_lack_it(nodes, file, kind):
     def wait_for_readiness(*expected):
@@ -121,6 +122,7 @@ def test_rotate_refuses_until_all_nodes_have_the_new_root_key(nodes):
     wait_until_mended(first)
 
 
+@pytest.mark.full
 def test_rotate_with_a_new_root_key_refuses_while_a_node_is_down(nodes):
     first, second, third = nodes
     wait_until_mended(first)
@@ -154,6 +156,7 @@ def test_rotate_names_a_node_of_an_earlier_release_and_goes_on(tmp_path):
         check_reads_and_writes(nodes)
 
 
+@pytest.mark.full
 def test_certificate_of_the_cluster_is_a_problem_until_each_node_has_restarted(tmp_path):
     tls = write_certificate(tmp_path, 365, 3)
     with running(tmp_path, None, console={"enabled": False}, cluster={"tls": tls.section}) as nodes:

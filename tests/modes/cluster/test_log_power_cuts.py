@@ -21,6 +21,7 @@ async def test_acknowledged_entries_are_there_after_a_power_cut(
     assert faults == []
 
 
+@pytest.mark.full
 async def test_entries_that_are_not_synced_are_lost(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     lazy = nats_server.KEEPING.replace("sync_interval: always", 'sync_interval: "2m"')
     monkeypatch.setattr(nats_server, "KEEPING", lazy)

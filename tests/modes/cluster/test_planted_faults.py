@@ -58,6 +58,7 @@ def test_both_checkers_find_lost_writes_of_release_that_trusts_a_shortened_log(t
     assert {key for key, verdict in verdicts.items() if verdict == "failed"} == lost
 
 
+@pytest.mark.full
 def test_clients_find_files_that_a_careless_drain_has_dropped(tmp_path: Path) -> None:
     storage = {"replicas": 1, "sync": 1}
     with running(tmp_path, None, planted="careless repair", storage=storage) as nodes:

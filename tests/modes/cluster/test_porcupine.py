@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from tests.modes.cluster.example_histories import BAD, GOOD, histories, read, write
 from tests.modes.cluster.linearizability import Operation, inexplicable, violations
 from tests.modes.cluster.porcupine import Porcupine, running_porcupine
+from tests.support.runs.chance import rounds
 
 pytestmark = pytest.mark.system
 
@@ -38,7 +39,8 @@ def test_unanswered_write_explains_a_refusal(porcupine: Porcupine) -> None:
     assert porcupine.verdicts(history) == {"key": "passed"}
 
 
-@settings(max_examples=300, deadline=None)
+@pytest.mark.full
+@settings(max_examples=rounds(60, 300), deadline=None)
 @given(history=histories(longest=8), local=st.sets(st.integers(0, 7)))
 def test_both_checkers_agree(porcupine: Porcupine, history: list[Operation], local: set[int]) -> None:
     assert porcupine.check(history) == ("failed" if inexplicable(history) else "passed")

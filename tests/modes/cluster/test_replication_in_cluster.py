@@ -22,7 +22,7 @@ from tests.support.replication import (
 )
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 ANNOUNCING = """
 from bleepstore.features.replication import sender

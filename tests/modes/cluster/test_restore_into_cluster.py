@@ -12,7 +12,7 @@ from tests.support.commands import run
 from tests.support.jobs import ACCOUNT, DELETION, control_client, deleting, generated, job_server
 from tests.support.status_client import status
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 NO_TASKS = "from bleepstore.features.jobs import runner; runner.Runner.statuses = ('none',)"
 

@@ -15,7 +15,7 @@ from tests.modes.gateways.verdict import judge, reasons
 from tests.support.cluster.cluster_nodes import running
 from tests.support.emulators.upstreams import UPSTREAMS
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 AREAS = "conditions or copies or deletes"
 """Some in which one request depends on the last; ``kit.py`` runs all areas."""

@@ -11,7 +11,7 @@ from tests.modes.cluster.sdk_traffic import balanced_cluster, traffic
 from tests.support.cluster.cluster_nodes import Node
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
 @pytest.fixture(scope="module")

@@ -83,6 +83,7 @@ def levels(nodes):
     return [feature_level_of(node.directory / "data" / "metadata.db") for node in nodes]
 
 
+@pytest.mark.full
 def test_session_of_any_node_works_on_all_without_a_key_file(nodes):
     for node in nodes:
         (node.directory / "users.key").unlink(missing_ok=True)
@@ -92,6 +93,7 @@ def test_session_of_any_node_works_on_all_without_a_key_file(nodes):
     assert not any((node.directory / "users.key").exists() for node in nodes)
 
 
+@pytest.mark.full
 def test_keys_work_on_all_nodes_and_no_file_has_their_secrets(nodes, keys):
     assert [reads_of_all(node.url, keys) for node in nodes] == [WORKING] * 3
     for node in nodes:
@@ -124,6 +126,7 @@ def test_node_with_another_key_file_refuses_the_keys_and_is_a_problem(nodes, key
     wait_until_mended(first, "user-key-file")
 
 
+@pytest.mark.full
 def test_exported_store_has_the_keys_but_not_the_sessions(nodes, keys, tmp_path):
     """It has another id."""
     single = ServerProcess(tmp_path, settings={"auth": {"key_file": "users.key"}})

@@ -44,6 +44,7 @@ def test_nodes_with_short_log_stop_until_the_command_restarts_it(tmp_path: Path)
         assert (code, "the log works" in text) == (2, True), text
 
 
+@pytest.mark.full
 def test_node_that_was_down_follows_the_restarted_log(tmp_path: Path) -> None:
     with damaged_cluster(tmp_path, "cut") as nodes:
         intact, damaged, behind = nodes.values()

@@ -23,7 +23,7 @@ from tests.support.status_client import wait_until_mended
 from tests.support.stored_versions import client as impatient_client
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 SIZE = 20_000
 """Large enough for a file."""
 
@@ -161,6 +161,7 @@ def test_last_copies_are_removed_only_by_force_and_return_with_their_node(tmp_pa
         read_all(first, keys)
 
 
+@pytest.mark.ci
 def test_cluster_with_an_earlier_release_is_green_checks_last_copies_and_refuses_drain(
     tmp_path: Path,
 ) -> None:

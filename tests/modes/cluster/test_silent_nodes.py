@@ -10,7 +10,7 @@ from tests.modes.cluster.silences import KINDS, create_bucket, silences
 from tests.support.cluster.cluster_nodes import running
 from tests.support.cluster.virtual_network import make_network
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 SECONDS = 20.0
 """Minimum length of a silence. It includes an election."""
 WRITES = 100

@@ -46,6 +46,7 @@ def test_every_promise_is_kept_while_something_fails(tmp_path: Path, faults: tup
     assert report.is_good, "\n\n".join(map(str, [report, *report.violations[:3]]))
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("planted", "kinds"),
     [("early answers", {"stale read"}), ("forgotten writes", {"lost write", "condition", "stale read"})],

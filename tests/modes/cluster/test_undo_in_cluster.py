@@ -34,6 +34,7 @@ def contents(s3: Any) -> dict[str, bytes]:
     return {key: s3.get_object(Bucket="photos", Key=key)["Body"].read() for key in keys}
 
 
+@pytest.mark.full
 def test_undo_on_one_node_restores_a_folder_on_all_nodes(tmp_path: Path) -> None:
     with running(tmp_path, None) as nodes:
         first, second, third = (client(node) for node in nodes)

@@ -38,6 +38,7 @@ def is_ready(node):
         return False
 
 
+@pytest.mark.full
 def test_nodes_that_start_at_once_create_a_user_once_and_each_adds_its_own(tmp_path):
     with running(tmp_path, None, environ=USERS, console={"enabled": False}) as nodes:
         for node in nodes:

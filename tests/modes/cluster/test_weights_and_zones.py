@@ -22,7 +22,7 @@ from tests.support.releases.release_code import environment_of
 from tests.support.status_client import status
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 SIZE = 2000
 FILES = {"inline_limit": 0}
 LONGEST_ELECTION = 10.0
@@ -77,7 +77,10 @@ def wait_for_holders(nodes: list[Node], placement: Placement, count: int) -> lis
     """Wait until each of ``count`` files is on exactly its holders. Returns the number on each node."""
 
     def is_placed() -> bool:
-        copies = [(node_id(node), Path(file).name) for node in nodes for file in node.files()]
+        # A write that an election has interrupted keeps its files until upkeep decides that it has failed.
+        undecided = set().union(*(node.in_flight() for node in nodes))
+        names = [(node_id(node), Path(file).name) for node in nodes for file in node.files()]
+        copies = [(id, name) for id, name in names if name not in undecided]
         return len(copies) == 2 * count and all(id in placement.holders(name) for id, name in copies)
 
     wait_for(is_placed, "files on their holders", PATIENCE)
@@ -169,6 +172,7 @@ def test_writes_continue_without_half_of_the_nodes_if_the_log_has_a_majority(tmp
         assert not [text for node in nodes for text in node.tracebacks]
 
 
+@pytest.mark.ci
 def test_settings_wait_until_the_last_node_of_the_earlier_release_is_upgraded(tmp_path: Path) -> None:
     code = environment_of("d012972", tmp_path / "code")
     sites: list[dict[str, Any]] = [{"weight": 3, "zone": "a"}, {"zone": "a"}, {}]

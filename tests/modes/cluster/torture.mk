@@ -1,4 +1,4 @@
-# Nodes under load that fail, and a check of all answers to clients; `make test-system` runs two minutes of it.
+# Nodes under load that fail, and a check of all answers to clients; `make test-full` runs two minutes of it.
 
 MINUTES ?= 30
 LOG ?= nats

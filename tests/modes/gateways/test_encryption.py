@@ -209,6 +209,7 @@ def gateway(
         yield s3, cloud
 
 
+@pytest.mark.full
 def test_each_gateway_passes_encryption_and_refusals(gateway: tuple[Any, Cloud]) -> None:
     """One test for each cloud, so that its emulator starts only once if tests run in several processes."""
     s3, cloud = gateway

@@ -12,7 +12,7 @@ from tests.support.emulators import aws
 from tests.support.emulators.upstreams import UPSTREAMS, server_of
 from tests.support.waiting import PATIENCE
 
-pytestmark = pytest.mark.system
+pytestmark = pytest.mark.quick
 
 HOST = "www.site.example"
 WEBSITE = {"IndexDocument": {"Suffix": "index.html"}, "ErrorDocument": {"Key": "404.html"}}

@@ -21,7 +21,7 @@ from tests.support.commands import run_command
 from tests.support.emulators import aws
 from tests.support.server import ServerProcess
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 BIG = bytes(range(256)) * (13 * 4096)
 HEADERS = ("ContentType", "CacheControl", "ContentDisposition", "ContentLanguage", "ContentEncoding")

@@ -15,6 +15,7 @@ from tests.modes.gateways.moving import Moving, moving
 pytestmark = pytest.mark.system
 
 
+@pytest.mark.full
 def test_data_moves_in_and_out_of_a_cloud(tmp_path: Path) -> None:
     results = list(moving("gcp(fake-gcs)", tmp_path))
     assert len(results) == 11

@@ -19,7 +19,7 @@ from tests.smoke.test_smoke import aws_cli
 from tests.support.accounts import FIRST
 from tests.support.emulators.upstreams import gateway
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 BUCKET = "odd-keys"
 FILES = (

@@ -7,6 +7,7 @@ import pytest
 from tests.protocol.clients.operations import BUCKET, DOUBLE_SLASH, KEYS, OBJECTS, TREES, all_but
 
 
+@pytest.mark.ci
 def test_boto3(run_script: Callable[..., None]) -> None:
     operations = [
         *all_but(TREES),
@@ -29,6 +30,7 @@ def test_boto3_with_temporary_credentials(run_script: Callable[..., None]) -> No
     run_script("boto", "boto3_sessions", operations, "boto3")
 
 
+@pytest.mark.full
 def test_boto3_with_the_crt(run_script: Callable[..., None]) -> None:
     operations = [
         *BUCKET,

@@ -2,6 +2,10 @@
 
 from collections.abc import Callable
 
+import pytest
+
+pytestmark = pytest.mark.full
+
 
 def test_polars(run_script: Callable[..., None]) -> None:
     operations = [

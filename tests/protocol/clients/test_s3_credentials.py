@@ -12,6 +12,8 @@ from botocore.exceptions import ClientError
 from tests.protocol.clients.endpoint import TOOLS, Endpoint
 from tests.protocol.clients.program import Tool
 
+pytestmark = pytest.mark.full
+
 
 @pytest.fixture
 def s3_credentials(environment: dict[str, str], tmp_path: Path) -> Tool:

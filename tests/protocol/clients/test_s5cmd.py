@@ -18,6 +18,8 @@ from tests.protocol.clients.program import (
     read_tree,
 )
 
+pytestmark = pytest.mark.full
+
 Covered = Callable[[Iterable[str]], None]
 
 

@@ -27,7 +27,7 @@ from tests.support.waiting import wait_for
 from tests.support.wire.raw_http import request_bytes
 from tests.support.wire.sigv4_by_hand import Signer
 
-pytestmark = pytest.mark.system  # openssl makes the certificates
+pytestmark = [pytest.mark.system, pytest.mark.full]  # openssl makes the certificates
 KIB, MIB = 1024, 1024 * 1024
 BUCKET = "kept"
 WARM_UP = 200

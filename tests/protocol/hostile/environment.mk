@@ -1,5 +1,5 @@
 # Fuzzing: atheris and schemathesis in an environment of their own, which has the server's code too.
-# `make test-system` runs schemathesis for a minute; `make fuzz` runs every target, each for SECONDS.
+# `make test-full` runs schemathesis for a minute; `make fuzz` runs every target, each for SECONDS.
 
 HOSTILE := .tools/hostile
 FUZZ_WORK := .tools/fuzz

@@ -73,6 +73,7 @@ def run(server: ServerProcess, folder: Path, schema: str, hooks: str, checks: st
     return int(re.findall(r"(\d+) generated", ended.stdout)[0])
 
 
+@pytest.mark.full
 @pytest.mark.timeout(int(SECONDS or 0) + 900)
 def test_no_request_that_the_document_leads_to_surprises_the_server(
     server: ServerProcess, tmp_path: Path

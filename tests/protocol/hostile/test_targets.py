@@ -7,10 +7,14 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from tests.protocol.hostile.harness import Target, names, target
+from tests.support.runs.chance import rounds
+
+pytestmark = pytest.mark.full
 
 EDITS = 6
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("name", names())
 def test_every_input_of_the_corpus_is_checked(name: str) -> None:
     found = target(name)
@@ -43,7 +47,7 @@ def _edited(data: bytes, edits: list[tuple[int, int, bytes]]) -> bytes:
 def test_no_input_does_what_it_must_not(name: str) -> None:
     found = target(name)
 
-    @settings(max_examples=500, suppress_health_check=list(HealthCheck))
+    @settings(max_examples=rounds(100, 500), suppress_health_check=list(HealthCheck))
     @given(st.one_of(mutated(found), st.binary(max_size=200)))
     def any_input(data: bytes) -> None:
         found.run(data)

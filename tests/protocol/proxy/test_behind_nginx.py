@@ -156,6 +156,7 @@ def test_chunks_that_are_signed_arrive(proxy, bucket):
         assert connection.reply().body == b"".join(pieces)
 
 
+@pytest.mark.full
 def test_large_objects_go_both_ways_in_parts_at_once(s3, bucket, tmp_path: Path):
     body = body_of(64 * MIB)
     config = TransferConfig(multipart_threshold=8 * MIB, multipart_chunksize=8 * MIB, max_concurrency=8)
@@ -168,6 +169,7 @@ def test_large_objects_go_both_ways_in_parts_at_once(s3, bucket, tmp_path: Path)
     assert whole.digest() == hashlib.md5(body).digest()
 
 
+@pytest.mark.full
 def test_an_upload_reaches_the_server_before_it_is_over(server, proxy, s3, bucket):
     body = body_of(16 * MIB)
     target = Signer(FIRST.access_key, FIRST.secret_key).presign("PUT", SITE, f"/{bucket}/k")
@@ -205,6 +207,7 @@ def test_expect_100_continue_is_answered_through_the_proxy(proxy, bucket):
         assert connection.reply().status == 200
 
 
+@pytest.mark.full
 def test_a_large_upload_that_is_refused_at_once_reads_why(make_client, bucket):
     """The proxy passes the early answer on while the client is still sending."""
     stranger = make_client(account=Account("nobody", "knows"))

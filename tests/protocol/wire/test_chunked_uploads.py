@@ -11,6 +11,8 @@ import pytest
 
 from tests.support.wire.raw_http import request_bytes
 
+pytestmark = pytest.mark.both_ways
+
 SIGNED = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
 SIGNED_TRAILER = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER"
 UNSIGNED_TRAILER = "STREAMING-UNSIGNED-PAYLOAD-TRAILER"

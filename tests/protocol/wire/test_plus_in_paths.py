@@ -6,6 +6,8 @@ from tests.support.wire import sigv4_by_hand
 from tests.support.wire.raw_http import request_bytes
 from tests.support.wire.signed_wire import Unsigned
 
+pytestmark = pytest.mark.both_ways
+
 DENIED = (403, "AccessDenied")
 
 

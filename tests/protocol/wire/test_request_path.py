@@ -11,10 +11,11 @@ from base64 import b64encode
 from urllib.parse import quote
 
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.support.accounts import FIRST
+from tests.support.runs.chance import WITH_FIXTURES, rounds
 from tests.support.wire.raw_http import request_bytes
 from tests.support.wire.sigv4_by_hand import EMPTY, UNSIGNED
 
@@ -73,7 +74,7 @@ def test_a_thousand_query_parameters_are_too_many(wire, bucket):
     assert wire.raw(f"GET {bucket}?{query} HTTP/1.1\r\nHost: {wire.host}\r\n\r\n".encode()).error()[0] == 400
 
 
-@settings(max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=rounds(12, 60), suppress_health_check=WITH_FIXTURES)
 @given(
     method=st.sampled_from(["GET", "PUT", "POST", "DELETE", "HEAD", "OPTIONS", "PATCH", "get"]),
     path=st.binary(max_size=60).map(lambda raw: raw.decode("latin-1").replace("\r", "").replace("\n", "")),
@@ -162,6 +163,7 @@ def test_keys_that_look_like_paths_are_keys(wire, bucket, trick):
     assert wire.read(f"{bucket}/{trick}") is None
 
 
+@pytest.mark.ci
 def test_keys_that_look_like_paths_touch_no_file_outside(wire, bucket):
     data = wire.server.directory
     before = sorted(path.name for path in data.iterdir())

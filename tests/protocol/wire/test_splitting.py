@@ -7,10 +7,13 @@ import xml.etree.ElementTree as ET
 from urllib.parse import quote
 
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from tests.support.runs.chance import WITH_FIXTURES, rounds
 from tests.support.wire.raw_http import request_bytes
+
+pytestmark = pytest.mark.both_ways
 
 OVERRIDES = [
     "content-type",
@@ -46,7 +49,7 @@ def test_an_override_cannot_split_the_reply(wire, stored, name, value):
     assert "set-cookie" not in reply.headers
 
 
-@settings(max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=rounds(12, 60), suppress_health_check=WITH_FIXTURES)
 @given(value=st.text(st.characters(max_codepoint=0x250), min_size=1, max_size=20))
 def test_an_override_is_the_value_it_says_or_refused(wire, value):
     """Wire trap 31"""

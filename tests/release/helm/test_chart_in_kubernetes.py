@@ -19,7 +19,7 @@ from tests.release.helm.helm_chart import (
 )
 from tests.release.helm.kubernetes_api import Namespace, api_server
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 CLUSTER = {**FULL, "serviceMonitor": {"enabled": False}}
 """Without the operator, the API server does not know a ServiceMonitor."""

@@ -14,7 +14,7 @@ from tests.release.helm.helm_chart import FULL, MINIMAL, NAME, SECRETS, render
 from tests.release.helm.rendered_pod import Pod
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 ROOT = tuple(SECRETS["minio"].values())
 APP = ("app", SECRETS["store-keys"]["app"])

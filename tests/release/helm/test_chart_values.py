@@ -72,6 +72,7 @@ def full():
     return render(FULL)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("values", [None, MINIMAL, FULL], ids=["default", "minimal", "full"])
 def test_lint_finds_nothing(values):
     assert "0 chart(s) failed" in helm("lint", "--strict", CHART, values=values)
@@ -181,6 +182,7 @@ def test_certificate_makes_probes_and_scrapes_use_https():
     assert objects[f"ServiceMonitor/{NAME}"]["spec"]["endpoints"][0]["scheme"] == "https"
 
 
+@pytest.mark.full
 def test_service_monitor_matches_the_schema_of_the_operator(full):
     def errors(document):
         command = ["node", "--input-type=module", "--eval", VALIDATE_SERVICE_MONITOR, json.dumps(document)]
@@ -194,6 +196,7 @@ def test_service_monitor_matches_the_schema_of_the_operator(full):
     )
 
 
+@pytest.mark.full
 def test_values_in_the_manual_are_valid():
     blocks = re.findall(r"^```yaml\n(.*?)^```", (ROOT / "docs/kubernetes.md").read_text(), re.M | re.S)
     assert blocks

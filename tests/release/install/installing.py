@@ -7,7 +7,6 @@ import os
 import re
 import subprocess
 import sys
-import time
 import venv
 import zipfile
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -17,6 +16,8 @@ from pathlib import Path
 from urllib.request import Request, urlopen
 
 from tests.support.repository import ROOT
+from tests.support.shell import installer_variables
+from tests.support.waiting import PATIENCE, wait_for
 
 CLOUDS = ("aws", "azure", "gcp")
 OURS = (
@@ -32,14 +33,13 @@ SERVER = (
 """The distributions that ``pip install bleepstore`` installs."""
 PIP = (sys.executable, "-m", "pip", "--disable-pip-version-check", "--quiet")
 UV = str(Path(sys.executable).with_name("uv"))
-PATIENCE = 120.0
-"""Seconds that an installed server may take to answer."""
 KEPT_OUT = ("BLEEPSTORE_", "MINIO_", "PYTHON", "PYTEST", "AWS_", "AZURE_", "GOOGLE_")
 
 
 def environment() -> dict[str, str]:
-    """With nothing that would reach into another environment."""
-    return {name: value for name, value in os.environ.items() if not name.startswith(KEPT_OUT)}
+    """The variables of an installer: the user's proxies and home, and nothing of this Python environment."""
+    kept = {name: value for name, value in os.environ.items() if not name.startswith(KEPT_OUT)}
+    return {**kept, **installer_variables()}
 
 
 def run(*command: str, cwd: Path | None = None, **environ: str) -> str:
@@ -111,7 +111,11 @@ def install_lowest(folder: Path, *projects: str, tools: Sequence[str] = ()) -> P
     the version in ``constraints.txt`` or an older one. pip cannot do this.
     """
     lowest = subprocess.run(
-        [UV, "python", "find", "--no-python-downloads", "3.11"], cwd=ROOT, capture_output=True, text=True
+        [UV, "python", "find", "--no-python-downloads", "3.11"],
+        cwd=ROOT,
+        env=environment(),
+        capture_output=True,
+        text=True,
     )
     run(UV, "venv", "--python", lowest.stdout.strip() or sys.executable, str(folder))
     constraints = folder / "constraints.txt"
@@ -139,17 +143,18 @@ def serving(
 ) -> Iterator[str]:
     """The endpoint of an installed server that runs in a folder; ``environ`` is beside what there is."""
     log = folder / "log"
+
+    def endpoint() -> list[str]:
+        return re.findall(r"endpoint +(\S+)\n", log.read_text())
+
     with log.open("w") as file:
         command = [str(programs / "bleepstore"), "serve", "--port", "0", *options]
         given = {**os.environ, **(environ or {})}
         process = subprocess.Popen(command, cwd=folder, stdout=file, stderr=subprocess.STDOUT, env=given)
     try:
-        end = time.monotonic() + PATIENCE
-        while not (found := re.search(r"endpoint +(\S+)\n", log.read_text())):
-            assert process.poll() is None, log.read_text()
-            assert time.monotonic() < end, log.read_text()
-            time.sleep(0.01)
-        yield found[1]
+        wait_for(lambda: endpoint() or process.poll() is not None, log.read_text)
+        assert process.poll() is None, log.read_text()
+        yield endpoint()[0]
         process.terminate()
         assert process.wait(PATIENCE) == 0, log.read_text()
     finally:

@@ -24,7 +24,7 @@ from tests.release.install.installing import (
     stores_an_object,
 )
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
 @pytest.fixture(scope="module")

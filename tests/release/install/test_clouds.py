@@ -16,7 +16,7 @@ from tests.release.install.installing import install_lowest, run, serving
 from tests.support.accounts import FIRST
 from tests.support.emulators.upstreams import CLOUDS, PREFIX, UPSTREAMS
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 BEHIND = {"aws": "aws(seaweedfs)", "gcp": "gcp(fake-gcs)", "azure": "azure(azurite)"}
 SDKS = {"aws": "boto3", "gcp": "google.cloud.storage", "azure": "azure.storage.blob"}

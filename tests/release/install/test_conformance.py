@@ -19,6 +19,8 @@ from tests.support.accounts import FIRST, SECOND, THIRD
 from tests.support.repository import ROOT
 from tests.support.server import ServerProcess
 
+pytestmark = pytest.mark.full
+
 CORE = ROOT / "core"
 
 

@@ -13,7 +13,7 @@ import pytest
 
 from tests.support.repository import ROOT
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 SUITE = ROOT / "tests/e2e"
 AREAS = ("objects", "conditions", "ranges", "post_forms", "virtual_hosts", "versions")

@@ -9,7 +9,7 @@ import pytest
 
 from tests.release.install.installing import ROOT, install_lowest, run, stores_an_object
 
-pytestmark = [pytest.mark.system, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.system, pytest.mark.timeout(900), pytest.mark.full]
 
 TOOLS = ("boto3", "httpx", "hypothesis", "pytest", "pytest-timeout")
 SUITES = (

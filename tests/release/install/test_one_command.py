@@ -18,7 +18,7 @@ import pytest
 
 from tests.release.install.installing import ROOT, environment, make_environment, run, stores_an_object
 
-pytestmark = [pytest.mark.system, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.system, pytest.mark.timeout(900), pytest.mark.full]
 
 GIT = ("git", "-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false")
 
@@ -121,6 +121,7 @@ def test_install_from_folder(installer, checkout, tmp_path):
     stores_an_object(installer.programs, tmp_path)
 
 
+@pytest.mark.ci
 def test_install_from_wheels(installer, our_wheels, tmp_path):
     wheels = f"--find-links={our_wheels['bleepstore'].parent}"
     installer("install", f"--pip-args={wheels}" if "pipx" in installer.program else wheels, "bleepstore")

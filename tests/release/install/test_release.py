@@ -25,7 +25,7 @@ from tests.release.install.installing import (
 )
 from tests.release.pages.page_run import run_page
 
-pytestmark = [pytest.mark.system, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.system, pytest.mark.timeout(900), pytest.mark.full]
 
 FOLDERS = {
     "bleepstore" if folder == "." else f"bleepstore-{Path(folder).name}": ROOT / folder for folder in OURS

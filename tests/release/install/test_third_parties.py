@@ -14,7 +14,7 @@ import pytest
 
 from tests.release.install.installing import ROOT, SERVER, build_wheels, make_environment, run, serving
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 EXAMPLE = ROOT / "examples" / "backend-sqlitefs"
 BACKENDS = {"sqlitefs": "path", "deep_shelf": "root", "cumulus": "root"}

@@ -84,6 +84,7 @@ def programs():
         yield program.parent
 
 
+@pytest.mark.full
 @pytest.mark.system
 @pytest.mark.timeout(900)
 def test_examples_for_a_store_work(tmp_path, programs):
@@ -115,6 +116,7 @@ def test_examples_for_a_store_work(tmp_path, programs):
     assert (tmp_path / "exported/photos/final/a.jpg").read_bytes() == b"content"
 
 
+@pytest.mark.full
 @pytest.mark.system
 @pytest.mark.parametrize("command", ["serve", "server"])
 def test_examples_start_a_server(tmp_path, command):
@@ -123,6 +125,7 @@ def test_examples_start_a_server(tmp_path, command):
             assert any(tmp_path.glob("*/metadata.db"))
 
 
+@pytest.mark.full
 @pytest.mark.system
 def test_example_of_rescan_works_on_a_gateway(tmp_path, programs):
     with aws.bleepstore(tmp_path / "cloud") as cloud, closing(cloud.client()) as client:

@@ -64,6 +64,7 @@ def texts_of_the_product() -> str:
     return "\n".join(re.sub(r"%[a-z]", "...", text) for text in constants if isinstance(text, str))
 
 
+@pytest.mark.full
 def test_warnings_on_the_troubleshooting_page_are_those_of_the_product():
     page = (ROOT / "docs" / "troubleshooting.md").read_text()
     section = page.partition("\n## Warnings in the log\n")[2].partition("\n## ")[0]

@@ -20,7 +20,7 @@ from tests.support.emulators import aws
 from tests.support.server import ServerProcess
 from tests.support.shell import environment
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 PAGE = "minio-upstream.md"
 

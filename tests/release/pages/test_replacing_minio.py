@@ -22,7 +22,7 @@ from tests.support.replication import versioned_bucket
 from tests.support.waiting import wait_for
 from tests.support.warm_program import warm_program
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 
 BUCKET = "photos"
 

@@ -18,6 +18,8 @@ from tests.release.pages.manual_pages import shown
 from tests.support.code_blocks import files, section_of, write
 from tests.support.emulators.aws import EMULATORS
 
+pytestmark = pytest.mark.full
+
 PYTEST = ("-m", "pytest", "-p", "bleepstore.pytest_plugin", "-p", "no:cacheprovider", "-W", "error", "-q")
 CONTAINER = """
 from bleepstore.testing import Server

@@ -79,7 +79,8 @@ def ask(
         with DIRECT.open(request, timeout=PATIENCE) as reply:
             return reply.status, reply.headers, reply.read().decode()
     except urllib.error.HTTPError as error:
-        return error.code, error.headers, error.read().decode()
+        with error:
+            return error.code, error.headers, error.read().decode()
 
 
 def test_every_hook_of_a_plugin_of_a_release_is_used(installed, tmp_path):

@@ -63,6 +63,7 @@ def test_comparison_reports_each_kind_of_lost_fact():
     ]
 
 
+@pytest.mark.full
 @pytest.mark.system
 def test_store_that_is_recorded_now_reads_the_same(tmp_path, open_store):
     archive = tmp_path / "next.tar.xz"

@@ -1,4 +1,4 @@
-"""``again.py ARGUMENTS``: pytest, and once more what failed, alone and in one process. For CI.
+"""``python -m tests.support.runs.again ARGUMENTS`` runs pytest, and then the failed tests in one process.
 
 A machine that is slow for a moment must not throw away a day's work. So a test that timed out, found its port
 taken, or was blamed for a socket that another one had left, and passes now is named as ``flaky: NAME``, to be
@@ -18,6 +18,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
+from tests.support.repository import ROOT
 from tests.support.runs.allowed_skips import is_allowed
 
 MAX_FAILURES = 20
@@ -28,12 +29,11 @@ FAILED = 1
 
 def pytest(outcomes: Path, *arguments: str) -> tuple[int, dict[str, Any]]:
     """Run it; its exit code, and the outcomes that it left."""
-    here = str(Path(__file__).parent)
     environ = {
         **os.environ,
-        "PYTHONPATH": os.pathsep.join(filter(None, [here, os.environ.get("PYTHONPATH")])),
+        "PYTHONPATH": os.pathsep.join(filter(None, [str(ROOT), os.environ.get("PYTHONPATH")])),
     }
-    options = ("-p", "failure_kinds", f"--outcomes={outcomes}")
+    options = ("-p", "tests.support.runs.failure_kinds", f"--outcomes={outcomes}")
     code = subprocess.run([sys.executable, "-m", "pytest", *options, *arguments], env=environ).returncode
     nothing = {"passed": [], "failed": {}, "skipped": {}}
     return code, json.loads(outcomes.read_text()) if outcomes.exists() else nothing

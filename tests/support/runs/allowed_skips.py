@@ -43,6 +43,7 @@ ALLOWED = (
         "tests/faults/disks/*", "files of another user need root", "only root can change the owner of a file"
     ),
     Skip("*", "the code of release * needs git and a clone *", "shallow clones and archives have no history"),
+    Skip("*", "the temporary folder does not support *", "some systems keep it on tmpfs"),
     Skip("*::TestKeyFolder::*", "the class has no fixture named outage", "the example uses no service"),
     Skip("*::TestOutbox::*", "the broker accepts messages of any size", "the example writes to a folder"),
     Skip(

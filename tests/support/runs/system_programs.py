@@ -1,14 +1,11 @@
-"""What divides the tests into `make test` and `make test-system`: the marker ``system``.
+"""The marker ``system``, for tests that need more than Python and the packages of `make test`.
 
-A test without it needs Python and the packages of this environment alone, so that it runs wherever
-BleepStore does. That is held here: it fails when it starts any other program.
+A test without it must run wherever BleepStore does, so it fails if it starts any other program.
 """
 
 from __future__ import annotations
 
-import functools
 import os
-import re
 import shutil
 import signal
 import sys
@@ -23,10 +20,8 @@ EVERYWHERE = {"false", "git", "sh", "sleep"}
 """What every system has, and git: griffe asks it where sources belong, and does without the answer."""
 
 FIXTURES = {"emulator", "browser", "proxy"}
-"""Who takes one of these is marked without a word."""
+"""A test with one of these fixtures gets the marker automatically."""
 
-SAYS_IT = re.compile(rf"mark\.system\b|def ({'|'.join(sorted(FIXTURES))})\(")
-"""What a module with such tests says, or the ``conftest.py`` beside it."""
 
 _running: list[pytest.Item] = []
 
@@ -38,28 +33,9 @@ def brought_by_python(program: str, search: str | None = None) -> bool:
     return path.name in EVERYWHERE or folder == ENVIRONMENT or (folder == BASE and path.match("python*"))
 
 
-@functools.cache
-def may_need_more(module: Path) -> bool:
-    """Whether a module can have tests that are marked, by its text."""
-    files = (module, module.with_name("conftest.py"))
-    return any(SAYS_IT.search(file.read_text()) for file in files if file.exists())
-
-
-def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Of five modules `make test-system` needs one, and each of its processes would import all."""
-    if config.option.markexpr not in ("system", "system and not repeated") or not collection_path.match(
-        "test_*.py"
-    ):
-        return None
-    return None if may_need_more(collection_path) else True
-
-
 def pytest_itemcollected(item: pytest.Item) -> None:
-    """Mark those whose fixtures say it."""
     if not FIXTURES.isdisjoint(getattr(item, "fixturenames", ())):
         item.add_marker(pytest.mark.system)
-    if item.get_closest_marker("system") and not may_need_more(item.path):
-        raise pytest.UsageError(f"{item.nodeid} is marked `system`: its module has to say `mark.system`")
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
@@ -79,7 +55,7 @@ def _audit(event: str, arguments: tuple[object, ...]) -> None:
     if not brought_by_python(program):
         pytest.fail(
             f"{_running[-1].nodeid} starts {program}, which Python does not bring: mark the test "
-            "`system`, and `make test-system` runs it (tests/README.md)"
+            "`system` (tests/README.md)"
         )
 
 

@@ -8,7 +8,10 @@ from pathlib import Path
 
 import pytest
 
-HERE = Path(__file__).parent
+from tests.support.repository import ROOT
+
+pytestmark = pytest.mark.full
+
 TESTS = '''
 import errno, http.client, http.server, socket, subprocess, threading, time
 from pathlib import Path
@@ -125,9 +128,9 @@ def run(tmp_path: Path):
 
     def run(*names: str, options: tuple[str, ...] = (), skips: str = "") -> tuple[int, list[str]]:
         chosen = [f"test_it.py::test_{name}" for name in names]
-        command = [sys.executable, str(HERE / "again.py"), *options, *chosen]
+        command = [sys.executable, "-m", "tests.support.runs.again", *options, *chosen]
         environ = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}  # it takes as long as all the rest
-        environ["UNLISTED_SKIPS"] = skips
+        environ |= {"UNLISTED_SKIPS": skips, "PYTHONPATH": str(ROOT)}
         done = subprocess.run(command, cwd=tmp_path, env=environ, capture_output=True, text=True)
         return done.returncode, [
             line for line in done.stdout.splitlines() if re.search(r"test_\w+\.py:[: ]", line)
@@ -163,12 +166,14 @@ def test_test_that_times_out_twice_has_failed(run) -> None:
     assert (code, lines[-1]) == (1, "failed twice: test_it.py::test_always")
 
 
+@pytest.mark.ci
 def test_collection_errors_are_not_run_again(run) -> None:
     code, lines = run("nowhere")
     assert code not in (0, 1)
     assert not any(line.startswith("flaky") for line in lines)
 
 
+@pytest.mark.ci
 def test_listed_skips_and_expected_failures_pass(run) -> None:
     assert run("of_linux", "known_failure", "good") == (0, [])
 

@@ -4,6 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.repository import ROOT
+
 pytest_plugins = ["pytester"]
 
 TESTS = """
@@ -23,13 +25,16 @@ def test_directory_is_empty(seen_by_shared_program, run):
 """
 
 
+@pytest.mark.ci
 def test_tests_and_their_programs_start_in_an_empty_directory(
     pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parent))
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))
     pytester.makepyfile(TESTS)
     kept = pytester.mkdir("bleepstore-data")
-    pytester.runpytest_subprocess("-p", "no:cacheprovider", "-p", "empty_directory").assert_outcomes(passed=2)
+    pytester.runpytest_subprocess(
+        "-p", "no:cacheprovider", "-p", "tests.support.runs.empty_directory"
+    ).assert_outcomes(passed=2)
     assert kept.is_dir()
 
 

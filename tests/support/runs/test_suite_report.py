@@ -12,6 +12,7 @@ from tests.support.runs import suite_report
 pytest_plugins = ["pytester"]
 
 
+@pytest.mark.ci
 def test_failure_is_printed_before_the_next_test_and_slowest_files_head_the_report(
     pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -47,12 +48,12 @@ def test_ci_prints_each_stage_and_keeps_output_and_status(tmp_path: Path, status
     variables = (ROOT / "Makefile").read_text().partition("\n.PHONY")[0]
     (tmp_path / "Makefile").write_text(
         f"{variables}\ncheck:\n\t@echo error >&2; exit {status}\n"
-        ".tools/python/.installed test-isolated test-system test-clients:\n\t@echo output of $@\n"
+        ".tools/python/.installed test-isolated test-ci:\n\t@echo output of $@\n"
     )
     environ = {"PATH": os.environ["PATH"]}
     done = subprocess.run(["sh", ".ci/run"], cwd=tmp_path, env=environ, capture_output=True, text=True)
     assert (bool(done.returncode), done.stderr.splitlines()[0]) == (bool(status), "error")
     output, _, table = done.stdout.partition("processor  stage\n")
-    assert "output of test-clients" in output
+    assert "output of test-ci" in output
     stages = {line.rpartition(" s  ")[2].strip() for line in table.splitlines()}
-    assert stages > {"check  FAILED" if status else "check", "test-isolated", "test-system", "test-clients"}
+    assert stages > {"check  FAILED" if status else "check", "test-isolated", "test-ci"}

@@ -1,11 +1,13 @@
 """Which half a test is in, and that none is in the wrong one unseen."""
 
 import sys
-from pathlib import Path
 
 import pytest
 
+from tests.support.repository import ROOT
 from tests.support.runs.system_programs import brought_by_python
+
+pytestmark = pytest.mark.ci
 
 pytest_plugins = ["pytester"]
 
@@ -43,13 +45,15 @@ def tests(pytester: pytest.Pytester) -> pytest.Pytester:
 
 
 def run(tests: pytest.Pytester, marked: str) -> pytest.RunResult:
-    return tests.runpytest_subprocess("-p", "no:cacheprovider", "-p", "system_programs", "-m", marked)
+    return tests.runpytest_subprocess(
+        "-p", "no:cacheprovider", "-p", "tests.support.runs.system_programs", "-m", marked
+    )
 
 
 def test_unmarked_test_that_starts_a_program_of_the_system_fails_and_says_what_to_do(
     tests: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parent))
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))
     done = run(tests, "not system")
     done.assert_outcomes(passed=1, failed=1, deselected=2)
     done.stdout.fnmatch_lines(["*test_with_a_program starts *emulate, *mark the test `system`*"])
@@ -58,23 +62,8 @@ def test_unmarked_test_that_starts_a_program_of_the_system_fails_and_says_what_t
 def test_marked_tests_start_what_they_like_and_fixtures_mark(
     tests: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parent))
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))
     run(tests, "system").assert_outcomes(passed=2, deselected=2)
-
-
-def test_marked_tests_are_found_by_the_text_of_their_modules_and_no_other_is_imported(
-    tests: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parent))
-    tests.makepyfile(test_plain="raise RuntimeError")
-    run(tests, "system").assert_outcomes(passed=2, deselected=2)
-    tests.makepyfile(
-        marks="import pytest\nneeds_more = pytest.mark.system",
-        test_plain="import marks\n@marks.needs_more\ndef test_that_hides_its_mark(): pass",
-    )
-    done = run(tests, "not system")
-    assert done.ret == pytest.ExitCode.USAGE_ERROR
-    done.stderr.fnmatch_lines(["*test_that_hides_its_mark is marked `system`*has to say*"])
 
 
 def test_python_brings_its_own_programs_and_no_others() -> None:
@@ -88,7 +77,7 @@ def test_python_brings_its_own_programs_and_no_others() -> None:
 def test_programs_that_tests_start_can_be_interrupted_where_pytest_runs_in_the_background(
     pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parent))
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))
     pytester.makepyfile("""
         import os, signal, subprocess
 
@@ -99,7 +88,7 @@ def test_programs_that_tests_start_can_be_interrupted_where_pytest_runs_in_the_b
                 assert subprocess.run(["sh", "-c", script]).returncode == -number
     """)
     pytest_in_it = (
-        f'trap "" HUP INT QUIT; exec {sys.executable} -m pytest -p no:cacheprovider -p system_programs'
+        f'trap "" HUP INT QUIT; exec {sys.executable} -m pytest -p tests.support.runs.system_programs'
     )
     done = pytester.run("sh", "-c", pytest_in_it)
     done.assert_outcomes(passed=1)

@@ -41,7 +41,7 @@ from bleepstore.xml.shapes import (
 )
 from pyarrow import parquet
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 ODD = ("a b", "a+b", "c%20d", "folder/ö/日本", 'quote"comma,', "line\nbreak\r", "~", "\x7f")
 
 
@@ -290,6 +290,7 @@ async def test_writes_during_the_report_are_not_in_it(services, store, bucket, r
     assert report.rows == 2
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("older", [False, True])
 async def test_engine_that_cannot_copy_is_read_by_pages(
     services_of, store, bucket, reports, rows_of, monkeypatch, older

@@ -65,6 +65,7 @@ def manifests(services, reports):
     return manifests
 
 
+@pytest.mark.ci
 async def test_daily_report_is_written_once_after_each_midnight(services, store, configure, manifests):
     """Wire trap 148"""
     await configure(configuration())
@@ -78,6 +79,7 @@ async def test_daily_report_is_written_once_after_each_midnight(services, store,
     assert await manifests() == ["daily/2026-01-03T00-00Z", "daily/2026-01-06T00-00Z"]
 
 
+@pytest.mark.ci
 async def test_late_report_is_named_by_a_whole_hour(services, store, reports, configure, manifests):
     await configure(configuration())
     await InventorySchedule(services).round()
@@ -90,6 +92,7 @@ async def test_late_report_is_named_by_a_whole_hour(services, store, reports, co
     assert symlink is not None
 
 
+@pytest.mark.ci
 async def test_weekly_report_is_written_on_sundays(services, store, configure, manifests):
     await configure(configuration("weekly", "Weekly"))
     schedule = InventorySchedule(services)
@@ -117,6 +120,7 @@ async def test_disabled_configuration_has_no_reports(services, store, configure,
     assert await manifests() == []
 
 
+@pytest.mark.ci
 async def test_failed_report_is_tried_again_and_logged_once(
     services, store, configure, reports, manifests, monkeypatch, caplog
 ):
@@ -137,6 +141,7 @@ async def test_failed_report_is_tried_again_and_logged_once(
     assert len(await manifests()) == 2
 
 
+@pytest.mark.ci
 async def test_refused_report_is_a_problem_until_its_destination_exists(services, store, configure, reports):
     await configure(configuration())
     schedule, failing = InventorySchedule(services), FailingWork.of(services)
@@ -165,6 +170,7 @@ async def test_deleted_configuration_is_not_tried_again(services, store, configu
     assert not schedule._retries
 
 
+@pytest.mark.full
 async def test_accounts_take_turns(services, store, configure, caplog):
     await configure(*(configuration(f"daily-{number}") for number in range(3)))
     other = await store.make_bucket("other", owner="another")
@@ -177,6 +183,7 @@ async def test_accounts_take_turns(services, store, configure, caplog):
     assert any("daily of other" in message for message in caplog.messages[:2])
 
 
+@pytest.mark.ci
 async def test_interrupted_report_is_written_again(services, store, configure, manifests, monkeypatch):
     await configure(configuration())
     await InventorySchedule(services).round()

@@ -259,6 +259,7 @@ async def test_uploads_are_aborted_by_rules_and_not_by_the_servers_own_days(
     assert await left() == []
 
 
+@pytest.mark.full
 async def test_year_of_days_agrees_with_a_plain_model(services, store, bucket, put_rules, keys):
     """Random rules and objects: after each day, exactly the objects remain that no rule has expired."""
     chance = random.Random(7)

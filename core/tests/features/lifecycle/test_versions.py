@@ -221,6 +221,7 @@ def put(kept: list[Version], version: Version) -> None:
     kept.insert(0, version)
 
 
+@pytest.mark.full
 async def test_year_of_versions_agrees_with_a_plain_model(
     store, bucket, put_rule, set_versioning, versions, walk
 ):

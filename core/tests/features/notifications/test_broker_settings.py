@@ -111,6 +111,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("name", "options"),
     [

@@ -26,7 +26,7 @@ from bleepstore.upkeep.event_delivery import delivery as event_delivery
 
 from tests.support.waiting import async_wait_for
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 @pytest.fixture(autouse=True)
@@ -440,6 +440,7 @@ async def test_account_within_its_share_keeps_its_old_events(
     assert read_states(services)["jobs"].dropped == 12 - len(kept)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("status", [401, 403, 404, 503])
 async def test_long_outage_of_a_webhook_loses_no_event(
     services, store, target, consumer, make_bucket, status

@@ -22,7 +22,7 @@ from bleepstore.testing.notifications import (
 
 from tests.support.emulators.brokers import BrokerProcess, moto
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.full]
 SECRET_KEY = "secret-of-the-queue"
 
 

@@ -199,6 +199,7 @@ async def test_proxy_is_used_only_if_it_is_set(consumer, tmp_path, monkeypatch, 
     assert PASSWORD not in failure
 
 
+@pytest.mark.ci
 async def test_replaced_ca_file_is_read_after_a_failure(consumer, tmp_path):
     for name in ("old", "new"):
         (tmp_path / name).mkdir()
@@ -222,6 +223,7 @@ async def test_authority_without_key_usage_is_explained(consumer, tmp_path, monk
     assert failure.endswith("use this file as ca_file")
 
 
+@pytest.mark.ci
 async def test_refused_client_certificate_is_read_again(consumer, tmp_path):
     for name in ("old", "new"):
         (tmp_path / name).mkdir()

@@ -15,6 +15,8 @@ from tests.support.commands import run_command
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.ci
+
 PASSWORD = "geheim"
 NO_RETRY = "from bleepstore.features.notifications import delivery; delivery.DELAYS = 3600.0, 3600.0"
 """A message that waits for the next attempt at the dead target never arrives."""
@@ -59,6 +61,7 @@ def events(server: ServerProcess, *arguments: str) -> subprocess.CompletedProces
     return run_command("events", *arguments, "--endpoint", server.url, env={**os.environ, **keys})
 
 
+@pytest.mark.full
 def test_dead_target_delays_only_itself_and_the_commands_show_it(server, consumer):
     """Wire trap 149"""
     client = server.s3

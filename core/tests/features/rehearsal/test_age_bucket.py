@@ -15,6 +15,8 @@ from bleepstore.metadata.lifecycle_rules import ParsedLifecycleRule, Rules, Vers
 from bleepstore.testing import Server
 from botocore.exceptions import ClientError
 
+pytestmark = pytest.mark.ci
+
 DAY = timedelta(days=1)
 LARGE = b"x" * 200_000
 SECOND_ACCOUNT = {"access_key": "second", "secret_key": "secret-of-second"}

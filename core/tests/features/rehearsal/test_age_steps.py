@@ -13,6 +13,8 @@ from bleepstore.features.rehearsal.age_call import MAX_STEPS
 from bleepstore.testing import Server
 from bleepstore.testing.events import Events
 
+pytestmark = pytest.mark.ci
+
 DAY = timedelta(days=1)
 LARGE = bytes(200_000)
 CHAIN = {"Expiration": {"Days": 30}, "NoncurrentVersionExpiration": {"NoncurrentDays": 7}}
@@ -122,6 +124,7 @@ def test_held_version_is_counted_once(server: Server, s3: Any) -> None:
     assert age(server, bucket, days=365) == {"lifecycle": {"expire": 1, "skipped": 1}}
 
 
+@pytest.mark.full
 def test_last_step_takes_the_remaining_time(server: Server, s3: Any, bucket: str) -> None:
     """Each rule leads to a step, so the last objects expire at the end."""
     days = range(1, MAX_STEPS + 3)

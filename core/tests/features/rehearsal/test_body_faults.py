@@ -17,6 +17,8 @@ from botocore.exceptions import ClientError, FlexibleChecksumError, IncompleteRe
 
 from tests.support.waiting import PATIENCE, wait_for
 
+pytestmark = pytest.mark.ci
+
 MIB = 1024 * 1024
 SMALL, LARGE = random.Random(1).randbytes(300), random.Random(2).randbytes(12 * MIB)
 ENCRYPTED = {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": "one"}

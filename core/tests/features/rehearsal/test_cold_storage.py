@@ -20,6 +20,8 @@ from botocore.exceptions import ClientError
 
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.ci
+
 RUNNING = 'ongoing-request="true"'
 STATUS = {"OptionalObjectAttributes": ["RestoreStatus"]}
 

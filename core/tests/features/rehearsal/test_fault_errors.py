@@ -19,6 +19,8 @@ from botocore.exceptions import ClientError, ConnectionClosedError
 
 from core.tests.features.rehearsal.faulty_server import bucket, client_of, keys_in, quiet_server, refusal, s3
 
+pytestmark = pytest.mark.ci
+
 __all__ = ["bucket", "s3"]
 
 LARGE = bytes(16 << 20)

@@ -14,6 +14,8 @@ from botocore.exceptions import ClientError
 
 from core.tests.features.rehearsal.faulty_server import bucket, client_of, keys_in, refusal, s3, server
 
+pytestmark = pytest.mark.ci
+
 __all__ = ["bucket", "s3", "server"]
 
 INTERNAL = (500, "InternalError")

@@ -57,6 +57,7 @@ def test_invalid_time_is_refused_with_a_remedy(now, text, message):
         read_time(text, now)
 
 
+@pytest.mark.full
 def test_undo_brings_back_a_deleted_folder(run, monkeypatch):
     """A part of 5 MiB makes the object a multipart object, which keeps its ETag."""
     with Server() as server:

@@ -31,7 +31,9 @@ from bleepstore.xml.shapes import (
     NoncurrentVersionExpiration,
 )
 
-pytestmark = pytest.mark.anyio
+from tests.support.runs.chance import rounds
+
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 @pytest.fixture
@@ -101,7 +103,8 @@ def rolled_up(objects, prefix, delimiter) -> dict[str, str | None]:
     return found
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.full
+@pytest.mark.parametrize("seed", range(rounds(1, 8)))
 async def test_every_moment_can_be_listed_and_brought_back(
     store, bucket, undo, contents, contents_at, monkeypatch, seed
 ):

@@ -17,6 +17,8 @@ from cryptography.hazmat.primitives.kdf.hkdf import HKDFExpand
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from tests.support.runs.chance import rounds
+
 SECRET, NAME, OTHER_NAME = bytes(range(32)), "a" * 32, "b" * 32
 KEY = ObjectKey(Encryption("AES256", 1, "key"), SECRET)
 DATA = random.Random(0).randbytes(4 * BLOCK)
@@ -93,7 +95,7 @@ def test_stored_data_of_format_1_stays_readable():
     )
 
 
-@settings(max_examples=60)
+@settings(max_examples=rounds(12, 60))
 @given(
     st.lists(st.sampled_from([0, 1, 1000, BLOCK - 1, BLOCK, BLOCK + 1, 2 * BLOCK]), min_size=1, max_size=5)
 )

@@ -15,7 +15,7 @@ from bleepstore.http.dates import parse_http_date
 from bleepstore.storage import TokenMismatch
 from bleepstore.testing.memory_upstream import Upstream
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 @pytest.fixture(params=[False, True], ids=["generations", "ETags"])

@@ -23,7 +23,7 @@ from bleepstore.upkeep.cleanup import remove_garbage
 
 from tests.support.waiting import async_wait_for
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 @pytest.fixture(params=[False, True], ids=["generations", "ETags"])

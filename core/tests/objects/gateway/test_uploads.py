@@ -10,7 +10,7 @@ from bleepstore.storage import BlobMissing, Unavailable
 from bleepstore.testing.memory_upstream import Pause, Upstream
 from bleepstore.upkeep.cleanup import expire_uploads, remove_garbage
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 MIB = 1 << 20
 FIRST, LAST = b"1" * (5 * MIB), b"2" * 10
 

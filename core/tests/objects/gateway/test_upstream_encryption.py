@@ -13,7 +13,7 @@ from bleepstore.objects.gateway.upstream_changes import adopt
 from bleepstore.storage import Unavailable, UpstreamEncryption
 from bleepstore.testing.memory_upstream import Upstream
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 Server = Any
 ALGORITHM = "x-amz-server-side-encryption"

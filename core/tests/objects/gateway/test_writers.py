@@ -15,7 +15,7 @@ from bleepstore.testing.memory_upstream import Pause
 
 from tests.support.waiting import async_wait_for
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 async def reached(pause: Pause) -> None:

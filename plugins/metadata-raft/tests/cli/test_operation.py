@@ -87,6 +87,7 @@ def blobs(nodes: list[Node]) -> dict[str, list[Path]]:
     return found
 
 
+@pytest.mark.full
 @pytest.mark.system
 def test_backup_scrub_and_export_next_to_a_node_read_other_nodes_and_report_lost_files(
     nodes: list[Node], tmp_path: Path, capfd: pytest.CaptureFixture[str]
@@ -120,6 +121,7 @@ def test_backup_scrub_and_export_next_to_a_node_read_other_nodes_and_report_lost
         client(node).delete_object(Bucket="bucket", Key=key)
 
 
+@pytest.mark.full
 @pytest.mark.system
 def test_dead_node_is_shown_and_removed(nodes: list[Node]) -> None:
     first, second, third = nodes

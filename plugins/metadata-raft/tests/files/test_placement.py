@@ -1,5 +1,6 @@
 """Slices are distributed evenly, and few of them move if a member is added or removed."""
 
+import pytest
 from bleepstore_metadata_raft.files.placement import Placement
 from hypothesis import given
 from hypothesis import strategies as st
@@ -11,6 +12,7 @@ def holders(placement: Placement) -> list[tuple[str, ...]]:
     return [placement.holders(f"{ending:032x}") for ending in range(256)]
 
 
+@pytest.mark.ci
 @given(members, st.integers(1, 3), st.randoms())
 def test_holders_do_not_depend_on_the_order_of_members(members, replicas, random):
     found = holders(Placement(members, replicas))

@@ -10,6 +10,8 @@ from bleepstore_metadata_raft.node_site import Site, zone_of
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from tests.support.runs.chance import rounds
+
 NAMES = [f"{ending:032x}" for ending in range(256)]
 SITES = st.dictionaries(
     st.text("abcdef", min_size=1, max_size=3),
@@ -47,7 +49,8 @@ def test_slices_follow_the_weights_within_the_limits(weights, zones, replicas, e
     assert placement.is_even == (len(set(expected)) == 1)
 
 
-@settings(max_examples=40, deadline=None, derandomize=True)
+@pytest.mark.ci
+@settings(max_examples=rounds(8, 40), deadline=None, derandomize=True)
 @given(SITES, st.integers(1, 4))
 def test_any_sites_get_their_quotas_and_even_zones(sites, replicas):
     sites = {**sites, "other": Site(4)}

@@ -31,7 +31,9 @@ edges = st.builds(int.__add__, st.sampled_from((64 * KIB, MIB, 2 * MIB, SIZE)), 
 _places = st.one_of(st.integers(0, SIZE + 10), edges, st.integers(0, 3))
 _lengths = st.one_of(st.none(), _places)
 patient = examples(
-    deadline=None, max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture]
+    deadline=None,
+    max_examples=60,
+    suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 
 
