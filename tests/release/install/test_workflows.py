@@ -1,0 +1,32 @@
+"""The workflows of GitHub Actions pass actionlint, and call commands that exist."""
+
+import os
+import re
+import subprocess
+
+import pytest
+
+from tests.support.repository import ROOT
+
+WORKFLOWS = sorted((ROOT / ".github/workflows").glob("*.yml"))
+LINTERS = ROOT / ".tools/actionlint/bin"
+
+
+@pytest.mark.system
+def test_actionlint_finds_nothing():
+    environ = {**os.environ, "PATH": f"{LINTERS}{os.pathsep}{os.environ['PATH']}"}  # it calls shellcheck
+    done = subprocess.run([LINTERS / "actionlint", *WORKFLOWS], env=environ, capture_output=True, text=True)
+    assert (done.returncode, done.stdout + done.stderr) == (0, "")
+
+
+def test_workflows_run_all_levels_and_the_release_check():
+    commands = {path.stem: re.findall(r"run: (make [\w-]+|\.ci/run)", path.read_text()) for path in WORKFLOWS}
+    assert commands == {
+        "release": ["make release-check"],
+        "tests": [".ci/run", "make test"],
+        "weekly": ["make test-full"],
+    }
+    assert {"test", "test-full"} <= set(
+        re.findall(r"^([\w-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE)
+    )
+    assert os.access(ROOT / ".ci/run", os.X_OK)
