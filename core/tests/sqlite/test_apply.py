@@ -261,7 +261,7 @@ def test_every_name_of_a_blob_is_counted(new_database: NewDatabase, wanted: list
         check_blobs(replica.connection)
 
 
-@pytest.mark.ci
+@pytest.mark.full
 @patient
 @given(intents, st.integers(1, 20))
 def test_counts_are_those_of_the_rows(new_database: NewDatabase, wanted: list[Intent], group: int) -> None:
@@ -362,7 +362,7 @@ VERSIONS = """
 """Whatever breaks an invariant of ``sqlite.apply.key_versions``."""
 
 
-@pytest.mark.ci
+@pytest.mark.full
 @patient
 @given(intents)
 def test_versions_are_in_the_table_where_they_belong(new_database: NewDatabase, wanted: list[Intent]) -> None:

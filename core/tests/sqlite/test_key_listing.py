@@ -207,6 +207,7 @@ class Steps:
         return 0
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("prefix", "delimiter", "after"), [("", "", ""), ("", "/", ""), ("d/", "", "d/0050")]
 )

@@ -38,7 +38,7 @@ class TestSqlite(KitBase):
     def make_engine(self, tmp_path):
         return lambda: SqliteEngine(tmp_path / "metadata.db", durable=False)
 
-    @pytest.mark.ci
+    @pytest.mark.full
     async def test_words_find_the_same_as_a_regular_expression_across_slices(self, store, monkeypatch):
         monkeypatch.setattr(key_search, "SLICE", 16)
         monkeypatch.setattr(key_search, "FOLDED", 3)

@@ -18,6 +18,7 @@ from bleepstore_backend_azure.plugin import AzureSettings
 THREADS = 8
 
 
+@pytest.mark.full
 class TestAzureBackend(NativeStorageKit):
     capabilities = Capabilities(layout=Layout.NATIVE, inline=False)
     kept_headers = NativeStorageKit.kept_headers - {"expires"}

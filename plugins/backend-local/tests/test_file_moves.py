@@ -135,6 +135,7 @@ async def test_move_syncs_in_order_even_if_the_store_does_not(store, storage, mo
     assert [step for step in steps if step in expected] == expected
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("step", STEPS, ids=lambda step: step[1])
 async def test_blob_is_readable_at_each_step_and_stays_deleted(store, storage, gate, read, in_flight, step):
     paused = gate(*step)
@@ -161,6 +162,7 @@ async def test_move_of_deleted_blob_keeps_a_new_file_of_the_same_name(store, sto
     assert await read(store.blob) == DATA
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("step", STEPS, ids=lambda step: step[1])
 async def test_unmount_at_each_step_loses_nothing_and_the_drain_continues(store, storage, gate, read, step):
     paused = gate(*step)
@@ -216,6 +218,7 @@ async def test_damaged_file_moves_as_it_is(store, storage, at):
         await storage.verify(store.blob)
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("fault", ["wrong write", "wrong read", "failed sync"])
 async def test_fault_of_a_disk_keeps_the_source_until_a_move_succeeds(store, read, monkeypatch, fault):
     real_write, real_read, reads = open_files.write_all, os.pread, []
@@ -245,6 +248,7 @@ async def test_fault_of_a_disk_keeps_the_source_until_a_move_succeeds(store, rea
     assert await read(store.blob) == DATA
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("is_published", [False, True])
 @pytest.mark.parametrize("is_committed", [False, True])
 async def test_drain_waits_for_the_end_of_a_write(store, is_published, is_committed):

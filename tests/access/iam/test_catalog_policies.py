@@ -125,6 +125,7 @@ def test_other_variable_is_refused_by_name(vend, s3, bucket):
         s3.put_bucket_policy(Bucket=bucket, Policy=policy(statement | {"Principal": "*"}))
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("place", ["user", "group", "managed", "version", "bucket"])
 def test_only_a_stored_special_character_raises_the_feature_level(tmp_path, connect, place):
     server, database = ServerProcess(tmp_path), tmp_path / "data" / "metadata.db"

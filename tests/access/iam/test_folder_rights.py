@@ -95,6 +95,7 @@ def test_explanation_takes_the_folder_as_prefix_of_a_listing(run, name, lake):
         assert run("explain", name, action, f"s3://{lake}/{key}", command="admin")[0] == code
 
 
+@pytest.mark.full
 @pytest.mark.system
 def test_aws_cli_works_in_the_folder(run, s3, name, lake, tmp_path):
     keys = exported(run("add", name, "--rights", f"read-write:{lake}/raw/")[1])

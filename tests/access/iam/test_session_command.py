@@ -79,6 +79,7 @@ def test_commands_keep_their_own_keys_in_the_shell_of_a_session(run, monkeypatch
     assert "not AWS_ACCESS_KEY_ID" in error
 
 
+@pytest.mark.full
 def test_commands_that_sign_with_temporary_keys_send_the_token(run, bucket, monkeypatch):
     output = run("session")[1]
     for variable, value in exported(output).items():

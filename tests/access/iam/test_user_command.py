@@ -10,6 +10,7 @@ from tests.support.expectations import refused
 from tests.support.iam_policies import allow, policy
 
 
+@pytest.mark.full
 def test_added_user_has_rights_only_in_the_named_buckets(run, s3, connect, bucket, name):
     s3.create_bucket(Bucket=name)
     code, output, _ = run("add", name, "--rights", f"read-write:{name},read-only:{bucket}")

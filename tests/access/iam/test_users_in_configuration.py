@@ -102,6 +102,7 @@ def test_one_variable_gives_a_user_on_all_workers_and_its_secret_is_nowhere(any_
     assert not [path for path in files if APP.secret_key.encode() in path.read_bytes()]
 
 
+@pytest.mark.full
 def test_unchanged_entries_write_nothing_and_changed_secret_ends_sessions(any_store):
     store, more = any_store, {"groups": {"team": {"rights": ["all"]}}, "policies": {"all": allow("s3:*")}}
     store.start(entry(groups=["team"]), **more)
@@ -117,6 +118,7 @@ def test_unchanged_entries_write_nothing_and_changed_secret_ends_sessions(any_st
         assert (store.put(APP), store.put(session)) == ("", "400 InvalidToken")
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     "granted",
     [

@@ -8,8 +8,9 @@ import os
 import pytest
 
 from tests.features.model.mixed_features import MixedFeatures, model_server
+from tests.support.runs.chance import rounds
 
-FIRST_SEED, _, LAST_SEED = os.environ.get("MODEL_SEEDS", "1-2").partition("-")
+FIRST_SEED, _, LAST_SEED = os.environ.get("MODEL_SEEDS", rounds("1", "1-2")).partition("-")
 ROUNDS = int(os.environ.get("MODEL_ROUNDS", "1"))
 
 

@@ -21,7 +21,11 @@ SHORT = tuple(fault for fault in NODES if fault not in (kill_one, restart))
 """Of those, one is a part of the others, and boto3 sees the other in ``test_sdk_through_failures.py``."""
 
 
-@pytest.mark.parametrize("faults", [SHORT, LINKS, DISKS], ids=["nodes", "links", "disks"])
+@pytest.mark.parametrize(
+    "faults",
+    [SHORT, *(pytest.param(more, marks=pytest.mark.full) for more in (LINKS, DISKS))],
+    ids=["nodes", "links", "disks"],
+)
 def test_every_promise_is_kept_while_something_fails(tmp_path: Path, faults: tuple) -> None:
     network, why = make_network()
     if faults is DISKS:

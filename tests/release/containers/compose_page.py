@@ -5,6 +5,7 @@ the image of ``mc`` from its registry.
 """
 
 import json
+import os
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,6 +15,7 @@ import pytest
 
 from tests.support.code_blocks import changed, files
 from tests.support.repository import ROOT
+from tests.support.shell import installer_variables
 
 pytestmark = pytest.mark.system
 PAGE = "from-minio-compose.md"
@@ -63,7 +65,10 @@ class Project:
     def compose(self, *arguments: str) -> str:
         """What ``docker compose`` prints."""
         command = ["docker-compose", "--project-name", "bleepstore-page", *arguments]
-        return subprocess.run(command, cwd=self.folder, check=True, stdout=subprocess.PIPE, text=True).stdout
+        environ = os.environ | installer_variables()  # Docker's context is in the user's home
+        return subprocess.run(
+            command, cwd=self.folder, env=environ, check=True, stdout=subprocess.PIPE, text=True
+        ).stdout
 
 
 @pytest.fixture(scope="module", params=FORMS)

@@ -38,8 +38,14 @@ def quick_command() -> Iterator[Path]:
         yield program
 
 
+def with_level(page):
+    """CI runs the pages that a new user follows first."""
+    is_first = page.name in ("README.md", "quickstart.md", "backup.md")
+    return pytest.param(page, marks=() if is_first else pytest.mark.full)
+
+
 @pytest.mark.system
-@pytest.mark.parametrize("page", PAGES, ids=name)
+@pytest.mark.parametrize("page", [with_level(page) for page in PAGES], ids=name)
 def test_code_of_the_page_runs(page, tmp_path, aws_cli, quick_command):
     run_page(page, tmp_path, COMMAND, aws_cli, quick_command=quick_command)
 

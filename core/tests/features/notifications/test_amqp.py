@@ -68,6 +68,7 @@ class Queue(Broker):
         return AmqpSettings(**options)
 
 
+@pytest.mark.full
 class TestRabbitMQ(NotificationTargetKit):
     timeout = 120
     refused_bytes = 1_000_000
