@@ -14,7 +14,8 @@ def extract(release, directory, *prefixes):
     """Extracts the members that start with one of the prefixes, or all. Returns the directory `volume`."""
     with tarfile.open(Path(__file__).parent / "volumes" / f"{release}.tar.xz") as tar:
         wanted = (member for member in tar if member.name.startswith(prefixes or ""))
-        tar.extractall(directory, wanted, filter="data")
+        tar.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
+        tar.extractall(directory, wanted)
     return directory / "volume"
 
 
