@@ -18,6 +18,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.support.runs.chance import WITH_FIXTURES
+from tests.support.waiting import async_wait_for, wait_for
 
 pytestmark = pytest.mark.anyio
 SIZE = MIB + 2 * BLOCK + 77
@@ -197,10 +198,15 @@ async def test_cached_blob_is_read_without_a_thread(storage, blob, monkeypatch):
 
 @pytest.mark.usefixtures("page_cache")
 async def test_uncached_blob_is_read_by_threads(storage, blob, monkeypatch):
-    uncache(storage.path(blob.name))
+    """The kernel may keep the pages, or read them ahead before it answers. Then the read is repeated."""
     calls = Calls(monkeypatch)
-    assert await whole(storage, blob) == DATA
-    assert 0 in calls.threads
+
+    async def starts_in_a_thread() -> bool:
+        uncache(storage.path(blob.name))
+        assert await whole(storage, blob) == DATA
+        return 0 in calls.threads
+
+    await async_wait_for(starts_in_a_thread, "a read in a thread")
 
 
 @pytest.mark.usefixtures("page_cache")
@@ -245,9 +251,13 @@ async def test_reading_the_disk_is_noticed(storage, blob):
     storage._has_read_disk()
     assert not storage._has_read_disk()
     path = storage.path(blob.name)
-    uncache(path)
-    path.read_bytes()
-    assert storage._has_read_disk()
+
+    def is_noticed() -> bool:
+        uncache(path)  # the kernel may keep the pages
+        path.read_bytes()
+        return storage._has_read_disk()
+
+    wait_for(is_noticed, "a read from the disk")
 
 
 async def test_disk_that_cannot_be_read_is_a_failure(threads, storage, blob, monkeypatch):
