@@ -89,6 +89,8 @@ def _check_for_tests(settings: Settings, where: Where) -> None:
     server = settings.server
     if server.for_tests and server.workers not in ("auto", 1):
         raise ConfigError(f"{where('server', 'workers')}: a server with --for-tests has one worker")
+    if server.lenient and not server.for_tests:
+        raise ConfigError(f"{where('server', 'lenient')}: only a server with --for-tests can be lenient")
     if settings.storage.cold_classes == "archive" and not server.for_tests:
         raise ConfigError(
             f"{where('storage', 'cold_classes')}: 'archive' needs --for-tests; other servers can use 'accept'"

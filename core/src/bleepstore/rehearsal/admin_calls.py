@@ -61,6 +61,13 @@ _SPECS: tuple[CallSpec, ...] = (
         handler=lazy(f"{_FAULT_CALLS}.reset_rehearsal"),
     ),
     CallSpec(
+        name="SetLeniency",
+        method="PUT",
+        path="/rehearsal/leniency",
+        handler=lazy("bleepstore.rehearsal.leniency.set_leniency"),
+        content=("lenient",),
+    ),
+    CallSpec(
         name="AgeBucket",
         method="POST",
         path="/buckets/{bucket}/age",

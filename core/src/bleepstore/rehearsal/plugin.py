@@ -29,6 +29,10 @@ class RehearsalPlugin(Feature):
             services.shared[RequestLog] = RequestLog()
             inject = lazy("bleepstore.rehearsal.faults.injection.inject")
             hooks = hooks._replace(entry=LoggedEntry, intercept=inject)
+            if services.settings.server.lenient:
+                from bleepstore.rehearsal.leniency import Leniency
+
+                services.shared[Leniency] = Leniency()
         if _archives(services.settings):
             hooks = hooks._replace(
                 check_replaced_read=lazy(f"{_COLD}.archived_reads.guard_replaced"),

@@ -65,6 +65,11 @@ class ServerSettings:
         "Serve a store for tests, whose requests can be made to fail and whose buckets can be aged. It must "
         "be new, or have been created with this setting.",
     )
+    lenient: bool = setting(
+        False,
+        "Accept the keys, clocks, KMS keys, storage classes and ARNs that tests invent. It needs "
+        "server.for_tests and a loopback address.",
+    )
     dialect: str = setting(
         "",
         "'minio': use MinIO's rules for policies, ACLs and keys instead of AWS's. The store records this, "

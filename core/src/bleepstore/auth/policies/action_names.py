@@ -149,7 +149,7 @@ ListBucketRights ListBuckets ListEventTargets ListExpirations ListFaults ListFol
 ListInventories ListMatchingObjects ListObjectsAt ListOwnFolders ListRecordedRequests ListReplicationRules
 ListReplicationTargets ListRequests ListSortedObjects ListTasks ListUploads ListWebsiteHosts ReleaseFault
 RepairReplication ResetRehearsal RunAnalytics RunInventory SetAccountQuota SetBucketQuota SetKeepDeleted
-SetLogLevel TestAlerts TestEventTarget UndoChanges
+SetLeniency SetLogLevel TestAlerts TestEventTarget UndoChanges
 """
 
 NAMES: Mapping[str, Mapping[str, str]] = {
