@@ -175,7 +175,7 @@ class App:
             if dialect is not None:
                 tasks = (BackgroundTask(name="dialect", run=dialect.record_in_cluster, per="node"), *tasks)
             tasks = (*tasks, delivery(sinks), problems, *self._alert_tasks())
-            background = BackgroundRunner(tasks, services)
+            self._shared[BackgroundRunner] = background = BackgroundRunner(tasks, services)
             background.start()
             self._running.push_async_callback(background.stop)
 

@@ -43,9 +43,9 @@ class BackgroundRunner:
         self._poll_interval = poll_interval
         self._running: asyncio.Task[None] | None = None
 
-    def start(self) -> None:
-        """Start each task as soon as this process has the role for it."""
-        self._running = asyncio.create_task(self._run(), name="background")
+    def start(self, *, after: float = 0) -> None:
+        """Start each task as soon as this process has the role for it, but not before ``after`` seconds."""
+        self._running = asyncio.create_task(self._run(after), name="background")
 
     async def stop(self) -> None:
         """Cancel the running tasks and wait for them. Idempotent."""
@@ -55,7 +55,9 @@ class BackgroundRunner:
                 await self._running
             self._running = None
 
-    async def _run(self) -> None:
+    async def _run(self, after: float) -> None:
+        if after:
+            await asyncio.sleep(after)
         metadata = self._services.metadata
         async with asyncio.TaskGroup() as group:
             group.create_task(self._with_role(lambda: metadata.is_writer, "node"))

@@ -67,6 +67,10 @@ class RequestLog:
         newest_first = list(islice(reversed(self._entries), count))
         return (entry.members() for entry in reversed(newest_first))
 
+    def running_after(self, position: int) -> list[Exchange]:
+        """The requests with a higher number that have not ended."""
+        return [x for x, entry in self._running.items() if entry.number > position]
+
     def dropped_after(self, position: int) -> int:
         """How many requests with a higher number were removed because the log was full."""
         return max(self._before_first - max(position, self._cleared), 0)

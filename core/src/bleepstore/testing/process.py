@@ -1,4 +1,4 @@
-"""``python -m bleepstore.testing.process FOLDER ACCESS_KEY SECRET_KEY``: the process of ``testing.Server``.
+"""``python -m bleepstore.testing.process FOLDER ACCESS_KEY SECRET_KEY [mock]``: runs a ``testing.Server``.
 
 It prints its port when it is ready. It ends when its standard input closes, a pipe from the test process, so
 no server outlives the tests. Without settings, it reads no configuration and imports only the plugins of a
@@ -22,16 +22,17 @@ from bleepstore.secret import Secret
 from bleepstore.server.heap_trimmer import use_one_heap
 from bleepstore.server.http_server import run_loop, serve
 from bleepstore.server.sockets import bind
-from bleepstore.settings import AuthSettings, MetadataSettings, ServerSettings, Settings
+from bleepstore.settings import AuthSettings, MetadataSettings, ServerSettings, Settings, StorageSettings
 from bleepstore.terminal import FAILED, CommandFailed, print_error, print_result
 from bleepstore.testing import shared_counts
-from bleepstore.testing.server import COUNTS, SETTINGS
+from bleepstore.testing.server import _MOCK, COUNTS, SETTINGS
 
 OTHER_PLUGINS = ("local", "minio_compat", "select")
 """A server without settings has these plugins if they are installed, after the core and the features."""
 OF_TESTS = (
     EntryPoint("emptying", "bleepstore.testing.emptying:plugin", PROJECT),
     EntryPoint("event-recording", "bleepstore.testing.event_recording:plugin", PROJECT),
+    EntryPoint("initial-state", "bleepstore.testing.initial_state:plugin", PROJECT),
     EntryPoint("shared-counts", "bleepstore.testing.shared_counts:plugin", PROJECT),
 )
 """Plugins that only the test server has."""
@@ -58,7 +59,7 @@ def configured(file: Path) -> tuple[Settings, Plugins]:
     return load(file, environ=environ, choices=Choices.of(plugins.manager.hook)).settings, plugins
 
 
-def main(folder: str, access_key: str, secret_key: str) -> int:
+def main(folder: str, access_key: str, secret_key: str, purpose: str = "") -> int:
     """Serve until standard input closes, and return the exit code."""
     use_one_heap()
     shared_counts.plugin.file = Path(folder, COUNTS)
@@ -74,9 +75,10 @@ def main(folder: str, access_key: str, secret_key: str) -> int:
         if file.exists():
             settings, plugins = configured(file)
         else:
-            plugins = standard_plugins()
+            plugins, is_mock = standard_plugins(), purpose == _MOCK
             settings = Settings(
-                server=ServerSettings(workers=1, for_tests=True),
+                server=ServerSettings(workers=1, for_tests=True, lenient=is_mock),
+                storage=StorageSettings(cold_classes="archive") if is_mock else StorageSettings(),
                 auth=AuthSettings(access_key=access_key, secret_key=Secret(secret_key)),
                 metadata=MetadataSettings(durability="relaxed"),
             )

@@ -29,6 +29,10 @@ WITH_OBJECTS = "with-objects"
 """Query parameter of DeleteBucket that only the test server supports (``testing.emptying``)."""
 RECORDED_EVENTS = "recorded-events"
 """Query parameter of GET requests for buckets. Only the test server has it (``testing.event_recording``)."""
+_INITIAL_STATE = "initial-state"
+"""Query parameter of ListBuckets that only the test server supports (``testing.initial_state``)."""
+_MOCK = "mock"
+"""The last argument of ``testing.process`` for the server of ``mock_s3``."""
 
 
 class Server(Rehearsing):
@@ -42,6 +46,7 @@ class Server(Rehearsing):
     access_key = "test"
     secret_key = "test"  # noqa: S105 - the server has only test data
     region = "us-east-1"
+    _purpose = ""
 
     def __init__(self, settings: Mapping[str, Any] | None = None) -> None:
         """``settings`` has the form of a configuration file, for example ``{"lifecycle": {"day": "1s"}}``.
@@ -62,14 +67,22 @@ class Server(Rehearsing):
             "metadata": {"durability": "relaxed", **(given.get("metadata") or {})},
         }
 
+    @classmethod
+    def _for_mock(cls) -> Self:
+        """A server without settings, except for ``server.lenient`` and ``storage.cold_classes: archive``."""
+        server = cls()
+        server._purpose = _MOCK
+        return server
+
     def __enter__(self) -> Self:
         """Start the server and wait until it answers. Raises RuntimeError if it cannot start."""
         self._folder = tempfile.mkdtemp(prefix="bleepstore-")
         if self._settings:
             text = json.dumps(self._settings, indent=1, default=str)
             Path(self._folder, SETTINGS).write_text(text, encoding="utf-8")
+        arguments = self._folder, self.access_key, self.secret_key, self._purpose
         self._process = subprocess.Popen(  # noqa: S603 - this Python
-            [sys.executable, "-m", f"{__package__}.process", self._folder, self.access_key, self.secret_key],
+            [sys.executable, "-m", f"{__package__}.process", *arguments],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             start_new_session=True,  # Ctrl-C ends the tests, which then end the server
@@ -141,9 +154,21 @@ class Server(Rehearsing):
         events: list[dict[str, Any]] = json.loads(self._request("GET", bucket, query))
         return events
 
-    def reset(self) -> None:
-        """Remove all faults and holds, delete all buckets, and begin a new list of ``requests()``."""
+    def reset(self, *, initial: bool = False) -> None:
+        """Remove all faults and holds, delete all buckets, and begin a new list of ``requests()``.
+
+        ``initial``: return to the state of a new server. This also removes users and the buckets of other
+        accounts, and then applies the settings again. Raises RuntimeError if this is not a server for tests.
+        """
+        if initial and self._obstacle:
+            raise RuntimeError(
+                f"reset(initial=True) needs a server for tests: remove the setting {self._obstacle}"
+            )
         self._reset_rehearsal()
+        if initial:
+            self._request("GET", "", {_INITIAL_STATE: ""})
+            self._begin_test(with_fixtures=False)
+            return
         for name in re.findall("<Name>(.+?)</Name>", self._request("GET", "")):
             self.delete_bucket(name)
 

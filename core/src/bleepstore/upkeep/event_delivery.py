@@ -71,6 +71,7 @@ class NewSinks:
 
     def __init__(self, sinks: Sequence[EventSink]) -> None:
         self._sinks = sinks
+        self.names = [sink.name for sink in sinks]
 
     async def add(self, services: Services) -> None:
         """Removes no sink. Raises the errors of the metadata engine."""

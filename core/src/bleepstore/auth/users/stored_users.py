@@ -239,6 +239,10 @@ class StoredUsers:
             self._writes.add(write)
             write.add_done_callback(self._writes.discard)
 
+    def forget_uses(self) -> None:
+        """Call this if the store has lost the records of :meth:`note_use`."""
+        self._used.clear()
+
     async def _write_use(self, access_key: str, service: str, now: int) -> None:
         from bleepstore.auth.users.iam_records import key_document, use_document
 
