@@ -1168,6 +1168,27 @@ paths:
           $ref: "#/components/responses/NotForTests"
         default:
           $ref: "#/components/responses/Error"
+  /_bleepstore/v1/rehearsal/leniency:
+    put:
+      operationId: SetLeniency
+      summary: Turn leniency off or on. Only a server that was started with server.lenient has this call.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Leniency"
+      responses:
+        "200":
+          description: The new state.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Leniency"
+        "501":
+          $ref: "#/components/responses/NotForTests"
+        default:
+          $ref: "#/components/responses/Error"
   /_bleepstore/v1/rehearsal/requests:
     get:
       operationId: ListRecordedRequests
@@ -2332,6 +2353,14 @@ components:
         position:
           type: integer
           description: The position of the log of requests when the fault was created.
+    Leniency:
+      type: object
+      required: [lenient]
+      additionalProperties: false
+      properties:
+        lenient:
+          type: boolean
+          description: Whether the server accepts the keys, clocks and names that tests invent.
     Faults:
       type: object
       required: [faults]

@@ -69,6 +69,7 @@ def request(
     x.client, x.now = "127.0.0.1", now
     settings = Settings(auth=AuthSettings(acls=acls))
     x.services = SimpleNamespace(  # type: ignore[assignment]
+        shared={},
         accounts=ConfiguredAccounts(AUTH),
         settings=settings,
         metadata=SimpleNamespace(iam_seq=None),

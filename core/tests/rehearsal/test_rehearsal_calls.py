@@ -55,7 +55,7 @@ def user_with(server: Server, name: str, *actions: str) -> Credentials:
 @pytest.fixture(scope="module")
 def server() -> Iterator[Server]:
     users = [{"access_key": SECOND.access_key, "secret_key": SECOND.secret_key}]
-    with Server({"auth": {"users": users}, "buckets": ["reports"]}) as running:
+    with Server({"server": {"lenient": True}, "auth": {"users": users}, "buckets": ["reports"]}) as running:
         yield running
 
 
@@ -77,7 +77,7 @@ def openapi() -> Any:
 
 @each_call
 def test_call_without_for_tests_is_501_with_remedy(ordinary_server: Server, call: CallSpec) -> None:
-    reply = send(ordinary_server, call)
+    reply = send(ordinary_server, call, **dict.fromkeys(call.content, True))
     assert (reply.status_code, reply.json()["code"]) == (501, "NotImplemented")
     assert "--for-tests" in reply.json()["message"]
 
@@ -108,7 +108,7 @@ def test_schema_has_parameters_and_members_of_call(openapi: Any, call: CallSpec)
     assert {one["name"] for one in parameters if one["in"] == "query"} == set(call.query)
     body = operation.get("requestBody")
     members = resolved(body["content"]["application/json"]["schema"])["properties"] if body else ()
-    assert set(members) == set(call.optional)
+    assert set(members) == {*call.content, *call.optional}
 
 
 def test_replies_have_form_of_schema(server: Server, openapi: Any) -> None:
@@ -133,6 +133,7 @@ def test_replies_have_form_of_schema(server: Server, openapi: Any) -> None:
     s3.delete_objects(Bucket="reports", Delete={"Objects": [{"Key": "other"}]})
     httpx.patch(server.endpoint)
     assert checked("AgeBucket", days=3)["done"]
+    assert checked("SetLeniency", lenient=True)["lenient"]
     assert checked("ListRecordedRequests")["requests"]
     for name in ("ListFaults", "GetFault", "ReleaseFault", "DeleteFault", "ResetRehearsal"):
         checked(name, id)

@@ -62,6 +62,7 @@ def exchange(
     x.query = parse_query(x.raw_query)
     x.host, x.scheme, x.client, x.now = x.headers.get("host", ""), "http", "127.0.0.1", NOW
     x.services = SimpleNamespace(  # type: ignore[assignment]
+        shared={},
         accounts=ACCOUNTS,
         settings=Settings(),
         metadata=SimpleNamespace(iam_seq=None),

@@ -227,6 +227,10 @@ class Client(S3Calls):
         """Close idle connections of the transport."""
         await self.transport.aclose()
 
+    def _signing_time(self) -> float | None:
+        """Seconds since 1970, or ``None`` for the time of this process."""
+        return None
+
     async def _send(
         self,
         method: str,
@@ -268,6 +272,7 @@ class Client(S3Calls):
             secret_key=self._secret_key,
             region=self.region,
             service=service,
+            now=self._signing_time(),
         )
         if self.user_agent:
             signed["user-agent"] = self.user_agent

@@ -116,6 +116,17 @@ def _refuse_unknown(headers: Mapping[str, str]) -> None:
         raise S3Error("InvalidRequest", message)
 
 
+class _UncheckedChunks:
+    def chunk(self, sha256: bytes) -> str:
+        return ""
+
+    trailer = chunk
+
+
+UNCHECKED_CHUNKS: ChunkSigner = _UncheckedChunks()
+"""A lenient server for tests uses it if it does not know the secret key of the signatures."""
+
+
 class Digests:
     """The running digests of one body."""
 

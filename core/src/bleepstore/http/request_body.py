@@ -20,7 +20,7 @@ from bleepstore.access import Authentication, ChunkSigner
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Body
 from bleepstore.http.budget import SMALL_PIECE, BodyBudget
-from bleepstore.http.digests import Digests, read_declared
+from bleepstore.http.digests import UNCHECKED_CHUNKS, Digests, read_declared
 from bleepstore.http.framing import PLAIN, SCHEMES, ChunkDecoder, Piece
 from bleepstore.http.headers import content_length
 from bleepstore.metadata import Checksum
@@ -324,7 +324,7 @@ class RequestBody(VerifiedBody):
         if self.length is not None and self.length > limit:
             raise _too_large(self.length, limit)
         declared = read_declared(headers, self._scheme, checksums=self._checksums)
-        signer = self._signer if self._scheme.signed else None
+        signer = self._signer if self._scheme.signed and self._signer is not UNCHECKED_CHUNKS else None
         self._digests = Digests(declared, required=self._required, signer=signer)
         self._begun = True
         return self._digests

@@ -21,6 +21,7 @@ from bleepstore.iam.call import Action, Call, Result
 from bleepstore.iam.catalog_policies import adapted
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.iam.managed_policies import policy_with_arn
+from bleepstore.s3.rehearsal_hooks import RehearsalHooks
 from bleepstore.text.byte_order_marks import without_mark
 
 MIN_SECONDS = 900
@@ -92,6 +93,8 @@ async def _new_session(
     if percent > 100:
         text = f"Packed policy consumes {percent}% of allotted space, please use smaller policy."
         raise IamError("PackedPolicyTooLarge", f"{text} A token may have at most {limit} characters.")
+    if note_key := RehearsalHooks.of(x.services).note_key:
+        note_key(access_key)
     credentials = {
         "AccessKeyId": access_key,
         "SecretAccessKey": secret_key.reveal(),

@@ -31,8 +31,12 @@ class RehearsalPlugin(Feature):
             hooks = hooks._replace(entry=LoggedEntry, intercept=inject)
             if services.settings.server.lenient:
                 from bleepstore.rehearsal.leniency import Leniency
+                from bleepstore.rehearsal.lenient_signatures import accept_keys_and_clocks
 
-                services.shared[Leniency] = Leniency()
+                # With for_tests, the start has already refused a store without the mark.
+                services.shared[Leniency] = leniency = Leniency()
+                accept_keys_and_clocks(services)
+                hooks = hooks._replace(note_key=leniency.note_key)
         if _archives(services.settings):
             hooks = hooks._replace(
                 check_replaced_read=lazy(f"{_COLD}.archived_reads.guard_replaced"),

@@ -29,6 +29,8 @@ class RehearsalHooks(NamedTuple):
         Callable[[Exchange, Sequence[ObjectEntry | VersionEntry]], Awaitable[list[str]]] | None
     ) = None
     """Returns XML text for each entry of a listing with the header :data:`OPTIONAL_ATTRIBUTES`."""
+    note_key: Callable[[str], None] | None = None
+    """Gets each access key that IAM creates, changes or deletes, and each that STS issues."""
 
     @staticmethod
     def of(services: Services) -> RehearsalHooks:

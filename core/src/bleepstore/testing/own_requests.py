@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import os
 import socket
+import sqlite3
 from collections.abc import AsyncIterator, Coroutine, Mapping
 from http.client import HTTPException, HTTPResponse
 from typing import Any, TypeVar
@@ -34,7 +35,7 @@ class OwnClient:
 
     def __init__(self, endpoint: str, access_key: str, secret_key: str, region: str) -> None:
         self._transport = _SocketTransport(endpoint)
-        self._client = Client(self._transport, access_key, Secret(secret_key), region)
+        self._client = _RealTimeClient(self._transport, access_key, Secret(secret_key), region)
 
     def request(self, method: str, path: str, query: Mapping[str, str] | None, body: bytes = b"") -> bytes:
         """The body of the reply to a request of S3."""
@@ -47,6 +48,13 @@ class OwnClient:
     def close(self) -> None:
         """Close the idle connections."""
         self._transport.close()
+
+
+class _RealTimeClient(Client):
+    def _signing_time(self) -> float:
+        """freezegun and time-machine replace the clocks of Python, but not the clock that SQLite reads."""
+        with contextlib.closing(sqlite3.connect(":memory:")) as database:
+            return int(database.execute("SELECT strftime('%s', 'now')").fetchone()[0])
 
 
 def _result(call: Coroutine[Any, Any, T]) -> T:

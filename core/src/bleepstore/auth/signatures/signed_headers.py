@@ -30,13 +30,15 @@ def signed_headers(
     secret_key: Secret,
     region: str,
     service: str = "s3",
+    now: float | None = None,
 ) -> dict[str, str]:
     """The headers with date, payload hash, and a signature over all of them.
 
     ``target``: path and query, encoded. ``headers``: lower-case names with ``host``, and values in which each
     character stands for one byte (latin-1). ``payload``: the SHA-256 of the body, or ``UNSIGNED-PAYLOAD``.
+    ``now``: seconds since 1970; by default the time of this process.
     """
-    date = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+    date = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime() if now is None else time.gmtime(now))
     headers = {**headers, "x-amz-content-sha256": payload, "x-amz-date": date}
     names = sorted(headers)
     scope, signed = f"{date[:8]}/{region}/{service}/aws4_request", ";".join(names)

@@ -17,7 +17,7 @@ from urllib.parse import unquote_to_bytes
 from bleepstore.access import Accounts, Authentication, Identity
 from bleepstore.auth.signatures.presigned_headers import customer_key_headers
 from bleepstore.auth.signatures.signers import find_signer
-from bleepstore.auth.signatures.sigv4 import QUERY_TOKEN, TOKEN, check_clock
+from bleepstore.auth.signatures.sigv4 import QUERY_TOKEN, TOKEN, check_clock, is_of_other_clock
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Authenticator, Exchange
 from bleepstore.http.dates import iso_time
@@ -66,7 +66,7 @@ class SignatureV2(Authenticator):
             if not (digits.isascii() and digits.isdecimal() and len(digits) <= 12):
                 raise S3Error("AccessDenied", f"Invalid date (should be seconds since epoch): {expires[:64]}")
             until = max(int(expires), 0) * 1000
-            if x.now > until:
+            if x.now > until and not is_of_other_clock(x, until):
                 error = S3Error("AccessDenied", "Request has expired")
                 error.elements |= {"Expires": iso_time(until), "ServerTime": iso_time(x.now)}
                 raise error

@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from functools import lru_cache
+from typing import NamedTuple
 
 from bleepstore.access import Accounts, Authentication, Identity
 from bleepstore.auth.regions import CLASSIC_REGION
@@ -56,6 +57,12 @@ MAX_REPEATED_NAMES = 8
 _REQUIRED = {"X-Amz-Credential", "X-Amz-Date", "X-Amz-Expires", "X-Amz-SignedHeaders", "X-Amz-Signature"}
 
 
+class AnyClock(NamedTuple):
+    """A lenient server for tests has it in ``Services.shared``."""
+
+    applies_to: Callable[[Exchange], bool]
+
+
 class SignatureV4(Authenticator):
     """The authenticator for Signature Version 4."""
 
@@ -89,7 +96,10 @@ class SignatureV4(Authenticator):
         else:
             raise invalid_argument("Unsupported Authorization Type", "Authorization", _shown(authorization))
         _check_signed(x, claim)
-        plus_is_space = verify(x, claim)
+        try:
+            plus_is_space = verify(x, claim)
+        except S3Error as error:
+            return self._mismatched(x, claim, error)
         signer, chunks = claim.signer, None
         if not signer.cached:
             self._signers.add(signer)
@@ -104,6 +114,10 @@ class SignatureV4(Authenticator):
             plus_is_space=plus_is_space,
             query_headers=claim.query_headers,
         )
+
+    def _mismatched(self, x: Exchange, claim: Claim, error: S3Error) -> Authentication:
+        """Refuse a wrong signature. A lenient server for tests overrides this."""
+        raise error
 
     async def _ask_version_2(self, x: Exchange) -> Authentication:
         finding = await self._version_2.authenticate(x) if self._version_2 else None
@@ -238,7 +252,9 @@ def has_url_expired(x: Exchange) -> bool:
     if x.identity.signature != ALGORITHM or not x.query.keys() >= _REQUIRED:
         return False
     signed = _parse_date(x.query["X-Amz-Date"])
-    return signed is not None and x.now >= signed + 1000 * _expires(x.query["X-Amz-Expires"])
+    if signed is None or is_of_other_clock(x, signed):
+        return False
+    return x.now >= signed + 1000 * _expires(x.query["X-Amz-Expires"])
 
 
 def _read_authorization(authorization: str) -> tuple[str, str, str]:
@@ -317,6 +333,8 @@ def _check_form_date(x: Exchange, day: str, date: str) -> None:
 
 def _check_lifetime(x: Exchange, at: int, seconds: int, elements: Mapping[str, str]) -> None:
     """Raises S3Error AccessDenied, with these ``elements``, before ``at`` and ``seconds`` after it."""
+    if seconds and is_of_other_clock(x, at):
+        return
     if x.now < at - SKEW:
         raise S3Error("AccessDenied", "Request is not yet valid")
     until = at + seconds * 1000
@@ -328,13 +346,25 @@ def _check_lifetime(x: Exchange, at: int, seconds: int, elements: Mapping[str, s
 
 def check_clock(x: Exchange, at: int, date: str) -> None:
     """Raises S3Error RequestTimeTooSkewed. ``date``: the text of ``at`` in the request."""
-    if abs(x.now - at) > SKEW:
+    if abs(x.now - at) > SKEW and not is_of_other_clock(x, at):
         raise S3Error(
             "RequestTimeTooSkewed",
             RequestTime=date,
             ServerTime=iso_time(x.now),
             MaxAllowedSkewMilliseconds=str(SKEW),
         )
+
+
+def is_of_other_clock(x: Exchange, at: int) -> bool:
+    """Whether a lenient server ignores a time of the request, because it is far from its own time."""
+    rule = x.services.shared.get(AnyClock) if abs(x.now - at) > SKEW else None
+    return rule is not None and rule.applies_to(x)
+
+
+def is_form_of_other_clock(x: Exchange, fields: Mapping[str, str], expiration: int) -> bool:
+    """The same for the time at which a form was signed. Version 2 has only the expiration of the policy."""
+    signed = _parse_date(fields.get("x-amz-date", ""))
+    return is_of_other_clock(x, expiration if signed is None else signed)
 
 
 @lru_cache(maxsize=64)

@@ -47,6 +47,12 @@ class DefaultKeyGuard(Authenticator):
         """The account for which the two fields below are valid. New keys come with a new account object."""
         self._is_default = self._is_configured = False
 
+    def insert_before(self, kind: type[Authenticator], added: Authenticator) -> None:
+        """Call an authenticator right before the one of this class, and after those that precede it."""
+        self._authenticators = tuple(
+            each for one in self._authenticators for each in ((added, one) if type(one) is kind else (one,))
+        )
+
     async def authenticate(self, x: Exchange) -> Authentication | None:
         for authenticator in self._authenticators:
             finding = await authenticator.authenticate(x)

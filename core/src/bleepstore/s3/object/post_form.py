@@ -13,6 +13,7 @@ from urllib.parse import SplitResult, parse_qsl, quote, urlencode, urlsplit, url
 from bleepstore import xml
 from bleepstore.access import ANONYMOUS, Authentication
 from bleepstore.auth.signatures.post_policy import PostPolicy, read_policy
+from bleepstore.auth.signatures.sigv4 import is_form_of_other_clock
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Body, Exchange, Reply
 from bleepstore.http.entrance import enter_share
@@ -106,7 +107,8 @@ async def _authenticate(x: Exchange, fields: dict[str, str]) -> PostPolicy | Non
     if "policy" not in fields:
         return None
     policy = read_policy(fields["policy"])
-    policy.check(fields, x.loaded_bucket.name, x.now)
+    now = policy.expiration if is_form_of_other_clock(x, fields, policy.expiration) else x.now
+    policy.check(fields, x.loaded_bucket.name, now)
     return policy
 
 

@@ -1,0 +1,117 @@
+"""Lets access keys that tests invent act as the first account. See ``specs/rehearsal.md``.
+
+Such a key is replaced by the key of the first account, whose wrong signatures are accepted. So requests are
+parsed as in other servers, and all other keys are checked as there.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+
+from bleepstore.access import Authentication, Identity
+from bleepstore.auth.signatures.canonical import ALGORITHM
+from bleepstore.auth.signatures.sigv2 import SCHEME, SignatureV2
+from bleepstore.auth.signatures.sigv4 import TOKEN, AnyClock, SignatureV4
+from bleepstore.auth.signatures.sigv4_verification import Claim, Signer
+from bleepstore.auth.users.default_keys import DefaultKeyGuard
+from bleepstore.errors import S3Error
+from bleepstore.exchange import Exchange, Services
+from bleepstore.http.digests import UNCHECKED_CHUNKS
+from bleepstore.rehearsal.leniency import Leniency
+from bleepstore.s3.error_replies import CONTROL_PATH
+
+_KEY_IN_HEADER = re.compile(r"(?<=Credential=)[^/]*(?=/)")
+
+
+def accept_keys_and_clocks(services: Services) -> None:
+    """Call it at the start, when the :class:`Leniency` exists."""
+    (guard,) = services.authenticators
+    assert isinstance(guard, DefaultKeyGuard)
+    guard.insert_before(SignatureV4, _LenientV4(services))
+    services.shared[AnyClock] = AnyClock(services.shared[Leniency].applies_to)
+
+
+def _is_lenient(x: Exchange) -> bool:
+    """Only S3, S3 Control, IAM and STS are lenient. All other APIs have their own paths and no bucket."""
+    is_of_aws = x.bucket_name is not None or x.raw_path == "/" or x.raw_path.startswith(CONTROL_PATH)
+    return is_of_aws and x.services.shared[Leniency].applies_to(x)
+
+
+async def _is_unchecked(x: Exchange, access_key: str, token: str) -> bool:
+    return await x.services.shared[Leniency].is_unchecked(x, access_key, token)
+
+
+def _first_account(x: Exchange, scheme: str) -> Identity:
+    services = x.services
+    return Identity(
+        account=services.accounts.first, access_key=services.settings.auth.access_key, signature=scheme
+    )
+
+
+def _is_mismatch(error: S3Error) -> bool:
+    return error.code == "SignatureDoesNotMatch"
+
+
+class _LenientV4(SignatureV4):
+    """It has its own cache of signers, and leaves a request that is not lenient to the next authenticator."""
+
+    def __init__(self, services: Services) -> None:
+        is_off = services.settings.auth.legacy_sigv2 == "off"
+        version_2 = None if is_off else _LenientV2(services.accounts, headers=True)
+        super().__init__(services.accounts, None, version_2)
+
+    async def authenticate(self, x: Exchange) -> Authentication | None:
+        return await super().authenticate(x) if _is_lenient(x) else None
+
+    async def authenticate_form(self, x: Exchange, fields: Mapping[str, str]) -> Identity | None:
+        if not _is_lenient(x):
+            return None
+        try:
+            return await super().authenticate_form(x, fields)
+        except S3Error as error:
+            if _is_mismatch(error) and "x-amz-signature" in fields:
+                access_key = fields["x-amz-credential"].rsplit("/", 4)[0]
+                if await _is_unchecked(x, access_key, fields.get(TOKEN, "")):
+                    return _first_account(x, ALGORITHM)
+            raise
+
+    async def _header(self, x: Exchange, authorization: str) -> Claim:
+        # A comma in the access key would end the credential.
+        escaped = _KEY_IN_HEADER.sub(lambda key: key[0].replace(",", "%2C"), authorization, count=1)
+        return await super()._header(x, escaped)
+
+    async def _signer(
+        self, x: Exchange, credential: str, token: str, signed: str, date: str, fault: Callable[..., S3Error]
+    ) -> Signer:
+        access_key, *scope = credential.rsplit("/", 4)
+        if await _is_unchecked(x, access_key, token):
+            credential, token = "/".join([x.services.settings.auth.access_key, *scope]), ""
+        return await super()._signer(x, credential, token, signed, date, fault)
+
+    def _mismatched(self, x: Exchange, claim: Claim, error: S3Error) -> Authentication:
+        signer = claim.signer
+        if signer.identity != _first_account(x, ALGORITHM):
+            raise error
+        return Authentication(
+            identity=signer.identity,
+            chunk_signer=None if claim.presigned else UNCHECKED_CHUNKS,
+            signed_headers=signer.known,
+            query_checksums_signed=claim.presigned,
+            payload=claim.payload,
+            query_headers=claim.query_headers,
+        )
+
+
+class _LenientV2(SignatureV2):
+    async def _signed(
+        self, x: Exchange, access_key: str, token: str, texts: Sequence[str], signature: str
+    ) -> tuple[Identity, str]:
+        if not await _is_unchecked(x, access_key, token):
+            return await super()._signed(x, access_key, token, texts, signature)
+        try:  # a correct signature shows whether a ``+`` in the path is a space
+            return await super()._signed(x, x.services.settings.auth.access_key, "", texts, signature)
+        except S3Error as error:
+            if not _is_mismatch(error):
+                raise
+        return _first_account(x, SCHEME.strip()), texts[0]
