@@ -283,6 +283,10 @@ class App:
 
         Raises StartFailed and the errors of the engines.
         """
+        if record and self._configured.server.lenient:
+            from bleepstore.config.validation import check_leniency  # settings from code are not validated
+
+            check_leniency(self._configured, lambda *names: ".".join(names))
         metadata: MetadataEngine = self._build("metadata", "engine", MetadataSpec, MetadataEngine)
         self._running.push_async_callback(metadata.stop)
         storage: StorageBackend = self._build("storage", "backend", StorageSpec, StorageBackend)

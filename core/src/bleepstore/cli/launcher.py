@@ -173,6 +173,7 @@ def _banner(loaded: Configuration, port: int, console: ConsolePort) -> list[str]
             if server.for_tests
             else ()
         ),
+        *(["  lenient     unknown keys act as the first account, with any clock"] if server.lenient else ()),
         f"  access key  {access_key}",
     ]
     if not loaded.credentials:

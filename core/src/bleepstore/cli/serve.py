@@ -40,6 +40,8 @@ def configure(parser: ArgumentParser) -> None:
     )
     text = "serve a store for tests, which can fail requests and age buckets; DIR must be new or such a store"
     parser.add_argument("--for-tests", action="store_true", help=text)
+    text = "accept any keys, clocks and names that tests invent; needs --for-tests and a loopback address"
+    parser.add_argument("--lenient", action="store_true", help=text)
     parser.add_argument(
         "--json",
         action="store_true",
@@ -66,6 +68,8 @@ class Serve(Launcher):
         given = {f"server.{name}": value for name in OPTIONS if (value := getattr(options, name)) is not None}
         if options.for_tests:
             given["server.for_tests"] = True
+        if options.lenient:
+            given["server.lenient"] = True
         if (console_address := options.console_address) is not None:
             given["console.enabled"] = console_address != "off"
             if console_address != "off":

@@ -10,6 +10,7 @@ from urllib.parse import urlsplit
 from bleepstore.auth.users.accounts import canonical_id
 from bleepstore.config.console_address import console_address
 from bleepstore.config.file import dotted
+from bleepstore.http.forwarded import read_address
 from bleepstore.kms import UnknownKey, key_name
 from bleepstore.objects.encryption.root_keys import ANY_KEY, LOCAL, parse_key
 from bleepstore.settings import AuthSettings, ConfigError, Duration, Settings, UserSettings
@@ -28,6 +29,8 @@ def check_settings(settings: Settings, where: Where) -> None:
     _check_for_tests(settings, where)
     _check_websites(settings, where)
     _check_console(settings, where)
+    if settings.server.lenient:
+        check_leniency(settings, where)
     _check_accounts(settings, where)
     _check_encryption(settings, where)
     if settings.users or settings.groups or settings.policies:
@@ -89,12 +92,26 @@ def _check_for_tests(settings: Settings, where: Where) -> None:
     server = settings.server
     if server.for_tests and server.workers not in ("auto", 1):
         raise ConfigError(f"{where('server', 'workers')}: a server with --for-tests has one worker")
-    if server.lenient and not server.for_tests:
-        raise ConfigError(f"{where('server', 'lenient')}: only a server with --for-tests can be lenient")
     if settings.storage.cold_classes == "archive" and not server.for_tests:
         raise ConfigError(
             f"{where('storage', 'cold_classes')}: 'archive' needs --for-tests; other servers can use 'accept'"
         )
+
+
+def check_leniency(settings: Settings, where: Where) -> None:
+    """Raise ConfigError unless a server may be lenient. Websites and all APIs listen on ``server.host``."""
+    if not settings.server.for_tests:
+        raise ConfigError(f"{where('server', 'lenient')}: only a server with --for-tests can be lenient")
+    hosts = {("server", "host"): settings.server.host}
+    if settings.console.enabled:
+        hosts["console", "address"] = console_address(settings)[0]
+    for name, host in hosts.items():
+        address = read_address(host)
+        if host != "localhost" and not (address and address.is_loopback):
+            raise ConfigError(
+                f"{where(*name)}: a lenient server accepts any keys, so it must listen on a loopback "
+                f"address, not on {host!r}: use 127.0.0.1, or remove --lenient (server.lenient)"
+            )
 
 
 def _check_websites(settings: Settings, where: Where) -> None:

@@ -67,6 +67,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using serve' -l console-address -x 
 complete -c bleepstore -n '_shtab_bleepstore_using serve' -l workers -x -d 'number of worker processes (default: auto)'
 complete -c bleepstore -n '_shtab_bleepstore_using serve' -l bucket -x -d 'create this bucket if it does not exist (repeatable)'
 complete -c bleepstore -n '_shtab_bleepstore_using serve' -l for-tests -d 'serve a store for tests, which can fail requests and age buckets; DIR must be new or such a store'
+complete -c bleepstore -n '_shtab_bleepstore_using serve' -l lenient -d 'accept any keys, clocks and names that tests invent; needs --for-tests and a loopback address'
 complete -c bleepstore -n '_shtab_bleepstore_using serve' -l json -d 'when ready, print one line of JSON: endpoint, console, access_key, secret_key, region, pid'
 complete -c bleepstore -n '_shtab_bleepstore_using serve' -l json-logs -d 'write the log as JSON, one object per line'
 complete -c bleepstore -n '_shtab_bleepstore_using serve; and test $_shtab_bleepstore_npos -eq 0' -ka "(__fish_complete_directories)" -d 'data directory (default: data_dir of the configuration, else ./bleepstore-data)'

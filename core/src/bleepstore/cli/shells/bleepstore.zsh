@@ -1289,6 +1289,7 @@ _shtab_bleepstore_serve_options=(
   "--workers[number of worker processes (default\: auto)]:N:"
   "*--bucket[create this bucket if it does not exist (repeatable)]:NAME[:public-read]:"
   "--for-tests[serve a store for tests, which can fail requests and age buckets\; DIR must be new or such a store]"
+  "--lenient[accept any keys, clocks and names that tests invent\; needs --for-tests and a loopback address]"
   "--json[when ready, print one line of JSON\: endpoint, console, access_key, secret_key, region, pid]"
   "--json-logs[write the log as JSON, one object per line]"
   ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
