@@ -1,8 +1,8 @@
 """``python -m bleepstore.testing.process FOLDER ACCESS_KEY SECRET_KEY [mock]``: runs a ``testing.Server``.
 
-It prints its port when it is ready. It ends when its standard input closes, a pipe from the test process, so
-no server outlives the tests. Without settings, it reads no configuration and imports only the plugins of a
-single server, which shortens its start.
+It prints its port when it is ready, or why it cannot listen. It ends when its standard input closes, a pipe
+from the test process, so no server outlives the tests. Without settings, it reads no configuration and
+imports only the plugins of a single server, which shortens its start.
 """
 
 from __future__ import annotations
@@ -11,6 +11,8 @@ import logging
 import os
 import shutil
 import sys
+from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
 from importlib_metadata import EntryPoint
@@ -21,10 +23,11 @@ from bleepstore.plugin import PROJECT
 from bleepstore.secret import Secret
 from bleepstore.server.heap_trimmer import use_one_heap
 from bleepstore.server.http_server import run_loop, serve
-from bleepstore.server.sockets import bind
+from bleepstore.server.sockets import BindFailed
 from bleepstore.settings import AuthSettings, MetadataSettings, ServerSettings, Settings, StorageSettings
 from bleepstore.terminal import FAILED, CommandFailed, print_error, print_result
 from bleepstore.testing import shared_counts
+from bleepstore.testing.listening import listen
 from bleepstore.testing.server import _MOCK, COUNTS, SETTINGS
 
 OTHER_PLUGINS = ("local", "minio_compat", "select")
@@ -63,12 +66,9 @@ def main(folder: str, access_key: str, secret_key: str, purpose: str = "") -> in
     """Serve until standard input closes, and return the exit code."""
     use_one_heap()
     shared_counts.plugin.file = Path(folder, COUNTS)
-    sockets = bind("127.0.0.1", 0)
+    running = ExitStack()
     # No older release will open this store, so the warning about its feature level would only be noise.
     logging.getLogger("bleepstore.sqlite").addFilter(lambda record: record.module != "feature_levels")
-
-    def ready() -> None:
-        print_result(str(sockets[0].getsockname()[1]))
 
     try:
         file = Path(folder, SETTINGS)
@@ -82,11 +82,17 @@ def main(folder: str, access_key: str, secret_key: str, purpose: str = "") -> in
                 auth=AuthSettings(access_key=access_key, secret_key=Secret(secret_key)),
                 metadata=MetadataSettings(durability="relaxed"),
             )
+        sockets = listen(settings, running)
+        ready = partial(print_result, str(sockets[0].getsockname()[1]))
         return run_loop(serve(settings, plugins, sockets, ready, data=Path(folder, "data"), parent=0))
+    except BindFailed as error:
+        print_result(str(error))
+        return FAILED
     except CommandFailed as error:
         print_error(str(error))
         return FAILED
     finally:
+        running.close()
         shutil.rmtree(folder, ignore_errors=True)  # if the tests were killed, nobody else does it
 
 

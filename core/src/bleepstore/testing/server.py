@@ -42,7 +42,7 @@ class Server(Rehearsing):
     """
 
     endpoint: str
-    """``http://127.0.0.1:PORT``. The system selects a free port, so several servers can run at once."""
+    """``http://127.0.0.1:PORT``. It has ``server.port`` if no other test server has that, or a free port."""
     access_key = "test"
     secret_key = "test"  # noqa: S105 - the server has only test data
     region = "us-east-1"
@@ -90,9 +90,11 @@ class Server(Rehearsing):
         import_module("bleepstore.testing.own_requests")  # while the server starts
         assert self._process.stdout is not None
         port = self._process.stdout.readline().decode().strip()
-        if not port:
+        if not port.isdigit():
             self.__exit__(None, None, None)
-            raise RuntimeError("the S3 server could not start: see its message on standard error")
+            raise RuntimeError(
+                f"the S3 server could not start: {port or 'see its message on standard error'}"
+            )
         self.endpoint = f"http://127.0.0.1:{port}"
         self._begin_rehearsal(Path(self._folder, COUNTS))
         return self
