@@ -50,12 +50,14 @@ async def find_session(
     if claims.issued < await metadata.last_restore():
         raise _invalid("the session has ended, because the store was restored after it began")
     policies = await _policies(claims, metadata)
+    # The reset of a server for tests ends all sessions, also those in the cache of signers.
+    is_checked_again = claims.managed or x.services.settings.server.for_tests
     identity = replace(
         parent.identity,
         session=describe_session(parent.identity, claims, access_key, Secret(token)),
         limits=parent.identity.limits + ((policies,) if policies else ()),
         expires=min(sealed.expires, parent.identity.expires or sealed.expires),
-        iam_seq=iam_seq if claims.managed else parent.identity.iam_seq,
+        iam_seq=iam_seq if is_checked_again else parent.identity.iam_seq,
     )
     return identity, secret
 

@@ -11,6 +11,7 @@ import asyncio
 import hashlib
 import json
 import logging
+import shutil
 from collections import Counter
 from collections.abc import Mapping
 from typing import Any
@@ -46,6 +47,7 @@ class Collector:
         """For each bucket ``iam_seq`` of the last check, digest and content of its target."""
         self._writing: asyncio.Task[None] | None = None
         self._finding: asyncio.Task[None] | None = None
+        self._is_in_thread = False
 
     def add(self, reply: EndedReply) -> None:
         """Add the lines of a request, for those of its buckets that have an access log."""
@@ -69,13 +71,14 @@ class Collector:
             await asyncio.sleep(INTERVAL)
             await self._find_targets()
             taken, targets, dropped = self._take()
+            self._is_in_thread = True
             if (taken or dropped) and await asyncio.to_thread(self._write, taken, targets, dropped):
                 self._services.problems.record(LINES_DROPPED)
         except Exception:
             log.exception("lines of access logs were not written")
             self._services.problems.record(LINES_DROPPED)
         finally:
-            self._writing = None
+            self._writing, self._is_in_thread = None, False
         if self._waiting:
             self._writing = asyncio.create_task(self._write_soon(), name="access log")
 
@@ -154,6 +157,14 @@ class Collector:
         if dropped:
             note_dropped(self._services, dropped, reason)
         return dropped > 0
+
+    async def discard(self) -> None:
+        """Close without writing the waiting lines, and delete the files."""
+        while self._writing is not None and self._is_in_thread:
+            await asyncio.wait((self._writing,))
+        self._waiting = []
+        self.close()
+        shutil.rmtree(self._files.folder, ignore_errors=True)
 
     def close(self) -> None:
         """Write the remaining lines."""

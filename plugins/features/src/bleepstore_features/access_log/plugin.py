@@ -82,6 +82,13 @@ class Observer:
             if bucket is not None and LOGGING in bucket.documents:
                 self.collector.add(reply)
 
+    async def reset_for_tests(self) -> None:
+        """Lines that are not delivered yet must not reach a new bucket with the name of their target."""
+        if self._has_collector:
+            await self.collector.discard()
+            self._has_collector = False
+            del self.collector
+
     def close(self) -> None:
         for lookup in self._lookups:
             lookup.cancel()

@@ -71,5 +71,17 @@ def write_state(services: Services, name: str, state: TargetState) -> None:
     area.write({**area.read({}), name: asdict(state)})
 
 
+class _StoredStates:
+    """It is in ``Services.shared``."""
+
+    def __init__(self, services: Services) -> None:
+        self.area = SharedMemory.of(services).area("notification targets", 512 * 1024)
+
+    async def reset_for_tests(self) -> None:
+        self.area.write({})
+
+
 def _area(services: Services) -> Area:
-    return SharedMemory.of(services).area("notification targets", 512 * 1024)
+    if _StoredStates not in services.shared:
+        services.shared[_StoredStates] = _StoredStates(services)
+    return services.shared[_StoredStates].area
