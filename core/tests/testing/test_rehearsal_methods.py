@@ -1,5 +1,6 @@
 """``fail``, ``hold``, ``requests`` and ``age`` of the server for tests, and its own connections."""
 
+import asyncio
 import socket
 import subprocess
 import sys
@@ -67,6 +68,52 @@ def test_hold_is_awaited_and_released_from_other_threads(s3_server, put):
         assert [request.status for request in s3_server.requests()] == [None, None]
         pool.submit(hold.release).result()
         assert all(write.result(PATIENCE)["ETag"] for write in writes)
+
+
+def test_hold_is_awaited_while_the_loop_runs_and_its_clock_is_frozen(s3_server, put):
+    async def write_twice():
+        await asyncio.sleep(0)  # so the requests are sent only if the loop runs during the wait
+        return await asyncio.gather(*(asyncio.to_thread(put, key) for key in "ab"))
+
+    async def race():
+        asyncio.get_running_loop().time = lambda: 0.0
+        async with s3_server.hold("PutObject", times=2) as hold:
+            with pytest.raises(TimeoutError, match=r"0 of 1 waiting requests after 0\.01 s"):
+                await hold.arrived(timeout=0.01)
+            writes = asyncio.create_task(write_twice())
+            await hold
+            await hold.arrived(count=2, timeout=PATIENCE)
+            assert [request.status for request in s3_server.requests()] == [None, None]
+        assert all(write["ETag"] for write in await writes)
+
+    asyncio.run(race())
+
+
+def test_awaited_hold_ends_with_cancellation_or_removal_and_needs_no_thread(s3_server):
+    async def wait_twice(hold):
+        threads = set(threading.enumerate())
+        cancelled, outlasting = (asyncio.create_task(hold.arrived(timeout=PATIENCE)) for _ in range(2))
+        await asyncio.sleep(0)
+        assert set(threading.enumerate()) <= threads
+        cancelled.cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await cancelled
+        hold.remove()
+        with pytest.raises(RuntimeError, match="was removed"):
+            await outlasting
+
+    asyncio.run(wait_twice(s3_server.hold(required=False)))
+
+
+def test_stalled_download_is_awaited(s3_server, s3_client, put):
+    async def download():
+        async with s3_server.fail("GetObject", stall=1) as fault:
+            body = s3_client.get_object(Bucket="reports", Key="a")["Body"]
+            await fault
+        assert body.read() == b"abc"
+
+    put("a")
+    asyncio.run(download())
 
 
 def test_own_requests_are_neither_failed_nor_listed(s3_server, put):

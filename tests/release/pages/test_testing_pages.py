@@ -69,7 +69,7 @@ def count_tests(folder: Path) -> int:
 
 def test_first_page(tmp_path):
     write(tmp_path, "testing/README.md")
-    assert "3 passed" in run(tmp_path, *PYTEST)
+    assert f"\n{count_tests(tmp_path)} passed" in run(tmp_path, *PYTEST)
     run(tmp_path, "try_it.py")
 
 

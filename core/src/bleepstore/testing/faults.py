@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Mapping
+from collections.abc import Generator, Mapping
 from threading import RLock
 from types import TracebackType
 from typing import Any, Protocol, Self
@@ -16,6 +16,8 @@ class _Server(Protocol):
     def _rehearse(
         self, method: str, *path: str, content: Any = None, **query: str | int | None
     ) -> dict[str, Any]: ...
+
+    async def _await_admin(self, *path: str, **query: str | int) -> dict[str, Any]: ...
 
     def _last_requests(self, position: int) -> list[str]: ...
 
@@ -60,9 +62,29 @@ class Fault:
             if waiting >= count:
                 return
             if (left := left - MAX_WAIT) <= 0:
-                text = f"{self._call} has {waiting} of {count} waiting requests after {timeout:g} s."
-                raise TimeoutError(f"{text} {self._other_requests()}")
-        raise RuntimeError(f"{self._call} was removed, so no request can wait for it")
+                raise self._timeout_error(waiting, count, timeout)
+        raise self._removed_error()
+
+    async def arrived(self, count: int = 1, timeout: float = 10) -> None:  # noqa: ASYNC109 - as in wait
+        """The same as :meth:`wait`, but the event loop of asyncio continues. It can be cancelled."""
+        left = timeout  # the server measures the time, so a frozen clock does not matter
+        while not self._is_removed:
+            query: dict[str, str | int] = {"waiting": count, "wait": f"{max(0, min(left, MAX_WAIT)):.3f}"}
+            try:
+                state = await self._server._await_admin("rehearsal", "faults", self.id, **query)
+            except RuntimeError:
+                if self._is_removed:  # by another task, before the server got the request
+                    break
+                raise
+            if state["waiting"] >= count:
+                return
+            if (left := left - MAX_WAIT) <= 0 and not self._is_removed:
+                raise self._timeout_error(state["waiting"], count, timeout)
+        raise self._removed_error()
+
+    def __await__(self) -> Generator[Any, None, None]:
+        """``await hold`` is ``await hold.arrived()``."""
+        return self.arrived().__await__()
 
     def release(self) -> None:
         """Let the held or stalled requests continue."""
@@ -104,6 +126,24 @@ class Fault:
         elif complaint := self._finish():
             raise AssertionError(complaint)
 
+    async def __aenter__(self) -> Self:
+        """The same as ``with``."""
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        """The same as the end of ``with``."""
+        __tracebackhide__ = True
+        self.__exit__(kind, error, trace)
+
+    def _timeout_error(self, waiting: int, count: int, timeout: float) -> TimeoutError:
+        text = f"{self._call} has {waiting} of {count} waiting requests after {timeout:g} s."
+        return TimeoutError(f"{text} {self._other_requests()}")
+
+    def _removed_error(self) -> RuntimeError:
+        return RuntimeError(f"{self._call} was removed, so no request can wait for it")
+
     def _finish(self) -> str:
         """Remove the fault. Returns the reason for which it fails the test, but only once."""
         with self._lock:
@@ -120,7 +160,7 @@ class Fault:
 
 
 class Hold(Fault):
-    """Keeps requests waiting: :meth:`wait` until they have arrived, and then :meth:`release` them."""
+    """Keeps requests waiting: :meth:`wait` for them or ``await`` the hold, and then :meth:`release` them."""
 
 
 def _condition(state: Mapping[str, Any]) -> str:

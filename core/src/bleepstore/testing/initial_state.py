@@ -71,7 +71,7 @@ class _Resets:
         return Reply(status=204)
 
     async def _end_requests(self, services: Services) -> None:
-        """Release held requests, and let the writes among them end. Otherwise they would follow the reset."""
+        """Release held requests, and let running writes end. Otherwise they would follow the reset."""
         faults, log = ActiveFaults.of(services), RequestLog.of(services)
         for id in list(faults):
             faults.remove(id)

@@ -1,15 +1,17 @@
 """Sends the requests of :class:`bleepstore.testing.Server` itself, which are neither failed nor counted.
 
-There is no thread and no event loop: tests may fork, and may check that they leave no thread behind.
+It starts no thread and no event loop: tests may fork, and may check that they leave no thread behind.
 """
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
 import socket
 import sqlite3
 from collections.abc import AsyncIterator, Coroutine, Mapping
+from copy import copy
 from http.client import HTTPException, HTTPResponse
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
@@ -44,6 +46,15 @@ class OwnClient:
     def admin(self, method: str, *path: str, content: Any, **query: str | int | None) -> dict[str, Any]:
         """See :meth:`Client.admin`."""
         return _result(self._client.admin(method, *path, content=content, **query))
+
+    async def await_admin(self, *path: str, **query: str | int) -> dict[str, Any]:
+        """A GET of the admin API. The event loop of the caller runs until the reply arrives."""
+        client = copy(self._client)
+        client.transport = transport = _AwaitedTransport(f"http://{self._transport.host}")
+        try:
+            return await client.admin("GET", *path, content=None, **query)
+        finally:
+            transport.close()
 
     def close(self) -> None:
         """Close the idle connections."""
@@ -81,9 +92,9 @@ class _SocketTransport(Transport):
         try:
             while connection := self._idle_connection():
                 with contextlib.suppress(ConnectionError):  # the server closes idle connections
-                    return self._exchange(connection, request)
+                    return await self._exchange(connection, request)
             address = self._address.hostname, self._address.port
-            return self._exchange(socket.create_connection(address, TIMEOUT), request)
+            return await self._exchange(socket.create_connection(address, TIMEOUT), request)
         except (OSError, HTTPException) as error:
             raise ClientError(502, UNREACHABLE, f"http://{self.host} does not answer: {error}") from error
 
@@ -100,12 +111,16 @@ class _SocketTransport(Transport):
                 connection.close()  # after a fork; it stays open in the parent
         return None
 
-    def _exchange(self, connection: socket.socket, request: Request) -> Reply:
+    async def _wait_for_reply(self, connection: socket.socket) -> None:
+        """Return at once, so that reading the reply blocks."""
+
+    async def _exchange(self, connection: socket.socket, request: Request) -> Reply:
         assert isinstance(request.body, bytes)
         lines = [f"{name}: {value}" for name, value in {"host": self.host, **request.headers}.items()]
         head = "\r\n".join([f"{request.method} {request.target} HTTP/1.1", *lines, "", ""])
         try:
             connection.sendall(head.encode("latin-1") + request.body)
+            await self._wait_for_reply(connection)
             with HTTPResponse(connection, method=request.method) as response:
                 response.begin()
                 body = response.read()
@@ -118,6 +133,18 @@ class _SocketTransport(Transport):
             self._idle.append((os.getpid(), connection))
         headers = {name.lower(): value for name, value in response.getheaders()}
         return Reply(response.status, headers, _pieces(body), self.aclose)
+
+
+class _AwaitedTransport(_SocketTransport):
+    """Suspends until the reply begins. It uses no timer, because the test may have frozen the clock."""
+
+    async def _wait_for_reply(self, connection: socket.socket) -> None:
+        loop, is_readable = asyncio.get_running_loop(), asyncio.Event()
+        loop.add_reader(connection.fileno(), is_readable.set)
+        try:
+            await is_readable.wait()
+        finally:
+            loop.remove_reader(connection.fileno())
 
 
 async def _pieces(body: bytes) -> AsyncIterator[bytes]:

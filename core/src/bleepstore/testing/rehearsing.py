@@ -265,6 +265,10 @@ class Rehearsing(ABC):
     ) -> dict[str, Any]:
         """Call the admin API. Raises ValueError for bad arguments, and RuntimeError."""
 
+    @abstractmethod
+    async def _await_admin(self, *path: str, **query: str | int) -> dict[str, Any]:
+        """The same for a GET that must not block the event loop."""
+
 
 def _check_json(members: Mapping[str, Any]) -> None:
     """Raises ValueError for an argument that cannot be sent. The server checks the others."""

@@ -9,7 +9,8 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from functools import cached_property
 from importlib import import_module
 from pathlib import Path
@@ -183,13 +184,12 @@ class Server(Rehearsing):
     def _admin(
         self, method: str, *path: str, content: Any = None, **query: str | int | None
     ) -> dict[str, Any]:
-        from bleepstore.client.transport import ClientError
-
-        try:
+        with _admin_errors():
             return self._client.admin(method, *path, content=content, **query)
-        except ClientError as error:
-            is_bad_argument = error.status == 400 or error.code == "NoSuchBucket"
-            raise (ValueError(error.message) if is_bad_argument else RuntimeError(str(error))) from None
+
+    async def _await_admin(self, *path: str, **query: str | int) -> dict[str, Any]:
+        with _admin_errors():
+            return await self._client.await_admin(*path, **query)
 
     def _request(
         self, method: str, bucket: str, query: Mapping[str, str] | None = None, body: bytes = b""
@@ -205,6 +205,18 @@ class Server(Rehearsing):
                 return ""
             kind = NoAnswer if error.code == UNREACHABLE else RuntimeError
             raise kind(f"{method} /{bucket}: {error.status} {error}") from None
+
+
+@contextmanager
+def _admin_errors() -> Iterator[None]:
+    """Turn the errors of the admin API into ValueError for bad arguments, and RuntimeError."""
+    from bleepstore.client.transport import ClientError
+
+    try:
+        yield
+    except ClientError as error:
+        is_bad_argument = error.status == 400 or error.code == "NoSuchBucket"
+        raise (ValueError(error.message) if is_bad_argument else RuntimeError(str(error))) from None
 
 
 class Environment(dict[str, str]):
