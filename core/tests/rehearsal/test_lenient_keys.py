@@ -104,7 +104,11 @@ def send(web: httpx.Client, keys: tuple[str, ...], target: str, **headers: str) 
 
 
 @each_version
-@pytest.mark.parametrize("keys", [INVENTED, ("ASIA a/b", "x"), ("test", "other", "token")], ids=str)
+@pytest.mark.parametrize(
+    "keys",
+    [INVENTED, ("test", "other", "token"), pytest.param(("ASIA a/b", "x"), marks=pytest.mark.full)],
+    ids=str,
+)
 def test_invented_keys_act_as_first_account_in_header_url_and_form(
     server: Server, connect: Connect, web: httpx.Client, bucket: str, keys: tuple[str, ...], version: str
 ) -> None:
@@ -211,7 +215,9 @@ def test_session_is_checked_also_without_token_or_after_its_end(
 
 
 @each_version
-@pytest.mark.parametrize("distance", [-YEARS, YEARS], ids=["past", "future"])
+@pytest.mark.parametrize(
+    "distance", [-YEARS, pytest.param(YEARS, marks=pytest.mark.full)], ids=["past", "future"]
+)
 def test_any_clock_is_accepted_for_a_session(
     connect: Connect, web: httpx.Client, bucket: str, move_clock: Any, distance: timedelta, version: str
 ) -> None:

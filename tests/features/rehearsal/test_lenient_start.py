@@ -1,5 +1,6 @@
 """Only a store for tests can be lenient, and only for clients on this machine."""
 
+import boto3
 import httpx
 import pytest
 from bleepstore.app.application import StartFailed, create_app
@@ -8,6 +9,7 @@ from bleepstore.secret import Secret
 from bleepstore.settings import AuthSettings, ConfigError, ConsoleSettings, ServerSettings, Settings
 
 from tests.features.rehearsal.test_store_for_tests import REFUSAL, dump, refusal, running
+from tests.support.encryption import refused
 from tests.support.wire.sigv4_by_hand import Signer
 
 AUTH = AuthSettings(access_key="first", secret_key=Secret("first-secret"))
@@ -88,3 +90,22 @@ def test_option_is_refused_for_a_real_store_which_stays_unchanged(tmp_path):
     assert "only a server with --for-tests" in refusal(tmp_path / "data", "--lenient")
     assert REFUSAL in refusal(tmp_path / "data", "--for-tests", "--lenient")
     assert dump(tmp_path / "data") == before
+
+
+@pytest.mark.full
+def test_session_of_an_earlier_process_is_still_checked(tmp_path):
+    with running(tmp_path, server=LENIENT) as server:
+        keys = {
+            "aws_access_key_id": "testing",
+            "aws_secret_access_key": "testing",
+            "region_name": "us-east-1",
+        }
+        session = boto3.client("sts", endpoint_url=server.url, **keys).get_federation_token(Name="nobody")
+        server.restart(server=LENIENT)
+        keys |= {
+            "aws_access_key_id": session["Credentials"]["AccessKeyId"],
+            "aws_secret_access_key": session["Credentials"]["SecretAccessKey"],
+            "aws_session_token": session["Credentials"]["SessionToken"],
+        }
+        with refused(403, "AccessDenied"):
+            boto3.client("s3", endpoint_url=server.url, **keys).create_bucket(Bucket="denied")

@@ -93,6 +93,8 @@ class _LenientV4(SignatureV4):
         signer = claim.signer
         if signer.identity != _first_account(x, ALGORITHM):
             raise error
+        if not signer.cached:
+            self._signers.add(signer)
         return Authentication(
             identity=signer.identity,
             chunk_signer=None if claim.presigned else UNCHECKED_CHUNKS,
