@@ -152,7 +152,9 @@ def test_reset_leaves_the_rows_and_files_of_a_new_server(shared_server, server, 
     assert server.requests() == []
     assert names(s3) == ["lake", "site"]
     assert client(server, "s3", "app", "secret-of-app").list_objects_v2(Bucket="lake")["KeyCount"] == 0
+    events = Events(server, "lake")
     s3.put_object(Bucket="lake", Key="secret", Body=b"new", ServerSideEncryption="aws:kms")
+    assert [len(event["s3"]["object"]["sequencer"]) for event in events] == [16]
     assert s3.get_object(Bucket="lake", Key="secret")["Body"].read() == b"new"
 
 

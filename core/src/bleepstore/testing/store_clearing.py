@@ -21,6 +21,9 @@ DELETED_ROWS = {
     "sinks": "name NOT IN (SELECT value FROM json_each(:sinks))",
 }
 """Conditions for the tables that keep some rows. All other tables lose all rows, also those added later."""
+_END_OF_SESSIONS = note_name((1 << 63) - 1)
+"""Sessions are not stored, and a note of a restore ends those that began before its time. This note follows
+all sequence numbers, so the sequencers of events keep their form."""
 _TABLES = "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT GLOB 'sqlite_*'"
 _RELEASE_BLOBS = """INSERT INTO garbage (seq, blob) SELECT ?, blob FROM (
     SELECT blob FROM current WHERE NOT inline UNION SELECT blob FROM history WHERE NOT inline
@@ -51,8 +54,7 @@ def clear_store(transaction: Transaction, command: ClearStore) -> bool:
         statement = f"DELETE FROM {table} WHERE {DELETED_ROWS.get(table, '1')}"  # noqa: S608 - our own names
         db.execute(statement, {"sinks": command.sinks})
     db.execute("UPDATE sinks SET cursor = ?", (seq,))
-    # Sessions are not stored. As after a restore, those that began before this time end.
-    db.execute("INSERT INTO notes VALUES (?, ?)", (note_name(seq), str(command.at + 1)))
+    db.execute("INSERT INTO notes VALUES (?, ?)", (_END_OF_SESSIONS, str(command.at + 1)))
     transaction.usage.load("[]", transaction.level)
     transaction.save()
     transaction.load()
