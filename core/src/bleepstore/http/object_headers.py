@@ -11,11 +11,16 @@ import base64
 import binascii
 import re
 from collections.abc import Mapping
+from typing import TYPE_CHECKING
 
 from bleepstore.errors import S3Error
 from bleepstore.metadata import Attributes, Encryption
 from bleepstore.objects.checksums import HEADERS
+from bleepstore.objects.name_rules import accepts_any_name
 from bleepstore.settings import Settings
+
+if TYPE_CHECKING:
+    from bleepstore.exchange import Services
 
 META = "x-amz-meta-"
 MAX_METADATA_BYTES = 2048
@@ -42,6 +47,13 @@ STORAGE_CLASSES = frozenset(
 ARCHIVE_CLASSES = frozenset({"GLACIER", "DEEP_ARCHIVE"})
 """Storage classes that are accepted in the same way only if ``storage.cold_classes`` is ``accept``. On AWS,
 and with ``archive`` in a store for tests, their objects can be read only after RestoreObject."""
+FOREIGN_CLASSES = frozenset(
+    {
+        *("EXPRESS_ONEZONE", "OUTPOSTS", "SNOW", "FSX_OPENZFS", "FSX_ONTAP"),
+        *("AWS_BACKUP_WARM", "AWS_BACKUP_LOW_COST_WARM"),
+    }
+)
+"""The other classes in botocore's model. Only a lenient server for tests accepts them."""
 COLD_CLASSES = (
     "this server has no archive. With storage.cold_classes: accept it keeps the name of the class, and the "
     "object can be read at once"
@@ -62,7 +74,9 @@ _CLASS = "x-amz-storage-class"
 _CHECKED = UNSUPPORTED | {_CLASS}
 
 
-def object_attributes(headers: Mapping[str, str], encryption: Encryption | None = None) -> Attributes:
+def object_attributes(
+    headers: Mapping[str, str], encryption: Encryption | None = None, services: Services | None = None
+) -> Attributes:
     """The attributes that PutObject, CreateMultipartUpload and CopyObject with REPLACE store.
 
     The checksum is not included.
@@ -82,7 +96,7 @@ def object_attributes(headers: Mapping[str, str], encryption: Encryption | None 
     return Attributes(
         headers=kept,
         metadata=user_metadata(headers),
-        storage_class=storage_class(headers),
+        storage_class=storage_class(headers, services),
         encryption=encryption,
     )
 
@@ -105,15 +119,22 @@ _CHARSET = re.compile(
 )
 
 
-def storage_class(headers: Mapping[str, str]) -> str:
+def storage_class(headers: Mapping[str, str], services: Services | None = None) -> str:
     """The requested storage class. Call :func:`reject_unsupported_headers` first.
 
     Raises S3Error InvalidStorageClass.
     """
     name = headers.get(_CLASS)
-    if not name or name in STORAGE_CLASSES or name in ARCHIVE_CLASSES:
+    if not name or is_storage_class(name, services):
         return name or "STANDARD"
     raise S3Error("InvalidStorageClass", StorageClassRequested=name)
+
+
+def is_storage_class(name: str, services: Services | None) -> bool:
+    """Whether requests may name this class. Without ``services``, a lenient server is like any other."""
+    if name in FOREIGN_CLASSES:
+        return services is not None and accepts_any_name(services.shared)
+    return name in STORAGE_CLASSES or name in ARCHIVE_CLASSES
 
 
 def user_metadata(headers: Mapping[str, str]) -> dict[str, str]:

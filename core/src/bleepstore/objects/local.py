@@ -300,7 +300,7 @@ class LocalObjects(ObjectStore):
         self, bucket: BucketRecord, requested: Encryption | None
     ) -> Encryption | None:
         encryption = await super().choose_encryption(bucket, requested)
-        return encryption if self._keys is None else await self._keys.choose(encryption)
+        return encryption if self._keys is None else await self._keys.choose(encryption, bucket)
 
     async def rekey(self, bucket: BucketRecord, record: ObjectRecord, requested: Encryption | None) -> None:
         encryption = await self._stored_encryption(bucket, requested)

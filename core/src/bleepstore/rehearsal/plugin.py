@@ -6,6 +6,8 @@ from collections.abc import Iterable
 
 from bleepstore.app.feature import Feature, lazy
 from bleepstore.exchange import ExchangeWrapper, Operation, Services
+from bleepstore.http.forwarded import SecureWithoutTls
+from bleepstore.objects.name_rules import AnyName
 from bleepstore.plugin import BackgroundTask, Context, ProblemCheck, hookimpl
 from bleepstore.problems import Problem
 from bleepstore.s3.rehearsal_hooks import RehearsalHooks
@@ -36,6 +38,10 @@ class RehearsalPlugin(Feature):
                 # With for_tests, the start has already refused a store without the mark.
                 services.shared[Leniency] = leniency = Leniency()
                 accept_keys_and_clocks(services)
+                services.shared[SecureWithoutTls] = SecureWithoutTls(leniency.applies_to)
+                services.shared[AnyName] = any_name = AnyName(lambda: leniency.is_on)
+                if keyring := services.objects.keyring:
+                    keyring.is_lenient = any_name.is_accepted
                 hooks = hooks._replace(note_key=leniency.note_key)
         if _archives(services.settings):
             hooks = hooks._replace(

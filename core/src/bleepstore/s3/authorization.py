@@ -29,7 +29,7 @@ from bleepstore.http.address import SourceAddress, parse_copy_source
 from bleepstore.metadata import BucketRecord, ObjectRecord, UploadRecord
 from bleepstore.metadata.encryption import SSE_C
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
-from bleepstore.objects.name_rules import stored_key
+from bleepstore.objects.name_rules import MOCK_ACCOUNT, accepts_any_name, stored_key
 from bleepstore.s3.requested_version import check_version_id, version_id
 from bleepstore.s3.version_headers import latest_marker, named_marker
 
@@ -183,7 +183,8 @@ def _check_owner(x: Exchange, bucket: BucketRecord, header: str) -> None:
     expected = x.headers.get(header)
     if expected is None or expected == bucket.owner:
         return
-    if expected != account_number(bucket.owner):
+    is_mocked = expected == MOCK_ACCOUNT and bucket.owner == x.services.accounts.first.id
+    if expected != account_number(bucket.owner) and not (is_mocked and accepts_any_name(x.services.shared)):
         raise access_denied(f"{header} does not name the account that owns the bucket")
 
 

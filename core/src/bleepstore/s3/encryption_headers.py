@@ -13,6 +13,7 @@ from collections.abc import Mapping
 
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange
+from bleepstore.http.forwarded import is_secure
 from bleepstore.metadata import ObjectRecord, UploadRecord
 from bleepstore.metadata.encryption import DSSE_KMS, SSE_C, SSE_KMS, SSE_S3, Encryption
 from bleepstore.objects.encryption.ciphers import KEY_BYTES
@@ -88,7 +89,7 @@ def customer_key(x: Exchange, names: tuple[str, ...] = CUSTOMER) -> CustomerKey 
     algorithm, encoded, digest = map(x.headers.get, names)
     if algorithm is None and encoded is None and digest is None:
         return None
-    if x.scheme != "https":
+    if not is_secure(x):
         raise S3Error("InvalidRequest", f"{_NEEDS_CUSTOMER} be made over a secure connection.")
     if not algorithm:
         raise _invalid_key(f"{_NEEDS_CUSTOMER} provide a valid encryption algorithm.")

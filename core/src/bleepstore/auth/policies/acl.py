@@ -7,7 +7,9 @@ canonical id or the URI of a group. E-mail grantees are stored as the account th
 
 from __future__ import annotations
 
+import hashlib
 import json
+import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
@@ -16,6 +18,7 @@ from bleepstore.auth.refusal_reasons import access_denied
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, Services
 from bleepstore.metadata import BucketRecord
+from bleepstore.objects.name_rules import accepts_any_name
 from bleepstore.xml import shapes
 
 VERSION = 1
@@ -33,6 +36,8 @@ GRANT_HEADERS = {
     "x-amz-grant-write-acp": "WRITE_ACP",
 }
 ACL_HEADERS = frozenset({*GRANT_HEADERS, "x-amz-acl"})
+_INVENTED_ID = re.compile(r"[\w-]{1,128}", re.ASCII)
+"""It cannot be the URI of a group."""
 
 
 @dataclass(slots=True, unsafe_hash=True)
@@ -132,7 +137,7 @@ def grants_bucket_owner_alone(x: Exchange, bucket: BucketRecord) -> bool:
         return False
     header = "x-amz-grant-full-control"
     try:
-        return set(_grantees(header, x.headers[header], x.services.accounts)) == {bucket.owner}
+        return set(_grantees(header, x.headers[header], x.services)) == {bucket.owner}
     except S3Error:
         return False
 
@@ -157,7 +162,7 @@ def _from_headers(x: Exchange, owner: str, canned: Callable[[str], Acl]) -> byte
         Grant(grantee, permission)
         for header, permission in GRANT_HEADERS.items()
         if header in x.headers
-        for grantee in _grantees(header, x.headers[header], x.services.accounts)
+        for grantee in _grantees(header, x.headers[header], x.services)
     ]
     if name is not None:
         if grants:
@@ -168,8 +173,9 @@ def _from_headers(x: Exchange, owner: str, canned: Callable[[str], Acl]) -> byte
     return None if acl == private(owner) else encode(acl)
 
 
-def _grantees(header: str, value: str, accounts: Accounts) -> Iterable[str]:
+def _grantees(header: str, value: str, services: Services) -> Iterable[str]:
     """``id="...", uri="...", emailAddress="..."``. Examples of AWS CLI have ``URI=``."""
+    accounts, any_name = services.accounts, accepts_any_name(services.shared)
     for item in value.split(","):
         kind, _, quoted = item.strip().partition("=")
         name = quoted.strip()
@@ -177,18 +183,20 @@ def _grantees(header: str, value: str, accounts: Accounts) -> Iterable[str]:
             name = name[1:-1]
         match kind.strip():
             case "id":
-                yield known_id(name, accounts, "id")
+                yield known_id(name, accounts, "id", any_name=any_name)
             case "uri" | "URI":
                 yield known_group(name)
             case "emailAddress":
-                yield known_email(name, accounts)
+                yield known_email(name, accounts, any_name=any_name)
             case _:
                 raise invalid_argument("Argument format not recognized", header, value)
 
 
-def known_id(name: str, accounts: Accounts, argument: str = "CanonicalUser/ID") -> str:
+def known_id(
+    name: str, accounts: Accounts, argument: str = "CanonicalUser/ID", *, any_name: bool = False
+) -> str:
     """Check that an account has this canonical id. Raises S3Error InvalidArgument."""
-    if accounts.by_id(name) is None:
+    if accounts.by_id(name) is None and not (any_name and _INVENTED_ID.fullmatch(name)):
         raise invalid_argument("Invalid id", argument, name)
     return name
 
@@ -200,10 +208,12 @@ def known_group(uri: str) -> str:
     return uri
 
 
-def known_email(address: str, accounts: Accounts) -> str:
+def known_email(address: str, accounts: Accounts, *, any_name: bool = False) -> str:
     """The canonical id for an e-mail address. Raises S3Error
     UnresolvableGrantByEmailAddress."""
     account = accounts.by_email(address)
+    if account is None and any_name:
+        return hashlib.sha256(f"invented {address}".encode()).hexdigest()
     if account is None:
         raise S3Error("UnresolvableGrantByEmailAddress", EmailAddress=address[:1024])
     return account.id
@@ -274,8 +284,12 @@ def to_document(acl: Acl, accounts: Accounts) -> shapes.AccessControlPolicy:
     )
 
 
-def from_document(document: shapes.AccessControlPolicy, accounts: Accounts, owner: str) -> Acl:
+def from_document(
+    document: shapes.AccessControlPolicy, accounts: Accounts, owner: str, *, any_name: bool = False
+) -> Acl:
     """The ACL that a document sets for a bucket or object of ``owner``.
+
+    ``any_name``: the grantees need not exist.
 
     Raises S3Error MalformedACLError, AccessDenied (another owner), InvalidArgument,
     UnresolvableGrantByEmailAddress.
@@ -288,17 +302,17 @@ def from_document(document: shapes.AccessControlPolicy, accounts: Accounts, owne
     for grant in document.grants:
         if grant.grantee is None or grant.permission not in PERMISSIONS:
             raise S3Error("MalformedACLError")
-        grants.append(Grant(_grantee(grant.grantee, accounts), grant.permission))
+        grants.append(Grant(_grantee(grant.grantee, accounts, any_name=any_name), grant.permission))
     return Acl(owner, _unique(grants))
 
 
-def _grantee(grantee: shapes.Grantee, accounts: Accounts) -> str:
+def _grantee(grantee: shapes.Grantee, accounts: Accounts, *, any_name: bool) -> str:
     match grantee.type:
         case "CanonicalUser" if grantee.id is not None:
-            return known_id(grantee.id, accounts)
+            return known_id(grantee.id, accounts, any_name=any_name)
         case "Group" if grantee.uri is not None:
             return known_group(grantee.uri)
         case "AmazonCustomerByEmail" if grantee.email_address is not None:
-            return known_email(grantee.email_address, accounts)
+            return known_email(grantee.email_address, accounts, any_name=any_name)
         case _:
             raise S3Error("MalformedACLError")

@@ -42,17 +42,30 @@ _ORIGIN = "the bucket policy"
 _ACTIONS = Names(ACTIONS)
 _PRINCIPALS = frozenset({"Principal", "NotPrincipal"})
 _USER = re.compile(r"arn:aws:iam::([^:]*):(?:(root)|user/(.+))")
+_OF_ACCOUNT = re.compile(r"arn:aws[a-z-]*:s3[a-z-]*:[a-z0-9*-]*:[0-9]{12}:")
+"""A resource of S3 that is not a bucket or an object, such as an access point."""
+_NO_RESOURCE = wildcard("")
 _SERVICE = re.compile(r"[a-z0-9.-]+\.amazonaws\.com(\.cn)?")
 
 
-def check(document: bytes, bucket: str, accounts: Accounts, dialect: Dialect | None = None) -> Policy:
+def check(
+    document: bytes,
+    bucket: str,
+    accounts: Accounts,
+    dialect: Dialect | None = None,
+    *,
+    any_name: bool = False,
+) -> Policy:
     """Read a new policy. Raises S3Error MalformedPolicy if it has elements that are not supported.
 
-    The caller must check that the users in :attr:`Policy.user_arns` exist.
+    The caller must check that the users in :attr:`Policy.user_arns` exist. ``any_name``: principals, and
+    resources with an account number, need not exist. They match nothing.
     """
     if len(document) > MAX_DOCUMENT_BYTES:
         raise malformed("Policies must not be larger than 20 KB")
-    return _read(document, bucket, _Principals(accounts, None, strict=dialect is None), dialect)
+    return _read(
+        document, bucket, _Principals(accounts, None, strict=dialect is None, any_name=any_name), dialect
+    )
 
 
 def compile_policy(
@@ -63,7 +76,7 @@ def compile_policy(
     dialect: Dialect | None = None,
 ) -> Policy:
     """Read a stored policy. A principal that no longer exists matches no one."""
-    return _read(document, bucket, _Principals(accounts, binding, strict=False), dialect)
+    return _read(document, bucket, _Principals(accounts, binding, strict=False, any_name=True), dialect)
 
 
 def _read(document: bytes, bucket: str, principals: _Principals, dialect: Dialect | None) -> Policy:
@@ -89,11 +102,13 @@ def _statement(item: dict[str, Any], bucket: str, principals: _Principals) -> St
         # IAM advises against it: it would allow everyone else, including anonymous callers.
         raise malformed("Allow with NotPrincipal is not supported")
     actions = read_patterns(item, "Action", _action)
-    resources = read_patterns(item, "Resource", lambda text: _resource(text, bucket))
-    about = _about(actions, resources, bucket)
-    if not (actions.negated or resources.negated or about):
+    resources = read_patterns(
+        item, "Resource", lambda text: _resource(text, bucket, any_name=principals.any_name)
+    )
+    about, is_invented = _about(actions, resources, bucket), _NO_RESOURCE in resources.patterns
+    if not (actions.negated or resources.negated or about or is_invented):
         raise malformed("Action does not apply to any resource(s) in statement")
-    if principals.strict:
+    if principals.strict and not is_invented:
         named = {pattern.text for pattern in actions.patterns if not actions.negated}
         try:
             check_actions(conditions, about, named & about)
@@ -139,22 +154,27 @@ class _Principals:
     binding: Binding | None
     strict: bool
     """Reject names that no account or user has."""
+    any_name: bool
+    """Accept the names that tests invent, even with ``strict``. A stored policy may have them."""
 
     def read(self, value: Any) -> Iterable[str]:
         """The ids in ``Principal`` or ``NotPrincipal``. Raises S3Error MalformedPolicy."""
         if value == EVERYONE:
             yield EVERYONE
             return
-        if not isinstance(value, dict) or not value or value.keys() - {"AWS", "CanonicalUser", "Service"}:
+        kinds = {"AWS", "CanonicalUser", "Service", *(["Federated"] if self.any_name else [])}
+        if not isinstance(value, dict) or not value or value.keys() - kinds:
             raise malformed(INVALID_PRINCIPAL)
         for kind, names in value.items():
             for name in read_texts(names, "Principal"):
+                if kind == "Federated":
+                    continue
                 if _SERVICE.fullmatch(name) if kind == "Service" else is_service_account(name):
                     continue  # a service, and not an account
                 found = EVERYONE if name == EVERYONE and kind == "AWS" else self._find(name)
                 if found is not None:
                     yield found
-                elif self.strict:
+                elif self.strict and not self.any_name:
                     raise no_principal(name, kind)
 
     def _find(self, name: str) -> str | None:
@@ -184,7 +204,9 @@ def _action(text: str) -> Wildcard:
     return pattern
 
 
-def _resource(text: str, bucket: str) -> Wildcard:
+def _resource(text: str, bucket: str, *, any_name: bool) -> Wildcard:
+    if any_name and _OF_ACCOUNT.match(text):
+        return _NO_RESOURCE
     name, slash, _ = text.removeprefix(ARN).partition("/")
     buckets = pattern_of(name)
     if not text.startswith(ARN) or not buckets.matches(bucket):

@@ -25,7 +25,7 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Access
 from bleepstore.http.address import parse_copy_source
 from bleepstore.http.dates import iso_time, parse_iso_time
-from bleepstore.http.forwarded import TrustedProxies
+from bleepstore.http.forwarded import TrustedProxies, is_secure
 from bleepstore.metadata.encryption import SSE_C, SSE_S3
 
 Value: TypeAlias = "str | tuple[str, ...] | None"
@@ -362,7 +362,7 @@ KEYS: dict[str, Key] = {
     "aws:viaawsservice": Key(lambda access, _: "false"),
     "aws:requestedregion": Key(_region),
     "aws:sourceip": Key(lambda access, _: access.exchange.client or None),
-    "aws:securetransport": Key(lambda access, _: "true" if access.exchange.scheme == "https" else "false"),
+    "aws:securetransport": Key(lambda access, _: "true" if is_secure(access.exchange) else "false"),
     "aws:referer": Key(_header("referer")),
     "aws:useragent": Key(_header("user-agent")),
     "aws:currenttime": Key(lambda access, _: iso_time(access.exchange.now)),

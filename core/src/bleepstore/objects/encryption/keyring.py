@@ -88,6 +88,8 @@ class Keyring:
         self._current = IamCache[str, str]()
         """Id of the data key for new objects, by KMS key."""
         self._logged: dict[str, float] = {}
+        self.is_lenient: Callable[[], bool] = bool
+        """Whether tests may now invent KMS keys. Only a lenient server for tests replaces it."""
 
     async def close(self) -> None:
         """Idempotent."""
@@ -183,7 +185,8 @@ class Keyring:
                 await self._newest(key.kms_key)  # first, as a wrapped key does not show that it was exposed
                 await self._wrap_again(key)
         if unwrapped and not self.settings.has_root_key:
-            self._log(logging.WARNING, UNPROTECTED)
+            if not self.is_lenient():
+                self._log(logging.WARNING, UNPROTECTED)
         elif unwrapped:
             log.warning(
                 "the root key now protects %d data keys that were stored unwrapped, and that older backups "
@@ -254,7 +257,7 @@ class Keyring:
     async def _create(self, kms_key: str, generation: int, wrapper: Wrapper) -> None:
         """Add a generation, unless another process has added it in the meantime."""
         await self._put(_new_key(kms_key, generation), wrapper)
-        if wrapper == UNWRAPPED:
+        if wrapper == UNWRAPPED and not self.is_lenient():
             self._log(logging.WARNING, UNPROTECTED)
 
     async def _wrap_again(self, key: DataKey) -> None:

@@ -4,10 +4,14 @@ from __future__ import annotations
 
 from bleepstore.errors import S3Error
 from bleepstore.kms import KeyUnavailable
+from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.encryption import DSSE_KMS, SSE_C, SSE_KMS, SSE_S3, Encryption
 from bleepstore.objects.encryption.ciphers import CIPHER, ObjectKey
 from bleepstore.objects.encryption.customer_keys import CustomerKey, check_customer_key
 from bleepstore.objects.encryption.keyring import Keyring
+from bleepstore.objects.encryption.root_keys import MANAGED_KEY
+from bleepstore.objects.name_rules import MOCK_ACCOUNT
+from bleepstore.settings import ANY_REGION
 
 _BY_ROOT_KEY = Encryption(SSE_S3, by_default=True)
 
@@ -29,7 +33,7 @@ class ObjectKeys:
         """If the setting of the root key was lost, writes must fail instead of storing plain objects."""
         self.encrypts_all = await self.keyring.has_root_key()
 
-    async def choose(self, requested: Encryption | None) -> Encryption | None:
+    async def choose(self, requested: Encryption | None, bucket: BucketRecord) -> Encryption | None:
         """Add the data key to the encryption of a write. Raises S3Error, KeyUnavailable."""
         if requested is None:
             if not self.encrypts_all:
@@ -43,16 +47,21 @@ class ObjectKeys:
         if algorithm == SSE_C:
             return Encryption(SSE_C, CIPHER, salt=requested.salt, key_check=requested.key_check)
         self.check_algorithm(algorithm)
-        arn = await self.keyring.kms_key(requested.kms_key)
-        data_key = await self.keyring.current(arn)
+        try:
+            arn = series = await self.keyring.kms_key(requested.kms_key)
+        except S3Error:
+            if not self.keyring.is_lenient():
+                raise
+            # The data key of SSE-S3 needs no provider, and the number of series is limited.
+            arn, series = _invented_arn(requested.kms_key or MANAGED_KEY, bucket), ""
+        data_key = await self.keyring.current(series)
         return Encryption(
-            SSE_KMS, CIPHER, data_key, requested.by_default, arn, requested.context, requested.bucket_key
+            algorithm, CIPHER, data_key, requested.by_default, arn, requested.context, requested.bucket_key
         )
 
-    @staticmethod
-    def check_algorithm(algorithm: str) -> None:
+    def check_algorithm(self, algorithm: str) -> None:
         """Raises S3Error NotImplemented for DSSE-KMS."""
-        if algorithm == DSSE_KMS:
+        if algorithm == DSSE_KMS and not self.keyring.is_lenient():
             message = f"{DSSE_KMS} is not implemented: this server encrypts objects once. Use {SSE_KMS}."
             raise S3Error("NotImplemented", message, Header="x-amz-server-side-encryption")
 
@@ -68,3 +77,11 @@ class ObjectKeys:
             raise KeyUnavailable("the object is encrypted with a key that only its client has (SSE-C)")
         check_customer_key(encryption, customer_key)
         return ObjectKey(encryption, customer_key.secret(encryption))
+
+
+def _invented_arn(name: str, bucket: BucketRecord) -> str:
+    """S3 answers with an ARN also if the request has the id of a key. The key behind an alias is unknown."""
+    if name.startswith("arn:"):
+        return name
+    region = {ANY_REGION: "us-east-1", "EU": "eu-west-1"}.get(bucket.region, bucket.region)
+    return f"arn:aws:kms:{region}:{MOCK_ACCOUNT}:{'' if name.startswith('alias/') else 'key/'}{name}"

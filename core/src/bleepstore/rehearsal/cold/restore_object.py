@@ -9,7 +9,8 @@ from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.object_headers import ARCHIVE_CLASSES
 from bleepstore.metadata import ObjectRecord
-from bleepstore.metadata.restore_commands import StartRestore
+from bleepstore.metadata.restore_commands import SettleRestores, StartRestore
+from bleepstore.objects.name_rules import accepts_any_name
 from bleepstore.s3.documents import read_document
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.object.object_changes import change_object
@@ -32,20 +33,24 @@ async def restore_object(x: Exchange) -> Reply:
     if request.type is not None:
         raise S3Error("NotImplemented", "RestoreObject with a Type is not implemented. Restore with Days.")
     days, tier = _days(request), _tier(request)
+    is_instant = accepts_any_name(x.services.shared)
 
     async def command(version: ObjectRecord) -> StartRestore:
+        duration = _duration(version.properties.attributes.storage_class, tier)
         return StartRestore(
             id=x.services.change_id(),
             at=x.services.clock(),
             bucket=version.bucket,
             key=version.key,
             seq=version.seq,
-            duration=_duration(version.properties.attributes.storage_class, tier),
+            duration=0 if is_instant else duration,
             days=days,
             origin=event_origin(x),
         )
 
     is_new = await change_object(x, command)
+    if is_instant:  # so that the event Completed exists with the reply
+        await x.services.metadata.apply(SettleRestores(**x.services.stamp(), bucket=x.loaded_bucket.id))
     return Reply(202 if is_new else 200, read_version(x, x.loaded_object))
 
 

@@ -13,6 +13,7 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.metadata.commands import PutIamDocuments
 from bleepstore.metadata.commands.store_commands import KEY_LEVEL_DOCUMENT, WATCH_LEVEL_DOCUMENT
+from bleepstore.objects.name_rules import accepts_any_name
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.s3.documents import document, read_body
 from bleepstore.text.byte_order_marks import decode_text
@@ -57,10 +58,10 @@ async def _check(x: Exchange, body: bytes) -> bytes:
     from bleepstore.auth.policies.bucket_policy import check, needs_watch_level, no_principal
     from bleepstore.auth.policies.policy_users import Binding, bind, find_users, may_name_users, unbind_others
 
-    bucket = x.loaded_bucket
-    policy = check(body, bucket.name, x.services.accounts, x.services.dialect)
+    bucket, any_name = x.loaded_bucket, accepts_any_name(x.services.shared)
+    policy = check(body, bucket.name, x.services.accounts, x.services.dialect, any_name=any_name)
     users = await find_users(x.services, policy.user_arns)
-    if missing := policy.user_arns - users.keys():
+    if not any_name and (missing := policy.user_arns - users.keys()):
         raise no_principal(min(missing))
     if policy.public and (await public_access(x.services, bucket)).block_public_policy:
         raise access_denied("the bucket's public access block refuses public policies (BlockPublicPolicy)")

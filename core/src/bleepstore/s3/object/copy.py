@@ -63,7 +63,7 @@ async def _copy(
     bucket, record = x.loaded_bucket, source.object
     check_size(record.size)
     replaced = _replaces(x, "x-amz-metadata-directive")
-    attributes = object_attributes(x.headers) if replaced else _copied_attributes(x, record)
+    attributes = object_attributes(x.headers, None, x.services) if replaced else _copied_attributes(x, record)
     attributes = replace(attributes, encryption=encryption)
     # A copy of a specific version onto its own key restores that version, also if it is the latest.
     if record.bucket == bucket.id and record.key == x.key and not replaced and source.version is None:
@@ -166,7 +166,9 @@ def _copied_attributes(x: Exchange, record: ObjectRecord) -> Attributes:
     headers = {name: value for name, value in attributes.headers.items() if name != REDIRECT}
     if x.headers.get(REDIRECT):
         headers[REDIRECT] = x.headers[REDIRECT]
-    return Attributes(headers=headers, metadata=attributes.metadata, storage_class=storage_class(x.headers))
+    return Attributes(
+        headers=headers, metadata=attributes.metadata, storage_class=storage_class(x.headers, x.services)
+    )
 
 
 def _check_self_copy(x: Exchange, record: ObjectRecord, attributes: Attributes) -> None:

@@ -30,7 +30,7 @@ async def put_object(x: Exchange, event: str = "s3:ObjectCreated:Put") -> Reply:
     reject_part_number(x)
     reject_unsupported_headers(x.headers, x.services.settings)
     encryption, customer_key = requested_encryption(x)
-    attributes = object_attributes(x.headers, encryption)
+    attributes = object_attributes(x.headers, encryption, x.services)
     condition = write_condition(x.headers)
     bucket = x.loaded_bucket
     owner, acl, tags, lock = await _requested(x)

@@ -32,7 +32,7 @@ async def create_multipart_upload(x: Exchange) -> Reply:
     bucket = x.loaded_bucket
     reject_unsupported_headers(x.headers, x.services.settings)
     encryption, customer_key = requested_encryption(x)
-    attributes = object_attributes(x.headers, encryption)
+    attributes = object_attributes(x.headers, encryption, x.services)
     algorithm, kind = _checksum(x)
     owner, acl = await owner_and_acl(x)
     await reject_existing_replica(x)

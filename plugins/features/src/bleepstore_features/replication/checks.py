@@ -18,8 +18,8 @@ from typing import Any
 
 from bleepstore.client import ClientError
 from bleepstore.errors import S3Error, invalid_argument
-from bleepstore.exchange import Exchange
-from bleepstore.http.object_headers import ARCHIVE_CLASSES, COLD_CLASSES, STORAGE_CLASSES
+from bleepstore.exchange import Exchange, Services
+from bleepstore.http.object_headers import ARCHIVE_CLASSES, COLD_CLASSES, is_storage_class
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.metadata.replication_rules import ENABLED, ParsedReplicationRule, rule_of
@@ -58,7 +58,7 @@ async def check(x: Exchange, requested: shapes.ReplicationConfiguration) -> shap
     if not stores_replicas(x):
         message = "Replication needs versioning, which the engines of this server do not support."
         raise S3Error("NotImplemented", message)
-    _check_rules(requested)
+    _check_rules(requested, x.services)
     if await x.services.metadata.bucket_document(x.loaded_bucket.id, VERSIONING) != b"Enabled":
         message = "Versioning must be 'Enabled' on the bucket to apply a replication configuration"
         raise _invalid(message)
@@ -146,13 +146,13 @@ async def _check_target(x: Exchange, name: str) -> None:
         log.warning("replication target %s cannot be checked now: %r", name, str(error) or "no answer")
 
 
-def _check_rules(configuration: shapes.ReplicationConfiguration) -> None:
+def _check_rules(configuration: shapes.ReplicationConfiguration, services: Services | None = None) -> None:
     """Raises S3Error MalformedXML, InvalidRequest, InvalidArgument, InvalidTag, InvalidStorageClass."""
     rules = configuration.rules
     if not 1 <= len(rules) <= MAX_RULES:
         raise S3Error("MalformedXML")
     for rule in rules:
-        _check_rule(rule)
+        _check_rule(rule, services)
     ids = [rule.id for rule in rules if rule.id]
     if len(set(ids)) < len(ids):
         raise S3Error("InvalidArgument", "Rule Id must be unique")
@@ -178,7 +178,7 @@ def _is_enabled(switch: Any) -> bool:
     return switch is not None and switch.status == ENABLED
 
 
-def _check_rule(rule: shapes.ReplicationRule) -> None:
+def _check_rule(rule: shapes.ReplicationRule, services: Services | None) -> None:
     if rule.id and len(rule.id) > MAX_ID_LENGTH:
         raise S3Error("InvalidArgument", f"ID length should not exceed allowed limit of {MAX_ID_LENGTH}")
     criteria = rule.source_selection_criteria or shapes.SourceSelectionCriteria()
@@ -191,7 +191,7 @@ def _check_rule(rule: shapes.ReplicationRule) -> None:
     if prefix := rule_of(rule).prefix:
         check_key(prefix)
     assert rule.destination is not None
-    _check_destination(rule.destination, kms=_is_enabled(criteria.sse_kms_encrypted_objects))
+    _check_destination(rule.destination, services, kms=_is_enabled(criteria.sse_kms_encrypted_objects))
 
 
 def _check_without_filter(rule: shapes.ReplicationRule, criteria: shapes.SourceSelectionCriteria) -> None:
@@ -221,12 +221,12 @@ def _check_filter(rule: shapes.ReplicationRule, conditions: shapes.ReplicationRu
         raise _invalid("Delete marker replication is not supported if any Tag filter is specified.")
 
 
-def _check_destination(destination: shapes.Destination, *, kms: bool) -> None:
+def _check_destination(destination: shapes.Destination, services: Services | None, *, kms: bool) -> None:
     arn = destination.bucket or ""
     if not _ARN.fullmatch(arn):
         raise invalid_argument("Invalid bucket ARN: expected arn:aws:s3:::NAME", "Bucket", arn[:300])
-    if destination.storage_class not in (None, *STORAGE_CLASSES, *ARCHIVE_CLASSES):
-        raise S3Error("InvalidStorageClass", StorageClassRequested=(destination.storage_class or "")[:100])
+    if destination.storage_class is not None and not is_storage_class(destination.storage_class, services):
+        raise S3Error("InvalidStorageClass", StorageClassRequested=destination.storage_class[:100])
     translation, encryption = destination.access_control_translation, destination.encryption_configuration
     if translation is not None and translation.owner != "Destination":
         raise S3Error("MalformedXML")
