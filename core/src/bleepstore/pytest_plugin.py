@@ -20,6 +20,20 @@ if TYPE_CHECKING:
     from bleepstore.testing.events import Events
     from bleepstore.testing.rehearsing import Rehearsing
 
+_REDIRECT = "bleepstore_redirect"
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    """Add the option ``bleepstore_redirect`` to the configuration file of pytest."""
+    text = "send the S3 requests of boto3 in all tests to the server of the fixture s3_server"
+    parser.addini(_REDIRECT, text, type="bool", default=False)
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """With that option, let all tests use the server. Otherwise their order would decide which are safe."""
+    if config.getini(_REDIRECT):
+        config.addinivalue_line("usefixtures", settings_fixtures.SERVER)
+
 
 @pytest.fixture(scope="session")
 def bleepstore_settings(request: pytest.FixtureRequest) -> dict[str, Any]:
@@ -119,8 +133,18 @@ def s3_server(request: pytest.FixtureRequest) -> Iterator[Server]:
     from bleepstore.testing import Server
 
     names = settings_fixtures.CURRENT, settings_fixtures.EARLIER
-    with Server(settings_fixtures.requested_settings(request, names)) as server:
+    with (
+        Server(settings_fixtures.requested_settings(request, names)) as server,
+        server.redirect() if _redirects(request.config) else contextlib.nullcontext(),
+    ):
         yield server
+
+
+def _redirects(config: pytest.Config) -> bool:
+    try:
+        return bool(config.getini(_REDIRECT))
+    except ValueError:  # a conftest.py has imported the fixtures without the hooks
+        return False
 
 
 @pytest.fixture

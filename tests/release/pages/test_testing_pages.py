@@ -15,12 +15,14 @@ import yaml
 from bleepstore.testing import Server
 
 from tests.release.pages.manual_pages import shown
-from tests.support.code_blocks import files, section_of, write
+from tests.support.code_blocks import DOCS, files, section_of, write
 from tests.support.emulators.aws import EMULATORS
+from tests.support.repository import ROOT
 
 pytestmark = pytest.mark.full
 
 PYTEST = ("-m", "pytest", "-p", "bleepstore.pytest_plugin", "-p", "no:cacheprovider", "-W", "error", "-q")
+FROM_MOTO = "testing/from-moto.md"
 MOVED_TESTS = ("testing/moving-tests.md", "The tests do not change")
 CONTAINER = """
 from bleepstore.testing import Server
@@ -30,11 +32,10 @@ class MinioContainer(Server):
         return {"endpoint": self.endpoint[7:], "access_key": "test", "secret_key": "test"}
 """
 """What stands for a container of MinIO."""
-QUEUE = """
-import boto3
-
-def test_queue_is_of_moto(s3):
-    assert boto3.client("sqs", "us-east-1").create_queue(QueueName="jobs")["QueueUrl"]
+DJANGO_SETTINGS = """
+SECRET_KEY = "test"
+DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}}
+STORAGES = {"default": {"BACKEND": "storages.backends.s3.S3Storage", "OPTIONS": {"bucket_name": "uploads"}}}
 """
 
 
@@ -99,13 +100,42 @@ def test_tests_passed_with_minio(tmp_path):
     assert "1 passed" in run(tmp_path, *PYTEST)
 
 
+def packages_of(environment: Path) -> dict[str, str]:
+    (packages,) = environment.glob("lib/python*/site-packages")
+    return {"PYTHONPATH": str(packages), "AWS_EC2_METADATA_DISABLED": "true"}
+
+
 @pytest.mark.system
-@pytest.mark.parametrize("section", ["From moto", "Keep moto for other services"])
-def test_tests_pass_with_moto(tmp_path, section):
-    write(tmp_path, *MOVED_TESTS, section)
-    (tmp_path / "test_queue.py").write_text(QUEUE)
-    (packages,) = EMULATORS.glob("moto/lib/python*/site-packages")
-    assert "2 passed" in run(tmp_path, *PYTEST, PYTHONPATH=str(packages))
+def test_tests_pass_with_moto_and_after_the_changed_line(tmp_path):
+    write(tmp_path, FROM_MOTO, "Forms and state", "Keep moto for other services")
+    with Server() as production:
+        shell = packages_of(EMULATORS / "moto") | {
+            "AWS_ACCESS_KEY_ID": "test",
+            "AWS_SECRET_ACCESS_KEY": "test",
+        }
+        assert "3 passed" in run(tmp_path, *PYTEST, **shell)
+        old, new = re.findall(r"^[-+](from .*)$", (DOCS / FROM_MOTO).read_text(), re.MULTILINE)
+        module = tmp_path / "test_reports.py"
+        module.write_text(module.read_text().replace(old, new))
+        assert "1 passed" in run(tmp_path, *PYTEST, module.name, **production.environment())
+        assert production.requests() == []
+
+
+@pytest.mark.system
+@pytest.mark.ci
+def test_example_of_django_passes_with_its_runner(tmp_path):
+    (tmp_path / "test_uploads.py").write_text(files(FROM_MOTO, "Django")["test_uploads.py"])
+    (tmp_path / "settings.py").write_text(DJANGO_SETTINGS)
+    test = "test_uploads.UploadTests.test_file_is_stored"
+    run(
+        tmp_path,
+        "-m",
+        "django",
+        "test",
+        test,
+        "--settings=settings",
+        **packages_of(ROOT / ".tools/clients/boto"),
+    )
 
 
 def test_server_is_where_localstack_was(tmp_path):

@@ -23,7 +23,7 @@ PUBLISHED = (
     *("testing.storage", "testing.scrubbed_storage", "testing.native_storage", "testing.metadata"),
     *("testing.plugin_hygiene", "testing.memory", "testing.memory_native", "testing.memory_upstream"),
     *("testing.notifications", "testing.key_providers", "testing.server", "pytest_plugin"),
-    *("testing.rehearsing", "testing.faults", "testing.recorded_requests"),
+    *("testing.rehearsing", "testing.faults", "testing.recorded_requests", "testing.s3_mock"),
 )
 """Modules below ``bleepstore`` whose API has the version ``API_VERSION``."""
 PUBLISHED_FUNCTIONS = ("app.create_app",)

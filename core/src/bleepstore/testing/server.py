@@ -10,7 +10,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from functools import cached_property
 from importlib import import_module
 from pathlib import Path
@@ -133,6 +133,16 @@ class Server(Rehearsing):
             AWS_REGION=self.region,
             AWS_DEFAULT_REGION=self.region,
         )
+
+    def redirect(self) -> AbstractContextManager[None]:
+        """Send all S3 requests of botocore and aiobotocore to this server during a ``with`` block.
+
+        Unlike :meth:`environment`, it also applies to existing clients and to those with their own endpoint.
+        Raises RuntimeError for an unknown version of these libraries.
+        """
+        from bleepstore.testing.redirection import redirected
+
+        return redirected(self)
 
     def create_bucket(self, name: str) -> None:
         """Create an empty bucket. Raises RuntimeError."""

@@ -65,7 +65,6 @@ MOVED = {
     "docs/terraform.md": "docs/start/terraform.md",
     "docs/testing/from-localstack.md": "docs/testing/moving-tests.md#from-localstack",
     "docs/testing/from-minio.md": "docs/testing/moving-tests.md#from-minio",
-    "docs/testing/from-moto.md": "docs/testing/moving-tests.md#from-moto",
     "docs/testing/holds-and-requests.md": "docs/testing/faults.md#a-race-of-conditional-writes",
     "docs/troubleshooting.md": "docs/reference/troubleshooting.md",
     "docs/upgrading.md": "docs/operate/upgrading.md",

@@ -1,0 +1,89 @@
+"""``mock_s3``: sends the S3 requests of a test to a real server on this machine."""
+
+from __future__ import annotations
+
+from contextlib import AbstractContextManager
+from functools import partial
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, TypeVar, overload
+
+from bleepstore.testing.mock_decorators import decorate
+from bleepstore.testing.mock_uses import MOCK_SERVER, Use
+
+if TYPE_CHECKING:
+    from bleepstore.testing.server import Server
+
+_OF_SERVER = frozenset(
+    ("fail", "hold", "age", "requests", "events", "create_bucket", "delete_bucket", "reset", "environment")
+) | {"endpoint", "access_key", "secret_key", "region"}
+"""The attributes of the server that an active mock has too."""
+
+_T = TypeVar("_T")
+
+
+class MockS3:
+    """A decorator for functions and classes, and a context manager. It also has ``start`` and ``stop``.
+
+    While it is active, botocore and aiobotocore send S3 requests only to one server of this process, and the
+    mock has that server's ``fail``, ``hold``, ``age``, ``requests`` and ``events``. Each outermost use begins
+    with the state of a new server. Uses inside it share that state.
+    """
+
+    def __init__(self, *, strict: bool | None = None) -> None:
+        self._strict = strict
+        self._started: list[AbstractContextManager[Use]] = []
+
+    @overload
+    def __call__(self, /, *, strict: bool | None = None) -> MockS3: ...
+
+    @overload
+    def __call__(self, target: _T, /, *, strict: bool | None = None) -> _T: ...
+
+    def __call__(self, target: Any = None, /, *, strict: bool | None = None) -> Any:
+        """Decorate a function or class. Without one, return a new mock.
+
+        ``strict=True`` refuses unknown keys, wrong clocks and invented names, as AWS does. By default, a use
+        is lenient unless it is inside a strict one.
+        """
+        strict = self._strict if strict is None else strict
+        if target is None:
+            return MockS3(strict=strict)
+        return decorate(target, partial(MOCK_SERVER.use, strict=strict))
+
+    def start(self) -> Server:
+        """Begin a use, and return the server. Raises RuntimeError if requests cannot be redirected."""
+        use = MOCK_SERVER.use(strict=self._strict)
+        server = use.__enter__().server
+        self._started.append(use)
+        return server
+
+    def stop(self) -> None:
+        """End the last use that this object began. Raises AssertionError if a fault matched no request."""
+        __tracebackhide__ = True
+        self.__exit__(None, None, None)
+
+    def __enter__(self) -> Server:
+        """See :meth:`start`."""
+        return self.start()
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        """See :meth:`stop`. An unused fault does not hide an error of the block."""
+        __tracebackhide__ = True
+        if not self._started:
+            raise RuntimeError("stop() of mock_s3 was called without start() of the same object")
+        self._started.pop().__exit__(kind, error, trace)
+
+    def __getattr__(self, name: str) -> Any:
+        """An attribute of the server, such as ``fail``."""
+        if name not in _OF_SERVER:
+            raise AttributeError(f"mock_s3 has no attribute {name!r}")
+        if (server := MOCK_SERVER.current) is None:
+            raise RuntimeError(
+                f"mock_s3.{name} needs an active mock: use it inside @mock_s3 or with mock_s3()"
+            )
+        return getattr(server, name)
+
+
+mock_s3 = MockS3()
