@@ -1,17 +1,19 @@
 #!/usr/bin/env python3
-"""Measures how long tests with one bucket each take with BleepStore's fixtures and with moto's server.
+"""Measures how long tests with one bucket each take with BleepStore's fixtures and decorator, and with moto.
 
     python tests/performance/bench_tests.py [--tests 200] [--turns 3]
 
-Both run the same tests in turn. The table has the best run of each: the time of pytest from start to end, the
-time of the tests themselves, and the difference, which includes imports, the start of the server, and
-creating and deleting buckets. On a busy machine, compare the processor time of all processes instead. The
-last line is the best start of BleepStore's server. `make emulators` installs moto.
+All run the same tests in turn, with one client. The table has the fastest run of each: the time of pytest
+from start to end, the time of the test functions, and the difference, which includes imports and fixtures. A
+decorated function also resets the state and creates its bucket. On a busy machine, compare the processor time
+of all processes instead. The last line is the best start of BleepStore's server.
+`make emulators` installs moto.
 """
 
 from __future__ import annotations
 
 import argparse
+import os
 import re
 import resource
 import subprocess
@@ -31,6 +33,20 @@ import pytest
 def test_object(s3_client, s3_bucket, number):
     s3_client.put_object(Bucket=s3_bucket, Key="key", Body=b"body")
     assert s3_client.get_object(Bucket=s3_bucket, Key="key")["Body"].read() == b"body"
+"""
+DECORATED = """
+import boto3
+import pytest
+from {module} import {decorator}
+
+s3 = boto3.client("s3", "us-east-1", aws_access_key_id="invented", aws_secret_access_key="invented")
+
+@pytest.mark.parametrize("number", range({tests}))
+@{decorator}
+def test_object(number):
+    s3.create_bucket(Bucket="bucket")
+    s3.put_object(Bucket="bucket", Key="key", Body=b"body")
+    assert s3.get_object(Bucket="bucket", Key="key")["Body"].read() == b"body"
 """
 MOTO = """
 import re, subprocess, time, urllib.request
@@ -68,12 +84,14 @@ def cpu() -> float:
     return used.ru_utime + used.ru_stime
 
 
-def turn(folder: Path, *options: str) -> tuple[float, float, float]:
+def turn(folder: Path, variables: dict[str, str]) -> tuple[float, float, float]:
     """Run pytest. Return its duration, that of its tests, and its processor time, in seconds."""
     report = ("--junitxml=report.xml", "-o", "junit_duration_report=call")
-    command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *report, *options]
+    command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *report]
     begun, used = time.perf_counter(), cpu()
-    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        command, cwd=folder, env=os.environ | variables, capture_output=True, text=True, check=False
+    )
     whole = time.perf_counter() - begun
     if done.returncode:
         sys.exit(done.stdout + done.stderr)
@@ -89,6 +107,30 @@ def start() -> tuple[float, float]:
     return ready, cpu() - used
 
 
+def write_projects(place: Path, tests: int) -> dict[str, tuple[Path, dict[str, str]]]:
+    """Return the folder and the variables of each run. Only BleepStore's runs load its pytest plugin."""
+    peer = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "AWS_EC2_METADATA_DISABLED": "true"}
+    ours = peer | {"PYTEST_PLUGINS": "bleepstore.pytest_plugin"}
+    (packages,) = EMULATORS.glob("moto/lib/python*/site-packages")
+    plain, moto_server = TESTS.format(tests=tests), MOTO.format(program=EMULATORS / "moto/bin/moto_server")
+    mock_s3 = DECORATED.format(module="bleepstore.testing", decorator="mock_s3", tests=tests)
+    mock_aws = DECORATED.format(module="moto", decorator="mock_aws", tests=tests)
+    projects = {}
+    for number, (name, text, variables) in enumerate(
+        (
+            ("BleepStore's fixtures", plain, ours),
+            ("BleepStore's `mock_s3`", mock_s3, ours),
+            ("moto's server", moto_server + plain, peer),
+            ("moto's `mock_aws`", mock_aws, peer | {"PYTHONPATH": str(packages)}),
+        )
+    ):
+        folder = place / str(number)
+        folder.mkdir()
+        (folder / "test_it.py").write_text(text)
+        projects[name] = folder, variables
+    return projects
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
@@ -96,23 +138,16 @@ def main() -> None:
     parser.add_argument("--tests", type=int, default=200)
     parser.add_argument("--turns", type=int, default=3)
     options = parser.parse_args()
+    times: dict[str, list[tuple[float, float, float]]] = {}
     with tempfile.TemporaryDirectory() as place:
-        runs: dict[str, tuple[Path, list[str], list[tuple[float, float, float]]]] = {}
-        for name, plugins in (("BleepStore", ["-p", "bleepstore.pytest_plugin"]), ("moto_server", [])):
-            folder = Path(place, name)
-            folder.mkdir()
-            (folder / "test_it.py").write_text(TESTS.format(tests=options.tests))
-            runs[name] = folder, plugins, []
-        (Path(place, "moto_server", "conftest.py")).write_text(
-            MOTO.format(program=EMULATORS / "moto/bin/moto_server")
-        )
+        projects = write_projects(Path(place), options.tests)
         for _ in range(options.turns):
-            for folder, plugins, times in runs.values():
-                times.append(turn(folder, *plugins))
+            for name, project in projects.items():
+                times.setdefault(name, []).append(turn(*project))
     print(f"| {options.tests} tests with one bucket each | pytest | tests | difference | processor time |")
     print("|---|---|---|---|---|")
-    for name, (_, _, times) in runs.items():
-        whole, tests, used = min(times, key=lambda one: one[0] - one[1])
+    for name, turns in times.items():
+        whole, tests, used = min(turns)
         print(f"| {name} | {whole:.2f} s | {tests:.2f} s | {whole - tests:.2f} s | {used:.2f} s |")
     ready, used = min(start() for _ in range(STARTS))
     print(f"\nThe server of BleepStore starts in {ready:.2f} s, with {used:.2f} s of processor time.")
