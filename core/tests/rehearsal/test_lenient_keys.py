@@ -260,3 +260,18 @@ def test_keys_from_before_an_initial_reset_are_unknown_again(
     server.reset(initial=True)
     assert send(web, user, "/").status_code == 200
     assert send(web, session, "/", x_amz_security_token=session[2]).status_code == 200
+
+
+def test_own_requests_work_under_a_frozen_clock_while_the_server_is_strict(
+    server: Server, bucket: str, move_clock: Any
+) -> None:
+    move_clock(YEARS)
+    server._admin("PUT", "rehearsal", "leniency", content={"lenient": False})
+    try:
+        with server.hold("PutObject", required=False) as hold, pytest.raises(TimeoutError):
+            hold.wait(timeout=0.01)
+        server.age(bucket, days=1)
+        server.reset()
+        assert server.requests() == []
+    finally:
+        server._admin("PUT", "rehearsal", "leniency", content={"lenient": True})
