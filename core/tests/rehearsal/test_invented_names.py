@@ -19,6 +19,10 @@ s3_bucket, s3_events = pytest_plugin.s3_bucket, pytest_plugin.s3_events
 
 ACCOUNT = "123456789012"
 KMS = f"arn:aws:kms:us-east-1:{ACCOUNT}:"
+QUEUE = f"arn:aws:sqs:us-east-1:{ACCOUNT}:uploads"
+TOPIC = f"arn:aws:sns:us-east-1:{ACCOUNT}:deletions"
+FUNCTION = f"arn:aws:lambda:us-east-1:{ACCOUNT}:function:thumbnails"
+CREATED, REMOVED = ["s3:ObjectCreated:*"], ["s3:ObjectRemoved:*"]
 OTHER = {"access_key": "other", "secret_key": "other-secret"}
 
 
@@ -225,3 +229,65 @@ def test_expected_owner_can_be_the_account_of_moto(s3_server, s3, other, s3_buck
             client.list_objects_v2(Bucket=bucket, ExpectedBucketOwner=owner)
     with refused_if_strict(s3_server, "AccessDenied"):
         s3.list_objects_v2(Bucket=s3_bucket, ExpectedBucketOwner=ACCOUNT)
+
+
+def notify(s3, bucket, **configuration):
+    s3.put_bucket_notification_configuration(Bucket=bucket, NotificationConfiguration=configuration)
+
+
+def summary(events):
+    return [(event["s3"]["configurationId"], event["s3"]["object"]["key"]) for event in events]
+
+
+def test_events_of_an_arn_follow_the_rules_at_their_time(s3_server, s3, s3_bucket):
+    filters = [{"Name": "prefix", "Value": "in/"}, {"Name": "suffix", "Value": ".jpg"}]
+    first = {
+        "QueueConfigurations": [
+            {"Id": "q", "QueueArn": QUEUE, "Events": CREATED, "Filter": {"Key": {"FilterRules": filters}}}
+        ],
+        "TopicConfigurations": [{"Id": "t", "TopicArn": TOPIC, "Events": REMOVED}],
+        "EventBridgeConfiguration": {},
+    }
+    notify(s3, s3_bucket, **first)
+    assert first.items() <= s3.get_bucket_notification_configuration(Bucket=s3_bucket).items()
+    for key in ("in/a.jpg", "in/b.txt", "c.jpg"):
+        s3.put_object(Bucket=s3_bucket, Key=key)
+    s3.delete_object(Bucket=s3_bucket, Key="in/a.jpg")
+    notify(
+        s3,
+        s3_bucket,
+        LambdaFunctionConfigurations=[{"Id": "f", "LambdaFunctionArn": FUNCTION, "Events": CREATED}],
+    )
+    s3.put_object(Bucket=s3_bucket, Key="in/d.jpg")
+    assert "notification" not in json.dumps(s3_server._admin("GET", "status")["problems"])
+    notify(s3, s3_bucket)
+    s3.put_object(Bucket=s3_bucket, Key="in/e.jpg")
+    assert summary(s3_server.events(s3_bucket, QUEUE)) == [("q", "in/a.jpg")]
+    assert summary(s3_server.events(s3_bucket, TOPIC)) == [("t", "in/a.jpg")]
+    assert summary([s3_server.events(s3_bucket, FUNCTION).wait(timeout=0)]) == [("f", "in/d.jpg")]
+    assert len(list(s3_server.events(s3_bucket))) == 6
+    with pytest.raises(ValueError, match=f"has named {QUEUE}2; its rules have named {FUNCTION}"):
+        s3_server.events(s3_bucket, f"{QUEUE}2")
+
+
+def test_arn_must_belong_to_the_service_of_its_rule(s3_server, s3, s3_bucket):
+    for arn in ("uploads", TOPIC):
+        with pytest.raises(ClientError, match="Unable to validate"):
+            notify(s3, s3_bucket, QueueConfigurations=[{"QueueArn": arn, "Events": CREATED}])
+    with refused_if_strict(s3_server, "Unable to validate"):
+        notify(s3, s3_bucket, QueueConfigurations=[{"QueueArn": QUEUE, "Events": CREATED}])
+    with refused_if_strict(s3_server, "NotImplemented"):
+        notify(s3, s3_bucket, EventBridgeConfiguration={})
+
+
+def test_initial_reset_removes_events_and_arns(s3_server, s3):
+    for arn, key in ((QUEUE, "before"), (f"{QUEUE}2", "after")):
+        s3_server.reset(initial=True)
+        s3.create_bucket(Bucket="photos")
+        notify(s3, "photos", QueueConfigurations=[{"Id": "q", "QueueArn": arn, "Events": CREATED}])
+        s3.put_object(Bucket="photos", Key=key)
+        assert summary(s3_server.events("photos", arn)) == [("q", key)]
+        s3.put_object(Bucket="photos", Key="unread")
+    assert len(list(s3_server.events("photos"))) == 2
+    with pytest.raises(ValueError, match="no notification rule"):
+        s3_server.events("photos", QUEUE)

@@ -6,6 +6,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 from pathlib import Path
 
 import boto3
@@ -61,6 +62,50 @@ def test_waiting_for_an_event_ends_when_it_happens(s3_bucket, s3_client, s3_even
     timer.join()
     with pytest.raises(TimeoutError, match=r"no event ObjectRemoved in 0 s; .* ObjectCreated:Put late"):
         s3_events.wait("ObjectRemoved", timeout=0)
+
+
+def keys_of(events):
+    return [event["s3"]["object"]["key"] for event in events]
+
+
+def test_watchers_of_several_buckets_lose_no_event(s3_server, s3_client, s3_bucket, request):
+    s3_server.create_bucket("other")
+    other = s3_server.events("other")
+    s3_client.put_object(Bucket="other", Key="early")
+    own = request.getfixturevalue("s3_events")
+    s3_client.put_object(Bucket=s3_bucket, Key="own")
+    s3_client.put_object(Bucket="other", Key="late")
+    assert keys_of(own.of("other")) == ["late"]
+    assert keys_of(other) == keys_of(s3_server.events("other")) == ["early", "late"]
+    assert keys_of(own) == ["own"]
+
+
+def test_recreated_bucket_has_no_old_events(s3_server, s3_client, s3_bucket, s3_events):
+    s3_client.put_object(Bucket=s3_bucket, Key="read")
+    assert keys_of(s3_events) == ["read"]
+    s3_client.put_object(Bucket=s3_bucket, Key="unread")
+    s3_server.delete_bucket(s3_bucket)
+    with pytest.raises(RuntimeError, match="does not exist"):
+        s3_server.events(s3_bucket)
+    s3_server.create_bucket(s3_bucket)
+    recreated = s3_server.events(s3_bucket)
+    s3_client.put_object(Bucket=s3_bucket, Key="new")
+    assert keys_of(recreated) == keys_of(s3_events) == ["new"]
+
+
+def test_events_continue_without_rules_and_despite_a_deny(s3_client, s3_bucket, s3_events):
+    s3_client.put_bucket_notification_configuration(Bucket=s3_bucket, NotificationConfiguration={})
+    s3_client.put_object(Bucket=s3_bucket, Key="k")
+    deny = {"Effect": "Deny", "Principal": "*", "Action": "*", "Resource": f"arn:aws:s3:::{s3_bucket}*"}
+    s3_client.put_bucket_policy(Bucket=s3_bucket, Policy=json.dumps({"Statement": [deny]}))
+    assert keys_of(s3_events) == ["k"]
+
+
+def test_wait_ends_although_the_clock_is_frozen(s3_events, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(time, "monotonic", lambda: 1.0)
+        with pytest.raises(TimeoutError, match=r"in 0\.05 s"):
+            s3_events.wait(timeout=0.05)
 
 
 @pytest.mark.parametrize("mode", ["GOVERNANCE", "COMPLIANCE"])

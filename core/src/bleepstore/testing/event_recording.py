@@ -1,8 +1,9 @@
-"""A plugin of the test server: ``GET /BUCKET?recorded-events=SEQ`` returns the events of a bucket after SEQ.
+"""A plugin of the test server: ``GET /?recorded-events=SEQ&bucket=NAME`` returns the events after SEQ.
 
-``SEQ`` is ``start`` at first: the server then begins to store the events of the bucket. With
-``wait=SECONDS`` it waits for the first one. Only the test server loads this plugin, and tests without events
-cost nothing.
+The events of a bucket are recorded from the first such request on, or from its first notification
+configuration. ``SEQ`` can be ``start``, the present position. With ``wait=SECONDS`` the server waits for the
+first event, and ``arn=ARN`` selects those for one target. The request is a ListBuckets, so that no bucket
+policy can deny it. Only the test server loads this plugin, and tests without events cost nothing.
 """
 
 from __future__ import annotations
@@ -10,91 +11,85 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Iterable
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
+from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, ExchangeWrapper, Handler, Reply, Services
-from bleepstore.metadata.commands import FollowEvents, MoveCursor, PutBucketDocument
-from bleepstore.plugin import API_VERSION, Context, hookimpl
+from bleepstore.plugin import API_VERSION, BackgroundTask, Context, hookimpl
 from bleepstore.testing.server import RECORDED_EVENTS
 
-SINK = "notifications.*recorded"
-"""No target can have this name. The server keeps its cursor, as that of a target which is not configured."""
+if TYPE_CHECKING:
+    from bleepstore.testing.event_recorder import EventRecorder
+
 POLL_INTERVAL = 0.01
-MAX_EVENTS = MOST_EVENTS = 1_000_000  # with its old name
-DOCUMENT = b'<NotificationConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/"/>'
-"""Buckets with a notification configuration, even an empty one, have events."""
+COLLECT_INTERVAL = 1.0
+"""Seconds after which events that no test reads leave the database."""
 
 
 class EventRecordingPlugin:
-    """Answers requests for a bucket with the parameter ``recorded-events``."""
+    """Answers ListBuckets with the parameter ``recorded-events``."""
 
     name = "event-recording"
     requires_api = API_VERSION
 
     @hookimpl
     def bleepstore_exchange_wrappers(self, context: Context) -> Iterable[ExchangeWrapper]:
-        """Return the wrapper that answers these requests."""
+        """Return the wrapper that answers these requests, and notices notification configurations."""
         return (_answer,)
+
+    @hookimpl
+    def bleepstore_background_tasks(self, context: Context) -> Iterable[BackgroundTask]:
+        """Return the task that bounds the stored events."""
+        return (BackgroundTask(name=self.name, run=_collect, per="node"),)
+
+
+def _recorder(services: Services) -> EventRecorder:
+    from bleepstore.testing.event_recorder import EventRecorder
+
+    recorder: EventRecorder = services.shared.setdefault(EventRecorder, EventRecorder(services))
+    return recorder
+
+
+async def _collect(services: Services) -> None:
+    while True:
+        await asyncio.sleep(COLLECT_INTERVAL)
+        await _recorder(services).collect()
 
 
 async def _answer(x: Exchange, handler: Handler) -> Reply:
-    if x.method != "GET" or RECORDED_EVENTS not in x.query or x.bucket is None or x.key:
+    if x.operation.name == "PutBucketNotificationConfiguration":
+        recorder = _recorder(x.services)
+        await recorder.prepare(x.loaded_bucket)
+        reply = await handler(x)
+        await recorder.note_rules(x.loaded_bucket.name)
+        return reply
+    if RECORDED_EVENTS not in x.query or x.operation.name != "ListBuckets":
         return await handler(x)
-    after = x.query[RECORDED_EVENTS]
-    if after == "start":
-        await _start(x)
-        found = []
-    else:
-        found = await _events(x, int(after), float(x.query.get("wait", "0")))
-    return Reply(headers={"content-type": "application/json"}, body=json.dumps(found).encode())
+    if x.identity.access_key != x.services.settings.auth.access_key:
+        raise S3Error("AccessDenied", "Only the key of the first account can read recorded events.")
+    return Reply(headers={"content-type": "application/json"}, body=json.dumps(await _read(x)).encode())
 
 
-async def _start(x: Exchange) -> None:
-    """Store the events of the bucket from now on, and delete those of earlier tests."""
-    services, bucket = x.services, x.loaded_bucket
-    metadata = services.metadata
-    while metadata.runs_store_tasks and not _is_started(services):  # noqa: ASYNC110 - reports send no signal
-        await asyncio.sleep(POLL_INTERVAL)
-    sinks = {one.sink for one in await metadata.event_backlogs()}
-    if SINK not in sinks:
-        followers = {sink for sink in sinks if sink.startswith("notifications.")} | {SINK}
-        names = tuple(sorted(sinks | {SINK})), tuple(sorted(followers))
-        await metadata.apply(FollowEvents(**services.stamp(), sinks=names[0], followers=names[1]))
-    while old := await metadata.events(SINK, 1000):
-        command = MoveCursor(**services.stamp(), sink=SINK, seq=old[-1].seq)
-        await metadata.apply(command)
-    if "notification" not in bucket.documents:
-        await metadata.apply(
-            PutBucketDocument(**services.stamp(), bucket=bucket.id, name="notification", body=DOCUMENT)
-        )
-
-
-def _is_started(services: Services) -> bool:
-    """Whether the background task has told the engine which events to store. It would replace our choice."""
-    report = services.reports.get("events")
-    return report is not None and report.text != "runs"
-
-
-async def _events(x: Exchange, after: int, wait: float) -> list[dict[str, Any]]:
-    from bleepstore.auth.regions import location_of
-    from bleepstore.event_messages import body
-
-    loop = asyncio.get_running_loop()
-    end = loop.time() + wait
+async def _read(x: Exchange) -> dict[str, Any]:
+    """Raises S3Error NoSuchBucket."""
+    recorder, clock = _recorder(x.services), asyncio.get_running_loop().time
+    name, arn, after = x.query["bucket"], x.query.get("arn"), x.query[RECORDED_EVENTS]
+    end = clock() + float(x.query.get("wait", "0"))
+    bucket = await x.services.metadata.bucket(name)
+    if bucket is None:
+        raise S3Error("NoSuchBucket", f"The bucket {name} does not exist.", BucketName=name)
+    recording = await recorder.watch(bucket)
+    if arn is not None and arn not in recording.arns:
+        named = ", ".join(sorted(recording.arns)) or "no ARN"
+        return {"unknown": f"no notification rule of {name} has named {arn}; its rules have named {named}"}
     while True:
-        events = await x.services.metadata.events(SINK, MAX_EVENTS)
-        found = [event for event in events if event.seq > after and event.bucket == x.loaded_bucket.name]
-        if found or loop.time() >= end:
+        await recorder.collect()
+        position = recorder.position
+        events = [] if after == "start" else recording.after(int(after), arn, x.services.settings)
+        if events or clock() >= end:
             break
         await asyncio.sleep(POLL_INTERVAL)
-    region = location_of(x.services.settings, x.loaded_bucket)
-    return [
-        {
-            "seq": event.seq,
-            "record": json.loads(body(event, "s3_events", x.loaded_bucket, region, "aws"))["Records"][0],
-        }
-        for event in found
-    ]
+    return {"bucket": bucket.id, "position": position, "clock": clock(), "events": events}
 
 
 plugin = EventRecordingPlugin()

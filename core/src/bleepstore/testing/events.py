@@ -1,8 +1,7 @@
-"""The events of a bucket of the test server, for the fixture ``s3_events``."""
+"""The events of a bucket of the test server, for the fixture ``s3_events`` and ``Server.events``."""
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, TypeAlias
 
@@ -16,21 +15,33 @@ MAX_WAIT = LONGEST_REQUEST = 5.0  # with its old name
 
 
 class Events:
-    """Collects the events of a bucket from its creation on. ``list(events)`` returns all of them so far.
+    """Collects the events of a bucket. ``list(events)`` returns all of them so far.
 
     An event exists as soon as the write that caused it was answered.
     """
 
-    def __init__(self, server: Server, bucket: str) -> None:
-        self._server, self._bucket = server, bucket
+    def __init__(
+        self, server: Server, bucket: str, arn: str | None = None, *, after: int | None = None
+    ) -> None:
+        """``after``: the position at which the events begin, by default the present one."""
+        self._server, self._bucket, self._arn = server, bucket, arn
         self._records: list[Record] = []
-        self._last: int | str = "start"
-        self._read()
+        reply = server._read_events(bucket, "start", 0, arn)
+        self._first = self._last = reply["position"] if after is None else after
+        self._bucket_id = reply["bucket"]
 
-    def _read(self, wait: float = 0) -> None:
-        found = self._server.recorded_events(self._bucket, self._last, wait)
-        self._records += [one["record"] for one in found]
-        self._last = found[-1]["seq"] if found else 0 if self._last == "start" else self._last
+    def of(self, bucket: str, arn: str | None = None) -> Events:
+        """Like ``Server.events``, but without the events from before this object began to collect."""
+        return Events(self._server, bucket, arn, after=self._first)
+
+    def _read(self, wait: float = 0) -> float:
+        """Returns the time of the server in seconds. A test may have frozen the clocks of this process."""
+        reply = self._server._read_events(self._bucket, self._last, wait, self._arn)
+        if reply["bucket"] != self._bucket_id:  # it was deleted and created again
+            self._records, self._bucket_id = [], reply["bucket"]
+        self._records += [event["record"] for event in reply["events"]]
+        self._last = reply["position"]
+        return float(reply["clock"])
 
     def __iter__(self) -> Iterator[Record]:
         self._read()
@@ -44,23 +55,20 @@ class Events:
         """
         from urllib.parse import unquote_plus
 
-        end = time.monotonic() + timeout
-        wanted, looked = name.removeprefix("s3:").rstrip("*"), 0
-        remaining = 0.0
+        now = self._read()
+        end, wanted = now + timeout, name.removeprefix("s3:").rstrip("*")
         while True:
-            self._read(min(remaining, MAX_WAIT))
-            for record in self._records[looked:]:
+            for record in self._records:
                 if record["eventName"].startswith(wanted) and key in (
                     None,
                     unquote_plus(record["s3"]["object"]["key"]),
                 ):
                     return record
-            looked = len(self._records)
-            remaining = end - time.monotonic()
-            if remaining <= 0:
+            if now >= end:
                 break
+            now = self._read(min(end - now, MAX_WAIT))
         seen = [f"{one['eventName']} {one['s3']['object']['key']}" for one in self._records]
         raise TimeoutError(
             f"no event {name or 'at all'}{'' if key is None else f' for {key}'} in {timeout:g} s; "
-            f"the bucket had {', '.join(seen) or 'no events'}"
+            f"{self._arn or 'the bucket'} had {', '.join(seen) or 'no events'}"
         )

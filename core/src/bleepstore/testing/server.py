@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any, Self
 from bleepstore.testing.rehearsing import Rehearsing, obstacle_in
 
 if TYPE_CHECKING:
+    from bleepstore.testing.events import Events
     from bleepstore.testing.own_requests import OwnClient
 
 SETTINGS = "settings.yaml"
@@ -29,7 +30,7 @@ COUNTS = "counts"
 WITH_OBJECTS = "with-objects"
 """Query parameter of DeleteBucket that only the test server supports (``testing.emptying``)."""
 RECORDED_EVENTS = "recorded-events"
-"""Query parameter of GET requests for buckets. Only the test server has it (``testing.event_recording``)."""
+"""Query parameter of ListBuckets that only the test server supports (``testing.event_recording``)."""
 _INITIAL_STATE = "initial-state"
 """Query parameter of ListBuckets that only the test server supports (``testing.initial_state``)."""
 _MOCK = "mock"
@@ -162,10 +163,25 @@ class Server(Rehearsing):
             self._request("DELETE", name, {WITH_OBJECTS: ""})
 
     def recorded_events(self, bucket: str, after: int | str, wait: float) -> list[dict[str, Any]]:
-        """For :class:`bleepstore.testing.events.Events`."""
-        query = {RECORDED_EVENTS: str(after), "wait": f"{wait:g}"}
-        events: list[dict[str, Any]] = json.loads(self._request("GET", bucket, query))
-        return events
+        """The events after a position, each with ``seq`` and ``record``. Prefer :meth:`events`."""
+        return list(self._read_events(bucket, after, wait, None)["events"])
+
+    def events(self, bucket: str, arn: str | None = None) -> Events:
+        """The events of a bucket since it was first watched, or since it first got notification rules.
+
+        ``arn``: only the events that its rules send to this target. Raises ValueError if no rule has named
+        it, and RuntimeError if the bucket does not exist.
+        """
+        from bleepstore.testing.events import Events
+
+        return Events(self, bucket, arn, after=0)
+
+    def _read_events(self, bucket: str, after: int | str, wait: float, arn: str | None) -> dict[str, Any]:
+        query = {RECORDED_EVENTS: str(after), "bucket": bucket, "wait": f"{wait:g}"}
+        reply = dict(json.loads(self._request("GET", "", query if arn is None else {**query, "arn": arn})))
+        if "unknown" in reply:
+            raise ValueError(reply["unknown"])
+        return reply
 
     def reset(self, *, initial: bool = False) -> None:
         """Remove all faults and holds, delete all buckets, and begin a new list of ``requests()``.

@@ -10,9 +10,10 @@ import asyncio
 import logging
 from abc import abstractmethod
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from typing import NamedTuple, Protocol
 
 from bleepstore.events import Event, EventSink
 from bleepstore.exchange import Services
@@ -61,6 +62,25 @@ class FollowingSink(EventSink):
     async def deliver(self, events: Sequence[Event]) -> None:
         """Not used: see :meth:`follow`."""
         raise NotImplementedError
+
+
+class TargetRule(Protocol):
+    """A notification rule of a bucket."""
+
+    @property
+    def id(self) -> str: ...
+
+    @property
+    def arn(self) -> str: ...
+
+    def selects(self, event: Event) -> bool: ...
+
+
+class RuleReader(NamedTuple):
+    """The feature ``notifications`` puts it in ``Services.shared``, for the server for tests."""
+
+    read: Callable[[bytes], Awaitable[Sequence[TargetRule]]]
+    """Returns the rules in a stored configuration."""
 
 
 class NewSinks:

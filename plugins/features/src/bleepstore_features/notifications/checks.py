@@ -18,15 +18,24 @@ from itertools import combinations
 from bleepstore.auth.refusal_reasons import refuse_session
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange
+from bleepstore.objects.name_rules import accepts_any_name
 from bleepstore.s3.authorization import authorize_again
 from bleepstore.shares import ACCOUNT
 from bleepstore.turns import in_turns
 from bleepstore.upkeep.event_delivery import NewSinks
-from bleepstore.xml.shapes import FilterRule, NotificationConfiguration
+from bleepstore.xml.shapes import (
+    FilterRule,
+    LambdaFunctionConfiguration,
+    NotificationConfiguration,
+    QueueConfiguration,
+    TopicConfiguration,
+)
 
 from bleepstore_features.notifications.rules import (
     NotificationRule,
+    TargetConfiguration,
     arn_of,
+    aws_service,
     filter_rules,
     rules_of,
     target_configurations,
@@ -73,6 +82,11 @@ _MINIO_EVENTS = (
     "s3:Scanner:",
 )
 """The beginnings of the other names that only MinIO has."""
+_SERVICES: dict[type, str] = {
+    QueueConfiguration: "sqs",
+    TopicConfiguration: "sns",
+    LambdaFunctionConfiguration: "lambda",
+}
 MAX_RULES = 100
 MAX_ID_LENGTH = 255
 MAX_FILTER_BYTES = 1024
@@ -86,18 +100,22 @@ log = logging.getLogger("bleepstore.s3")
 
 
 async def check(x: Exchange, requested: NotificationConfiguration) -> NotificationConfiguration | None:
-    if requested.event_bridge_configuration is not None:
+    is_lenient = accepts_any_name(x.services.shared)
+    has_bridge = requested.event_bridge_configuration is not None
+    if has_bridge and not is_lenient:
         message = (
             "This server has no EventBridge. Remove EventBridgeConfiguration, and add a QueueConfiguration "
             "with the ARN of a notification target of this server."
         )
         raise S3Error("NotImplemented", message)
     configurations = target_configurations(requested)
-    if not configurations:
+    if not (configurations or has_bridge):
         return None
     refuse_session(x.identity, "configure notifications")
     await _check_rules(requested)
-    names = _target_names(Targets.of(x.services), (arn_of(one) for one in configurations))
+    targets = Targets.of(x.services)
+    arns = (arn_of(one) for one in configurations if not (is_lenient and _is_invented(targets, one)))
+    names = _target_names(targets, arns)
     if closed := [arn for name, arn in names.items() if not is_source(x.services, name, x.loaded_bucket)]:
         raise _invalid_targets(closed, "the bucket is not one of the sources of the target")
     if new_sinks := x.services.shared.get(NewSinks):  # a node of a cluster does not do this at its start
@@ -108,6 +126,12 @@ async def check(x: Exchange, requested: NotificationConfiguration) -> Notificati
     for one in configurations:
         one.id = one.id or x.services.new_id()
     return requested
+
+
+def _is_invented(targets: Targets, configuration: TargetConfiguration) -> bool:
+    """Whether it has an ARN of the service that its element requires, and no target has this ARN."""
+    arn = arn_of(configuration)
+    return aws_service(arn) == _SERVICES[type(configuration)] and targets.find(arn) is None
 
 
 def _target_names(targets: Targets, arns: Iterable[str]) -> dict[str, str]:

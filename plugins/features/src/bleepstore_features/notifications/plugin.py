@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from bleepstore.app.feature import DisabledFeature, Feature
+from bleepstore.app.feature import DisabledFeature, Feature, lazy
 from bleepstore.events import NOTIFICATION, EventSink
 from bleepstore.exchange import Services
 from bleepstore.monitoring.failing_work import FailingWork
@@ -68,6 +68,12 @@ class NotificationsPlugin(Feature):
         from bleepstore_features.notifications.settings import AMQP, NATS, SQS, WEBHOOK
 
         return (AMQP, NATS, SQS, WEBHOOK)
+
+    @hookimpl
+    def bleepstore_start(self, services: Services) -> None:
+        from bleepstore.upkeep.event_delivery import RuleReader  # commands do not need it
+
+        services.shared[RuleReader] = RuleReader(lazy("bleepstore_features.notifications.rules.read_rules"))
 
     @hookimpl
     def bleepstore_event_sinks(self, context: Context) -> Iterable[EventSink]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from bleepstore import xml
 from bleepstore.events import NOTIFICATION
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
@@ -12,10 +11,9 @@ from bleepstore.monitoring.failing_work import by_account, one_line
 from bleepstore.problems import Problem
 from bleepstore.turns import in_turns
 from bleepstore.upkeep.store_listing import all_buckets
-from bleepstore.xml.shapes import NotificationConfiguration
 
 from bleepstore_features.notifications import TARGET_FAILING
-from bleepstore_features.notifications.rules import rules_of
+from bleepstore_features.notifications.rules import aws_service, read_rules
 from bleepstore_features.notifications.targets import Targets, is_source
 
 
@@ -71,6 +69,8 @@ class OrphanedRules:
             arns[digest] = self._arns[digest] if digest in self._arns else await _arns_of(document)
             for arn in arns[digest]:
                 name = targets.find(arn)
+                if name is None and services.settings.server.lenient and aws_service(arn):
+                    continue  # a test has invented it
                 if name is None:
                     cases.append((bucket.owner, f"{bucket.name} names {arn}, which is not configured"))
                 elif not is_source(services, name, bucket):
@@ -80,8 +80,7 @@ class OrphanedRules:
 
 
 async def _arns_of(document: bytes) -> frozenset[str]:
-    configuration = await xml.read_in_turns(NotificationConfiguration, document)
-    return frozenset(rule.arn for rule in rules_of(configuration))
+    return frozenset(rule.arn for rule in await read_rules(document))
 
 
 def _without_target(account: str, cases: str) -> Problem:

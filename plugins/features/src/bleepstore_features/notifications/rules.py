@@ -6,6 +6,7 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-ho
 from __future__ import annotations
 
 import logging
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TypeAlias
@@ -56,6 +57,10 @@ class NotificationRule:
             and key.endswith(self.suffix)
         )
 
+    def selects(self, event: Event) -> bool:
+        """Whether the target gets this event."""
+        return is_notified(event) and self.matches(event.name, event.key)
+
     def overlaps(self, other: NotificationRule) -> bool:
         """Whether one event could match both rules."""
         return (
@@ -94,6 +99,11 @@ def rules_of(configuration: NotificationConfiguration) -> tuple[NotificationRule
     )
 
 
+async def read_rules(document: bytes) -> tuple[NotificationRule, ...]:
+    """The rules in a stored configuration."""
+    return rules_of(await xml.read_in_turns(NotificationConfiguration, document))
+
+
 def target_configurations(configuration: NotificationConfiguration) -> tuple[TargetConfiguration, ...]:
     """The elements that name a target."""
     return (
@@ -111,6 +121,12 @@ def arn_of(target: TargetConfiguration) -> str:
     else:
         arn = target.lambda_function_arn
     return (arn or "").strip()
+
+
+def aws_service(arn: str) -> str | None:
+    """``sqs``, ``sns`` or ``lambda`` for the ARN of a queue, topic or function of AWS."""
+    match = re.fullmatch(r"arn:aws[a-z-]*:(sqs|sns|lambda):.+", arn)
+    return match[1] if match else None
 
 
 def filter_rules(target: TargetConfiguration) -> tuple[FilterRule, ...]:
@@ -182,7 +198,7 @@ class TargetRules:
         known = self._rules.get(bucket.name)
         if known is not None and known.bucket == bucket and known.document == document:
             return known
-        rules = rules_of(await xml.read_in_turns(NotificationConfiguration, document)) if document else ()
+        rules = await read_rules(document) if document else ()
         name, targets = self._target.name, Targets.of(self._services)
         rules = tuple(rule for rule in rules if targets.find(rule.arn) == name)
         if rules and not is_source(self._services, name, bucket):
