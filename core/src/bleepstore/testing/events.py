@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any, TypeAlias
-
-if TYPE_CHECKING:
-    from bleepstore.testing.server import Server
+from typing import Any, Protocol, TypeAlias
 
 Record: TypeAlias = "dict[str, Any]"
 """An item of ``Records`` in the messages of S3: ``{"eventName": "ObjectCreated:Put", "s3": {...}, ...}``."""
 MAX_WAIT = LONGEST_REQUEST = 5.0  # with its old name
 """Seconds for which the server may wait before it answers."""
+
+
+class _Server(Protocol):
+    def _read_events(self, bucket: str, after: int | str, wait: float, arn: str | None) -> dict[str, Any]: ...
 
 
 class Events:
@@ -21,7 +22,7 @@ class Events:
     """
 
     def __init__(
-        self, server: Server, bucket: str, arn: str | None = None, *, after: int | None = None
+        self, server: _Server, bucket: str, arn: str | None = None, *, after: int | None = None
     ) -> None:
         """``after``: the position at which the events begin, by default the present one."""
         self._server, self._bucket, self._arn = server, bucket, arn
