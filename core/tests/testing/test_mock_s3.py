@@ -113,6 +113,16 @@ def test_mock_has_the_methods_of_its_server(s3):
     assert [request.status for request in mock_s3.requests("GetObject")] == [403]
 
 
+@mock_s3
+def test_events_of_an_invented_queue_can_be_read(s3):
+    arn = "arn:aws:sqs:us-east-1:123456789012:jobs"
+    rules = {"QueueConfigurations": [{"QueueArn": arn, "Events": ["s3:ObjectCreated:*"]}]}
+    s3.create_bucket(Bucket="photos")
+    s3.put_bucket_notification_configuration(Bucket="photos", NotificationConfiguration=rules)
+    s3.put_object(Bucket="photos", Key="cat", ServerSideEncryption="aws:kms", SSEKMSKeyId="invented")
+    assert [event["s3"]["object"]["key"] for event in mock_s3.events("photos", arn)] == ["cat"]
+
+
 def test_unused_fault_fails_the_use_but_hides_no_error(s3):
     with pytest.raises(AssertionError, match="matched no request"), mock_s3():
         mock_s3.fail("GetObject")
