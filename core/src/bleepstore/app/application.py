@@ -51,6 +51,7 @@ from bleepstore.exchange import (
     SharedState,
 )
 from bleepstore.http.identifiers import random_digits
+from bleepstore.http.rehearsal_hooks import RehearsalHooks
 from bleepstore.http.reply_writer import Message, Send
 from bleepstore.http.request_body import Receive
 from bleepstore.interprocess.shared_memory import SharedMemory
@@ -80,7 +81,6 @@ from bleepstore.plugin import (
 from bleepstore.problems import Problems
 from bleepstore.s3.cors_headers import allows_origin
 from bleepstore.s3.entry import S3Entry
-from bleepstore.s3.rehearsal_hooks import RehearsalHooks
 from bleepstore.s3.router import OperationTable, RouteConflict
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.storage import StorageBackend, StorageFault

@@ -16,12 +16,12 @@ from bleepstore.admin.minio_paths import MINIO_PATHS, has_minio_bucket, is_from_
 from bleepstore.errors import S3Error
 from bleepstore.exchange import AddressResolver, Exchange, ExchangeWrapper, Handler, Reply, Services
 from bleepstore.http.address import MAX_HOST_LENGTH, WEBSITE_DOMAIN, Addressing, hostname
+from bleepstore.http.rehearsal_hooks import RehearsalHooks
 from bleepstore.optional.parts import PARTS
 from bleepstore.s3.endpoints import WebsiteApi
 from bleepstore.s3.entry import OWN_PATH
 from bleepstore.s3.error_replies import ACCOUNT_ID, CONTROL_PATH
 from bleepstore.s3.pipeline import Pipeline
-from bleepstore.s3.rehearsal_hooks import RehearsalHooks
 from bleepstore.s3.router import OperationTable
 
 SERVER_PATHS = (OWN_PATH, *MINIO_PATHS)

@@ -8,11 +8,7 @@ Otherwise a client could forge the address that policies and logs use. ``X-Forwa
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from bleepstore.exchange import Exchange
+from collections.abc import Sequence
 
 PROXY_HEADERS = frozenset(
     {"x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip", "forwarded", "via"}
@@ -70,17 +66,3 @@ class TrustedProxies:
             if not self.trusts(address):
                 break
         return client, proto if proto in ("http", "https") else scheme
-
-
-class SecureWithoutTls(NamedTuple):
-    """A lenient server for tests has it in ``Services.shared``."""
-
-    applies_to: Callable[[Exchange], bool]
-
-
-def is_secure(x: Exchange) -> bool:
-    """Whether a request counts as sent over HTTPS."""
-    if x.scheme == "https":
-        return True
-    rule = x.services.shared.get(SecureWithoutTls)
-    return rule is not None and rule.applies_to(x)

@@ -14,9 +14,9 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from bleepstore.errors import S3Error
+from bleepstore.http.rehearsal_hooks import is_lenient
 from bleepstore.metadata import Attributes, Encryption
 from bleepstore.objects.checksums import HEADERS
-from bleepstore.objects.name_rules import accepts_any_name
 from bleepstore.settings import Settings
 
 if TYPE_CHECKING:
@@ -133,7 +133,7 @@ def storage_class(headers: Mapping[str, str], services: Services | None = None) 
 def is_storage_class(name: str, services: Services | None) -> bool:
     """Whether requests may name this class. Without ``services``, a lenient server is like any other."""
     if name in FOREIGN_CLASSES:
-        return services is not None and accepts_any_name(services.shared)
+        return services is not None and is_lenient(services)
     return name in STORAGE_CLASSES or name in ARCHIVE_CLASSES
 
 

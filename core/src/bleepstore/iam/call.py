@@ -12,11 +12,11 @@ from bleepstore.access import Account, User
 from bleepstore.auth.policies.user_policy import needs_key_level
 from bleepstore.auth.users.iam_records import Entity, Named, PolicyRecord, UserRecord, key_document
 from bleepstore.exchange import Exchange, Operation
+from bleepstore.http.rehearsal_hooks import RehearsalHooks
 from bleepstore.iam.configured_users import ConfiguredUser, configured_users, first_account
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.metadata.commands import PutIamDocuments
 from bleepstore.metadata.commands.store_commands import KEY_LEVEL_DOCUMENT, WATCH_LEVEL_DOCUMENT
-from bleepstore.s3.rehearsal_hooks import RehearsalHooks
 
 E = TypeVar("E", bound=Named)
 
@@ -44,10 +44,10 @@ class Changes:
 
     async def write(self, x: Exchange) -> None:
         """Raises Refused IAM_CHANGED if another call was faster, and engine errors."""
-        if note_key := RehearsalHooks.of(x.services).note_key:
+        if leniency := RehearsalHooks.of(x.services).leniency:
             for name in self.documents:
                 if name.startswith(prefix := key_document("")):
-                    note_key(name.removeprefix(prefix))
+                    leniency.note_key(name.removeprefix(prefix))
         if self.documents:
             command = PutIamDocuments(
                 id=x.services.new_id(), at=x.now, documents=self.documents, unchanged=self.unchanged

@@ -17,11 +17,11 @@ from bleepstore.auth.users.permanent_keys import find_permanent_key
 from bleepstore.auth.users.session_tokens import MAX_TOKEN_LENGTH, NAME, Claims, compact, issue, sealing_key
 from bleepstore.auth.users.sessions import FEDERATED, caller_id, describe_session
 from bleepstore.http.dates import iso_time
+from bleepstore.http.rehearsal_hooks import RehearsalHooks
 from bleepstore.iam.call import Action, Call, Result
 from bleepstore.iam.catalog_policies import adapted
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.iam.managed_policies import policy_with_arn
-from bleepstore.s3.rehearsal_hooks import RehearsalHooks
 from bleepstore.text.byte_order_marks import without_mark
 
 MIN_SECONDS = 900
@@ -93,8 +93,8 @@ async def _new_session(
     if percent > 100:
         text = f"Packed policy consumes {percent}% of allotted space, please use smaller policy."
         raise IamError("PackedPolicyTooLarge", f"{text} A token may have at most {limit} characters.")
-    if note_key := RehearsalHooks.of(x.services).note_key:
-        note_key(access_key)
+    if leniency := RehearsalHooks.of(x.services).leniency:
+        leniency.note_key(access_key)
     credentials = {
         "AccessKeyId": access_key,
         "SecretAccessKey": secret_key.reveal(),

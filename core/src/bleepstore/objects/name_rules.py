@@ -5,8 +5,7 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucketnamingrul
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING
 
 from bleepstore.errors import S3Error
 
@@ -21,6 +20,8 @@ _CHARACTERS = _ALPHANUMERIC | frozenset("-.")
 _PREFIXES = ("xn--", "sthree-", "amzn-s3-demo-")
 _SUFFIXES = ("-s3alias", "--ol-s3", ".mrap", "--x-s3", "--table-s3")
 """Reserved for names that AWS assigns, for example to aliases, directory buckets and table buckets."""
+MOCK_ACCOUNT = "123456789012"
+"""The account number that tests take from moto and from the examples of AWS."""
 
 
 def is_bucket_name(name: str) -> bool:
@@ -60,18 +61,3 @@ def stored_key(dialect: Dialect | None, spelled: str) -> str:
 def _looks_like_ipv4(name: str) -> bool:
     labels = name.split(".")
     return len(labels) == 4 and all(label.isdigit() for label in labels)
-
-
-MOCK_ACCOUNT = "123456789012"
-"""The account number that tests take from moto and from the examples of AWS."""
-
-
-class AnyName(NamedTuple):
-    """A lenient server for tests has it in ``Services.shared``."""
-
-    is_accepted: Callable[[], bool]
-
-
-def accepts_any_name(shared: Mapping[type[Any], Any]) -> bool:
-    """Whether tests may now invent names, such as principals and ARNs. ``shared`` is ``Services.shared``."""
-    return AnyName in shared and bool(shared[AnyName].is_accepted())

@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from bleepstore.access import Authentication, Identity
 from bleepstore.auth.signatures.canonical import ALGORITHM
 from bleepstore.auth.signatures.sigv2 import SCHEME, SignatureV2
-from bleepstore.auth.signatures.sigv4 import TOKEN, AnyClock, SignatureV4
+from bleepstore.auth.signatures.sigv4 import TOKEN, SignatureV4
 from bleepstore.auth.signatures.sigv4_verification import Claim, Signer
 from bleepstore.auth.users.default_keys import DefaultKeyGuard
 from bleepstore.errors import S3Error
@@ -24,12 +24,11 @@ from bleepstore.s3.error_replies import CONTROL_PATH
 _KEY_IN_HEADER = re.compile(r"(?<=Credential=)[^/]*(?=/)")
 
 
-def accept_keys_and_clocks(services: Services) -> None:
+def accept_invented_keys(services: Services) -> None:
     """Call it at the start, when the :class:`Leniency` exists."""
     (guard,) = services.authenticators
     assert isinstance(guard, DefaultKeyGuard)
     guard.insert_before(SignatureV4, _LenientV4(services))
-    services.shared[AnyClock] = AnyClock(services.shared[Leniency].applies_to)
 
 
 def _is_lenient(x: Exchange) -> bool:

@@ -6,11 +6,9 @@ from collections.abc import Iterable
 
 from bleepstore.app.feature import Feature, lazy
 from bleepstore.exchange import ExchangeWrapper, Operation, Services
-from bleepstore.http.forwarded import SecureWithoutTls
-from bleepstore.objects.name_rules import AnyName
+from bleepstore.http.rehearsal_hooks import RehearsalHooks
 from bleepstore.plugin import BackgroundTask, Context, ProblemCheck, hookimpl
 from bleepstore.problems import Problem
-from bleepstore.s3.rehearsal_hooks import RehearsalHooks
 from bleepstore.settings import Settings
 from bleepstore.upkeep.due_work import add_due_work
 
@@ -33,16 +31,14 @@ class RehearsalPlugin(Feature):
             hooks = hooks._replace(entry=LoggedEntry, intercept=inject)
             if services.settings.server.lenient:
                 from bleepstore.rehearsal.leniency import Leniency
-                from bleepstore.rehearsal.lenient_signatures import accept_keys_and_clocks
+                from bleepstore.rehearsal.lenient_signatures import accept_invented_keys
 
                 # With for_tests, the start has already refused a store without the mark.
                 services.shared[Leniency] = leniency = Leniency()
-                accept_keys_and_clocks(services)
-                services.shared[SecureWithoutTls] = SecureWithoutTls(leniency.applies_to)
-                services.shared[AnyName] = any_name = AnyName(lambda: leniency.is_on)
+                accept_invented_keys(services)
                 if keyring := services.objects.keyring:
-                    keyring.is_lenient = any_name.is_accepted
-                hooks = hooks._replace(note_key=leniency.note_key)
+                    keyring.is_lenient = lambda: leniency.is_on
+                hooks = hooks._replace(leniency=leniency)
         if _archives(services.settings):
             hooks = hooks._replace(
                 check_replaced_read=lazy(f"{_COLD}.archived_reads.guard_replaced"),

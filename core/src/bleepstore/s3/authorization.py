@@ -26,10 +26,11 @@ from bleepstore.auth.signatures.signers import renewed_identity
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Access, CopySource, Exchange, Load
 from bleepstore.http.address import SourceAddress, parse_copy_source
+from bleepstore.http.rehearsal_hooks import is_lenient
 from bleepstore.metadata import BucketRecord, ObjectRecord, UploadRecord
 from bleepstore.metadata.encryption import SSE_C
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
-from bleepstore.objects.name_rules import MOCK_ACCOUNT, accepts_any_name, stored_key
+from bleepstore.objects.name_rules import MOCK_ACCOUNT, stored_key
 from bleepstore.s3.requested_version import check_version_id, version_id
 from bleepstore.s3.version_headers import latest_marker, named_marker
 
@@ -184,7 +185,7 @@ def _check_owner(x: Exchange, bucket: BucketRecord, header: str) -> None:
     if expected is None or expected == bucket.owner:
         return
     is_mocked = expected == MOCK_ACCOUNT and bucket.owner == x.services.accounts.first.id
-    if expected != account_number(bucket.owner) and not (is_mocked and accepts_any_name(x.services.shared)):
+    if expected != account_number(bucket.owner) and not (is_mocked and is_lenient(x.services)):
         raise access_denied(f"{header} does not name the account that owns the bucket")
 
 

@@ -18,13 +18,13 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import CopySource, Exchange, Reply
 from bleepstore.http.conditions import check_copy_source
 from bleepstore.http.ranges import Span
+from bleepstore.http.rehearsal_hooks import RehearsalHooks
 from bleepstore.metadata import Checksum, ObjectRecord, Reason, Refused
 from bleepstore.metadata.commands import Source
 from bleepstore.objects.checksums import FULL_OBJECT, checksummer
 from bleepstore.objects.store import CHANGED, NewObject, NewPart, Received
 from bleepstore.s3.authorization import load_source
 from bleepstore.s3.encryption_headers import key_of_source
-from bleepstore.s3.rehearsal_hooks import RehearsalHooks
 from bleepstore.s3.slow_reply import keep_alive_until
 from bleepstore.s3.version_headers import source_version
 

@@ -13,7 +13,7 @@ from collections.abc import Mapping
 
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange
-from bleepstore.http.forwarded import is_secure
+from bleepstore.http.rehearsal_hooks import is_secure
 from bleepstore.metadata import ObjectRecord, UploadRecord
 from bleepstore.metadata.encryption import DSSE_KMS, SSE_C, SSE_KMS, SSE_S3, Encryption
 from bleepstore.objects.encryption.ciphers import KEY_BYTES

@@ -23,6 +23,7 @@ from bleepstore.http.address import Addressing
 from bleepstore.http.cut_off import CUT_OFF, is_doubtful
 from bleepstore.http.entrance import authenticate
 from bleepstore.http.headers import is_header
+from bleepstore.http.rehearsal_hooks import RehearsalHooks
 from bleepstore.s3.authorization import REQUESTER_PAYS, authorize, is_owner, load, load_source
 from bleepstore.s3.cors_headers import CORS_DOCUMENT, VARY, origin_headers, preflight
 from bleepstore.s3.documents import read_body
@@ -34,7 +35,6 @@ from bleepstore.s3.foreign_requests import (
     refuse_foreign_post,
     refuse_foreign_read,
 )
-from bleepstore.s3.rehearsal_hooks import RehearsalHooks
 from bleepstore.s3.replica_protocol import REPLICA
 from bleepstore.s3.router import OperationTable
 from bleepstore.s3.unimplemented import not_implemented

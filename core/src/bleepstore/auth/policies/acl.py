@@ -17,8 +17,8 @@ from bleepstore.access import Accounts
 from bleepstore.auth.refusal_reasons import access_denied
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, Services
+from bleepstore.http.rehearsal_hooks import is_lenient
 from bleepstore.metadata import BucketRecord
-from bleepstore.objects.name_rules import accepts_any_name
 from bleepstore.xml import shapes
 
 VERSION = 1
@@ -175,7 +175,7 @@ def _from_headers(x: Exchange, owner: str, canned: Callable[[str], Acl]) -> byte
 
 def _grantees(header: str, value: str, services: Services) -> Iterable[str]:
     """``id="...", uri="...", emailAddress="..."``. Examples of AWS CLI have ``URI=``."""
-    accounts, any_name = services.accounts, accepts_any_name(services.shared)
+    accounts, any_name = services.accounts, is_lenient(services)
     for item in value.split(","):
         kind, _, quoted = item.strip().partition("=")
         name = quoted.strip()

@@ -25,7 +25,8 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Access
 from bleepstore.http.address import parse_copy_source
 from bleepstore.http.dates import iso_time, parse_iso_time
-from bleepstore.http.forwarded import TrustedProxies, is_secure
+from bleepstore.http.forwarded import TrustedProxies
+from bleepstore.http.rehearsal_hooks import is_secure
 from bleepstore.metadata.encryption import SSE_C, SSE_S3
 
 Value: TypeAlias = "str | tuple[str, ...] | None"

@@ -13,8 +13,8 @@ from bleepstore.auth.policies import acl
 from bleepstore.auth.refusal_reasons import access_denied
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Services
+from bleepstore.http.rehearsal_hooks import is_lenient
 from bleepstore.metadata import BucketRecord
-from bleepstore.objects.name_rules import accepts_any_name
 from bleepstore.xml.shapes import AccessControlPolicy, PublicAccessBlockConfiguration
 
 OWNERSHIP = "ownership"
@@ -140,7 +140,7 @@ def _read_document(body: bytes) -> AccessControlPolicy:
 
 
 def _acl_of_body(x: Exchange, body: bytes, owner: str) -> bytes | None:
-    any_name = accepts_any_name(x.services.shared)
+    any_name = is_lenient(x.services)
     requested = acl.from_document(_read_document(body), x.services.accounts, owner, any_name=any_name)
     return None if requested == acl.private(owner) else acl.encode(requested)
 

@@ -13,7 +13,6 @@ import time
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from functools import lru_cache
-from typing import NamedTuple
 
 from bleepstore.access import Accounts, Authentication, Identity
 from bleepstore.auth.regions import CLASSIC_REGION
@@ -26,6 +25,7 @@ from bleepstore.auth.signatures.sigv4_verification import Claim, Signer, verify
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Authenticator, Exchange
 from bleepstore.http.dates import iso_time, parse_http_date
+from bleepstore.http.rehearsal_hooks import is_lenient_request
 
 SKEW = 15 * 60 * 1000
 """Maximum difference between the clocks of client and server, in milliseconds."""
@@ -55,12 +55,6 @@ _HEX_DIGITS = "0123456789abcdefABCDEF"
 MAX_REPEATED_NAMES = 8
 """Repetitions in SignedHeaders. Each adds the whole value of a header to the canonical request."""
 _REQUIRED = {"X-Amz-Credential", "X-Amz-Date", "X-Amz-Expires", "X-Amz-SignedHeaders", "X-Amz-Signature"}
-
-
-class AnyClock(NamedTuple):
-    """A lenient server for tests has it in ``Services.shared``."""
-
-    applies_to: Callable[[Exchange], bool]
 
 
 class SignatureV4(Authenticator):
@@ -357,8 +351,7 @@ def check_clock(x: Exchange, at: int, date: str) -> None:
 
 def is_of_other_clock(x: Exchange, at: int) -> bool:
     """Whether a lenient server ignores a time of the request, because it is far from its own time."""
-    rule = x.services.shared.get(AnyClock) if abs(x.now - at) > SKEW else None
-    return rule is not None and rule.applies_to(x)
+    return abs(x.now - at) > SKEW and is_lenient_request(x)
 
 
 def is_form_of_other_clock(x: Exchange, fields: Mapping[str, str], expiration: int) -> bool:

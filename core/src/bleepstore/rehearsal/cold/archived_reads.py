@@ -11,9 +11,9 @@ from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, Handler, Reply
 from bleepstore.http.dates import http_date, iso_time
 from bleepstore.http.object_headers import ARCHIVE_CLASSES
+from bleepstore.http.rehearsal_hooks import OPTIONAL_ATTRIBUTES
 from bleepstore.metadata import ObjectEntry, ObjectRecord, VersionEntry
 from bleepstore.metadata.restore_records import Restore
-from bleepstore.s3.rehearsal_hooks import OPTIONAL_ATTRIBUTES
 
 _OF_OBJECT = frozenset({"GetObject", "HeadObject", "SelectObjectContent"})
 _COLD_SOURCE = "Operation is not valid for the source object's storage class"

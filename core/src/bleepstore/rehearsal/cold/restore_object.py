@@ -8,9 +8,9 @@ from __future__ import annotations
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.object_headers import ARCHIVE_CLASSES
+from bleepstore.http.rehearsal_hooks import is_lenient
 from bleepstore.metadata import ObjectRecord
 from bleepstore.metadata.restore_commands import SettleRestores, StartRestore
-from bleepstore.objects.name_rules import accepts_any_name
 from bleepstore.s3.documents import read_document
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.object.object_changes import change_object
@@ -33,7 +33,7 @@ async def restore_object(x: Exchange) -> Reply:
     if request.type is not None:
         raise S3Error("NotImplemented", "RestoreObject with a Type is not implemented. Restore with Days.")
     days, tier = _days(request), _tier(request)
-    is_instant = accepts_any_name(x.services.shared)
+    is_instant = is_lenient(x.services)
 
     async def command(version: ObjectRecord) -> StartRestore:
         duration = _duration(version.properties.attributes.storage_class, tier)

@@ -1,4 +1,4 @@
-"""Checks that are common to configurations with an id: their filters, and the destinations of reports."""
+"""Checks that are common to the configurations of buckets: their filters and their destinations."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from bleepstore.access import AclRight, Permission, Scope, ServiceCaller
 from bleepstore.auth.policy_terms import ARN
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
+from bleepstore.http.rehearsal_hooks import is_lenient
 from bleepstore.metadata import Encryption
 from bleepstore.objects.name_rules import check_key
 from bleepstore.s3.bucket.author_rights import Author
@@ -32,6 +33,11 @@ def check_filter(filter: AnalyticsFilter | IntelligentTieringFilter | MetricsFil
     object_tags(tags)
     if prefix:
         check_key(prefix)
+
+
+def accepts_invented_targets(x: Exchange) -> bool:
+    """Whether a notification rule may name a queue, topic or function that does not exist."""
+    return is_lenient(x.services)
 
 
 async def check_destination(

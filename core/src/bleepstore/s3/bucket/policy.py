@@ -11,9 +11,9 @@ from bleepstore.auth.policies.controls import public_access
 from bleepstore.auth.refusal_reasons import access_denied
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
+from bleepstore.http.rehearsal_hooks import is_lenient
 from bleepstore.metadata.commands import PutIamDocuments
 from bleepstore.metadata.commands.store_commands import KEY_LEVEL_DOCUMENT, WATCH_LEVEL_DOCUMENT
-from bleepstore.objects.name_rules import accepts_any_name
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.s3.documents import document, read_body
 from bleepstore.text.byte_order_marks import decode_text
@@ -58,7 +58,7 @@ async def _check(x: Exchange, body: bytes) -> bytes:
     from bleepstore.auth.policies.bucket_policy import check, needs_watch_level, no_principal
     from bleepstore.auth.policies.policy_users import Binding, bind, find_users, may_name_users, unbind_others
 
-    bucket, any_name = x.loaded_bucket, accepts_any_name(x.services.shared)
+    bucket, any_name = x.loaded_bucket, is_lenient(x.services)
     policy = check(body, bucket.name, x.services.accounts, x.services.dialect, any_name=any_name)
     users = await find_users(x.services, policy.user_arns)
     if not any_name and (missing := policy.user_arns - users.keys()):

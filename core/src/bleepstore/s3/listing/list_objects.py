@@ -15,6 +15,7 @@ from typing import Any, TypeVar, cast
 
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.dates import iso_time
+from bleepstore.http.rehearsal_hooks import OPTIONAL_ATTRIBUTES, RehearsalHooks
 from bleepstore.metadata import Listing, ObjectEntry, VersionEntry
 from bleepstore.metadata.columns import ObjectColumns
 from bleepstore.s3.documents import document
@@ -28,7 +29,6 @@ from bleepstore.s3.listing.paging import (
     read_token,
 )
 from bleepstore.s3.registry import Registry
-from bleepstore.s3.rehearsal_hooks import OPTIONAL_ATTRIBUTES, RehearsalHooks
 from bleepstore.xml import Fragment, escape, is_plain
 from bleepstore.xml.shapes import CommonPrefix, ListBucketResult, Object
 

@@ -16,6 +16,7 @@ from bleepstore.http.conditions import decide
 from bleepstore.http.dates import http_date, parse_http_date
 from bleepstore.http.object_headers import metadata_headers
 from bleepstore.http.ranges import Span, Unsatisfiable, invalid_range, parse_range
+from bleepstore.http.rehearsal_hooks import RehearsalHooks
 from bleepstore.metadata import Checksum, ObjectRecord
 from bleepstore.metadata.replication import TRACKED
 from bleepstore.objects.store import CHANGED
@@ -24,7 +25,6 @@ from bleepstore.s3.checksum_headers import checksum_headers
 from bleepstore.s3.encryption_headers import encryption_headers, key_of_read
 from bleepstore.s3.lifecycle_headers import expiration_headers
 from bleepstore.s3.lock_headers import is_locked, lock_headers
-from bleepstore.s3.rehearsal_hooks import RehearsalHooks
 from bleepstore.s3.replica_headers import status_header
 from bleepstore.s3.tags import tag_count
 from bleepstore.s3.upload.part import part_number

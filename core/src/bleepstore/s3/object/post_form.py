@@ -20,12 +20,12 @@ from bleepstore.http.entrance import enter_share
 from bleepstore.http.forms import FILENAME, MAX_FIELD_BYTES, Form, FormFile
 from bleepstore.http.headers import is_header
 from bleepstore.http.object_headers import SYSTEM_HEADERS
+from bleepstore.http.rehearsal_hooks import RehearsalHooks
 from bleepstore.objects.name_rules import check_key, stored_key
 from bleepstore.s3.authorization import authorize, authorize_again
 from bleepstore.s3.documents import XML_TYPE, in_time
 from bleepstore.s3.minio_names import MINIO
 from bleepstore.s3.object.put import put_object
-from bleepstore.s3.rehearsal_hooks import RehearsalHooks
 from bleepstore.s3.tags import object_tags
 from bleepstore.xml.shapes import PostResponse, Tagging
 

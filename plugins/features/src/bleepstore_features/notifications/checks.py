@@ -18,8 +18,8 @@ from itertools import combinations
 from bleepstore.auth.refusal_reasons import refuse_session
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange
-from bleepstore.objects.name_rules import accepts_any_name
 from bleepstore.s3.authorization import authorize_again
+from bleepstore.s3.bucket.configuration_checks import accepts_invented_targets
 from bleepstore.shares import ACCOUNT
 from bleepstore.turns import in_turns
 from bleepstore.upkeep.event_delivery import NewSinks
@@ -100,7 +100,7 @@ log = logging.getLogger("bleepstore.s3")
 
 
 async def check(x: Exchange, requested: NotificationConfiguration) -> NotificationConfiguration | None:
-    is_lenient = accepts_any_name(x.services.shared)
+    is_lenient = accepts_invented_targets(x)
     has_bridge = requested.event_bridge_configuration is not None
     if has_bridge and not is_lenient:
         message = (

@@ -3,22 +3,30 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 from bleepstore.exchange import Exchange, ExchangeWrapper, Services
 from bleepstore.metadata import ObjectEntry, VersionEntry
 
-if TYPE_CHECKING:
-    from bleepstore.s3.entry import S3Entry
-
 OPTIONAL_ATTRIBUTES = "x-amz-optional-object-attributes"
+
+
+class LeniencyHook(Protocol):
+    """What the kernel needs of ``rehearsal.leniency.Leniency``."""
+
+    is_on: bool
+
+    def applies_to(self, x: Exchange) -> bool: ...
+
+    def note_key(self, access_key: str) -> None:
+        """Gets each access key that IAM creates, changes or deletes, and each that STS issues."""
 
 
 class RehearsalHooks(NamedTuple):
     """The feature puts it in ``Services.shared`` in ``bleepstore_start``. Other servers have no members."""
 
-    entry: type[S3Entry] | None = None
-    """Replaces the entry. Unlike a reply observer, it sees requests that still run or get no reply."""
+    entry: type[Any] | None = None
+    """Replaces ``S3Entry``. Unlike a reply observer, it sees requests that still run or get no reply."""
     intercept: ExchangeWrapper | None = None
     """Wraps each authenticated request to S3, IAM and STS before any record is loaded. Unlike an exchange
     wrapper, it gets requests that are denied or name a missing object. It gets a PostObject twice: the second
@@ -29,9 +37,26 @@ class RehearsalHooks(NamedTuple):
         Callable[[Exchange, Sequence[ObjectEntry | VersionEntry]], Awaitable[list[str]]] | None
     ) = None
     """Returns XML text for each entry of a listing with the header :data:`OPTIONAL_ATTRIBUTES`."""
-    note_key: Callable[[str], None] | None = None
-    """Gets each access key that IAM creates, changes or deletes, and each that STS issues."""
+    leniency: LeniencyHook | None = None
+    """Only a server with ``server.lenient`` has it."""
 
     @staticmethod
     def of(services: Services) -> RehearsalHooks:
         return services.shared.get(RehearsalHooks) or RehearsalHooks()
+
+
+def is_lenient(services: Services) -> bool:
+    """Whether tests may now invent names, such as principals, storage classes and ARNs."""
+    leniency = RehearsalHooks.of(services).leniency
+    return leniency is not None and leniency.is_on
+
+
+def is_lenient_request(x: Exchange) -> bool:
+    """Whether a request may have any clock, and counts as HTTPS. It must come from this machine."""
+    leniency = RehearsalHooks.of(x.services).leniency
+    return leniency is not None and leniency.applies_to(x)
+
+
+def is_secure(x: Exchange) -> bool:
+    """Whether a request counts as sent over HTTPS."""
+    return x.scheme == "https" or is_lenient_request(x)
