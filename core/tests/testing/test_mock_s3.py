@@ -328,3 +328,59 @@ def test_methods_of_other_classes_are_uses(s3):
             return add(s3, name)
 
     assert (Uploader.create("one"), Uploader().create("two")) == (["one"], ["two"])
+
+
+def test_subclasses_are_covered_from_their_own_setup(s3):
+    seen = []
+
+    @mock_s3(strict=True)
+    class Mixin:
+        def test_names(self):
+            seen.append(names(s3))
+
+    @mock_s3(strict=False)
+    class OwnSetUp(Mixin, unittest.TestCase):
+        def setUp(self):
+            add(s3, "of-set-up")
+
+    class OwnClassSetUp(OwnSetUp):
+        @classmethod
+        def setUpClass(cls):
+            super().setUpClass()
+            add(s3, "of-class")
+
+    assert problems(run(OwnSetUp, OwnClassSetUp)) == []
+    assert seen == [["of-set-up"], ["of-class", "of-set-up"]]
+
+
+class TestSubclassOfPytestWithoutSuper(TestClassOfPytest):
+    @classmethod
+    def setup_class(cls):
+        assert VARIABLE in os.environ
+
+    def setup_method(self):
+        mock_s3.create_bucket("of-setup")
+
+    def teardown_method(self): ...
+
+
+@mock_s3
+class TestOuterClass:
+    class TestInnerClass:
+        def setup_method(self):
+            self.setups = getattr(self, "setups", 0) + 1
+            mock_s3.create_bucket("inner")
+
+        def test_has_one_setup(self, s3):
+            assert (self.setups, names(s3)) == (1, ["inner"])
+
+
+def test_patches_of_the_test_do_not_reach_the_start_of_the_server(mock_server, tmp_path, s3):
+    mock_server._stop()
+    with (
+        mock.patch("tempfile.mkdtemp", return_value=str(tmp_path)),
+        mock.patch("subprocess.Popen"),
+        mock_s3(),
+    ):
+        assert add(s3, "photos") == ["photos"]
+        assert list(tmp_path.iterdir()) == []

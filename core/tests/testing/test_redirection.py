@@ -20,6 +20,20 @@ pytestmark = [pytest.mark.ci, pytest.mark.usefixtures("mock_server")]
 
 KEYS = {"aws_access_key_id": "test", "aws_secret_access_key": "test"}
 CHILD = "from os import environ as e; print(sorted(n for n in e if 'AWS' in n), e['AWS_ENDPOINT_URL_S3'])"
+POOLS = """
+import multiprocessing, os
+from bleepstore.testing import mock_s3
+
+def of_new_child():
+    with multiprocessing.get_context("forkserver").Pool(1) as pool:
+        return pool.apply(os.getenv, ["AWS_ENDPOINT_URL_S3"])
+
+if __name__ == "__main__":
+    assert of_new_child() is None
+    with mock_s3() as server:
+        assert of_new_child() == server.endpoint
+    assert of_new_child() is None
+"""
 
 
 @pytest.fixture(scope="module")
@@ -195,6 +209,17 @@ def test_child_process_gets_only_the_variable_of_the_endpoint():
         output = subprocess.check_output([sys.executable, "-IS", "-c", CHILD], text=True)
     assert output == f"{known} {server.endpoint}\n"
     assert set(known) - set(os.environ) == {"AWS_ENDPOINT_URL_S3"}
+
+
+@pytest.mark.full
+def test_child_of_an_earlier_fork_server_gets_the_variable(tmp_path):
+    (tmp_path / "pools.py").write_text(POOLS)
+    subprocess.run([sys.executable, tmp_path / "pools.py"], check=True)
+
+
+def test_arn_of_an_access_point_names_the_cause(production, new_client):
+    with mock_s3(), pytest.raises(RuntimeError, match="has no access points"):
+        new_client(**KEYS).head_bucket(Bucket="arn:aws:s3:us-east-1:123456789012:accesspoint/photos")
 
 
 @pytest.mark.parametrize("version", ["2.0.0", "1.28.5", None])

@@ -114,11 +114,12 @@ def test_tests_pass_with_moto_and_after_the_changed_line(tmp_path):
             "AWS_SECRET_ACCESS_KEY": "test",
         }
         assert "3 passed" in run(tmp_path, *PYTEST, **shell)
+        assert "1 passed" in run(tmp_path, *PYTEST, "test_reports.py", **production.environment())
+        assert production.requests() == []
         old, new = re.findall(r"^[-+](from .*)$", (DOCS / FROM_MOTO).read_text(), re.MULTILINE)
         module = tmp_path / "test_reports.py"
-        module.write_text(module.read_text().replace(old, new))
-        assert "1 passed" in run(tmp_path, *PYTEST, module.name, **production.environment())
-        assert production.requests() == []
+        module.write_text(module.read_text().replace(new, old))
+        assert "1 passed" in run(tmp_path, *PYTEST, module.name, **shell)
 
 
 @pytest.mark.system

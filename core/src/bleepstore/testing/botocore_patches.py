@@ -135,6 +135,8 @@ def _resolve_to_target(original: Function, target: Target) -> Function:
     def resolve_endpoint(provider: Any, **parameters: Any) -> Any:
         known = provider.ruleset.parameters
         if "Bucket" in known and "ForcePathStyle" in known:  # only the rules of S3 have both
+            if str(parameters.get("Bucket")).startswith("arn:"):
+                raise RuntimeError("BleepStore has no access points: use the name of a bucket, not an ARN.")
             parameters |= {name: value for name, value in ENDPOINT_PARAMETERS.items() if name in known}
             parameters["Endpoint"] = target.endpoint
         return original(provider, **parameters)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import sys
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial, wraps
@@ -14,11 +15,14 @@ if TYPE_CHECKING:
     from bleepstore.testing.mock_uses import Use
 
 Function = Callable[..., Any]
-PYTEST_STEPS = ("setup_class", "teardown_class", "setup_method", "teardown_method")
+_PYTEST_USES: dict[int, ExitStack] = {}
+"""The uses between a setup and its teardown, by the id of the class or instance."""
 
 
 class NewUse(Protocol):
-    def __call__(self, *, is_test: bool = False) -> AbstractContextManager[Use]: ...
+    def __call__(
+        self, *, strict: bool | None = None, is_test: bool = False
+    ) -> AbstractContextManager[Use]: ...
 
 
 def decorate(target: Any, use: NewUse) -> Any:
@@ -72,57 +76,80 @@ def _decorate_function(function: Function, use: NewUse) -> Function:
     return wraps(function)(generate if inspect.isgeneratorfunction(function) else call)
 
 
-def _decorate_class(kind: type, use: NewUse) -> None:
+def _decorate_class(kind: Any, use: NewUse) -> None:
+    """Subclasses are decorated too, because they may add tests and replace the setup."""
+    kind._mock_s3_use = staticmethod(use)  # a subclass with its own decorator replaces the options
     is_unittest = hasattr(kind, "setUp")  # a mixin need not inherit from TestCase
+    inner = [
+        value for name, value in vars(kind).items() if name.startswith("Test") and inspect.isclass(value)
+    ]
     for name in dir(kind):
         method = inspect.getattr_static(kind, name)
         is_method = inspect.isfunction(method) or isinstance(method, staticmethod | classmethod)
         if not is_method or _is_fixture(method):
             continue
-        if name.startswith("test"):
-            setattr(kind, name, decorate(method, partial(use, is_test=True)))
-        elif not (is_unittest or name.startswith("_") or name in PYTEST_STEPS):
+        if name.startswith("test"):  # it gets its options from the use of its setup
+            setattr(kind, name, decorate(method, partial(use, strict=None, is_test=True)))
+        elif not (is_unittest or name.startswith(("_", "setup_", "teardown_"))):
             setattr(kind, name, decorate(method, use))
-    (_cover_unittest_steps if is_unittest else _cover_pytest_steps)(kind, use)
+    if is_unittest:
+        _cover_unittest_steps(kind)
+    else:
+        for scope in ("class", "method"):
+            if not inner or hasattr(kind, f"setup_{scope}") or hasattr(kind, f"teardown_{scope}"):
+                _cover_pytest_steps(kind, scope)  # pytest would repeat added steps for inner classes
+    for inner_kind in inner:
+        _decorate_class(inner_kind, use)
+    original = _Original(kind, "__init_subclass__")
+
+    def decorate_subclass(subclass: Any, **options: Any) -> None:
+        original.of(subclass)(**options)
+        if "_mock_s3_use" not in vars(subclass):
+            _decorate_class(subclass, subclass._mock_s3_use)
+
+    kind.__init_subclass__ = classmethod(decorate_subclass)
 
 
-def _cover_unittest_steps(kind: Any, use: NewUse) -> None:
+def _cover_unittest_steps(kind: Any) -> None:
     """A use lasts from ``setUp`` to the last cleanup of a test, and another one as long as the class."""
     run, set_up_class = _Original(kind, "run"), _Original(kind, "setUpClass")
 
     def run_in_use(test: Any, *arguments: Any, **options: Any) -> Any:
         with ExitStack() as stack:
-            stack.enter_context(use())
+            stack.enter_context(test._mock_s3_use())
             test.addCleanup(stack.close)  # an error in a cleanup fails the test, and not the whole run
             return run.of(test)(*arguments, **options)
 
     def set_up_class_in_use(tested: Any) -> None:
         stack = ExitStack()
         tested.addClassCleanup(stack.close)  # it is added first, so it runs last
-        _set_up_class(stack.enter_context(use()), set_up_class.of(tested))
+        _set_up_class(stack.enter_context(tested._mock_s3_use()), set_up_class.of(tested))
 
     kind.run, kind.setUpClass = run_in_use, classmethod(set_up_class_in_use)
 
 
-def _cover_pytest_steps(kind: Any, use: NewUse) -> None:
+def _cover_pytest_steps(kind: Any, scope: str) -> None:
     """The same for a class of pytest, which calls no teardown after a setup that has failed."""
-    stacks: dict[int, ExitStack] = {}
+    setup, teardown = (_Original(kind, f"{step}_{scope}") for step in ("setup", "teardown"))
 
-    def set_up(original: _Original, owner: Any, argument: Any) -> None:
-        with ExitStack() as stack:
-            begun, step = stack.enter_context(use()), partial(original.call_as_pytest, owner, argument)
-            _set_up_class(begun, step) if owner is argument else step()
-            stacks[id(owner)] = stack.pop_all()
+    def set_up(owner: Any, method: Any = None) -> None:
+        step = partial(setup.call_as_pytest, owner, method or owner)
+        if id(owner) in _PYTEST_USES:  # the setup of a subclass has called this one
+            return step()
+        stack = _PYTEST_USES[id(owner)] = ExitStack()
+        try:
+            use = stack.enter_context(owner._mock_s3_use())
+            return _set_up_class(use, step) if scope == "class" else step()
+        except BaseException:
+            with _PYTEST_USES.pop(id(owner)):
+                raise
 
-    def tear_down(original: _Original, owner: Any, argument: Any) -> None:
-        with stacks.pop(id(owner), ExitStack()):
-            original.call_as_pytest(owner, argument)
+    def tear_down(owner: Any, method: Any = None) -> None:
+        with _PYTEST_USES.pop(id(owner), ExitStack()):
+            teardown.call_as_pytest(owner, method or owner)
 
-    steps = {name: _Original(kind, name) for name in PYTEST_STEPS}
-    kind.setup_class = classmethod(lambda tested: set_up(steps["setup_class"], tested, tested))
-    kind.teardown_class = classmethod(lambda tested: tear_down(steps["teardown_class"], tested, tested))
-    kind.setup_method = lambda test, method=None: set_up(steps["setup_method"], test, method)
-    kind.teardown_method = lambda test, method=None: tear_down(steps["teardown_method"], test, method)
+    setattr(kind, f"setup_{scope}", classmethod(set_up) if scope == "class" else set_up)
+    setattr(kind, f"teardown_{scope}", classmethod(tear_down) if scope == "class" else tear_down)
 
 
 def _set_up_class(use: Use, step: Callable[[], None]) -> None:
@@ -145,5 +172,8 @@ class _Original:
 
     def call_as_pytest(self, owner: Any, argument: Any) -> None:
         """Call it, with the argument if it takes one."""
-        if method := self.of(owner):
+        method = self.of(owner)
+        if method is None and getattr(sys.modules.get("pytest"), "version_tuple", (8,)) < (8,):
+            method = getattr(owner, self._name.removesuffix("_method"), None)  # the names of nose
+        if method is not None:
             method(argument) if inspect.signature(method).parameters else method()

@@ -48,7 +48,7 @@ class MockServer:
             return self._uses[-1].server if self._uses else None
 
     @contextmanager
-    def use(self, *, strict: bool | None, is_test: bool = False) -> Iterator[Use]:
+    def use(self, *, strict: bool | None = None, is_test: bool = False) -> Iterator[Use]:
         """Redirect during a block. Raises AssertionError at its end if a fault has matched no request."""
         __tracebackhide__ = True
         with ExitStack() as stack:

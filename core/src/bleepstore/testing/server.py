@@ -5,15 +5,17 @@ from __future__ import annotations
 import json
 import os
 import re
-import shutil
-import subprocess
 import sys
-import tempfile
 from collections.abc import Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
 from functools import cached_property
 from importlib import import_module
 from pathlib import Path
+
+# These names stay real if a test patches their modules. The server deletes the folder from mkdtemp.
+from shutil import rmtree
+from subprocess import PIPE, Popen
+from tempfile import mkdtemp
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self
 
@@ -78,15 +80,15 @@ class Server(Rehearsing):
 
     def __enter__(self) -> Self:
         """Start the server and wait until it answers. Raises RuntimeError if it cannot start."""
-        self._folder = tempfile.mkdtemp(prefix="bleepstore-")
+        self._folder = mkdtemp(prefix="bleepstore-")
         if self._settings:
             text = json.dumps(self._settings, indent=1, default=str)
             Path(self._folder, SETTINGS).write_text(text, encoding="utf-8")
         arguments = self._folder, self.access_key, self.secret_key, self._purpose
-        self._process = subprocess.Popen(  # noqa: S603 - this Python
+        self._process = Popen(  # noqa: S603 - this Python
             [sys.executable, "-m", f"{__package__}.process", *arguments],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
+            stdin=PIPE,
+            stdout=PIPE,
             start_new_session=True,  # Ctrl-C ends the tests, which then end the server
         )
         import_module("bleepstore.testing.own_requests")  # while the server starts
@@ -119,9 +121,7 @@ class Server(Rehearsing):
             client.close()
         self._process.kill()
         self._process.communicate()
-        shutil.rmtree(
-            self._folder, ignore_errors=True
-        )  # a server that could not start has removed it already
+        rmtree(self._folder, ignore_errors=True)  # a server that could not start has removed it already
 
     def environment(self) -> Environment:
         """Variables with which SDKs and the AWS CLI find the server and its keys."""
