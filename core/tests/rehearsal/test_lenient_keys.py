@@ -235,6 +235,28 @@ def test_url_and_form_of_the_real_clock_expire(
     assert use_url_and_form(connect(INVENTED, signature_version=version), web, bucket) == (403, 403)
 
 
+@pytest.mark.parametrize(
+    "distance", [-YEARS, pytest.param(YEARS, marks=pytest.mark.full)], ids=["past", "future"]
+)
+def test_dates_of_retentions_and_sessions_follow_the_clock_of_the_client(
+    server: Server, connect: Connect, move_clock: Any, distance: timedelta
+) -> None:
+    move_clock(distance)
+    now, day = datetime.fromtimestamp(int(time.time()), UTC), timedelta(days=1)
+    s3, place = connect(INVENTED), {"Bucket": "locked", "Key": "k"}
+    s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+    s3.put_object(**place, ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate=now + day)
+    assert s3.head_object(**place)["ObjectLockRetainUntilDate"] == now + day
+    retention = {"Mode": "GOVERNANCE", "RetainUntilDate": now + 2 * day}
+    s3.put_object_retention(**place, Retention=retention)
+    assert s3.get_object_retention(**place)["Retention"] == retention
+    ended = {"ObjectLockMode": "GOVERNANCE", "ObjectLockRetainUntilDate": now - day}
+    assert refusal(s3.put_object, **place, **ended) == (400, "InvalidArgument")
+    session = connect(INVENTED, "sts").get_session_token(DurationSeconds=900)["Credentials"]
+    assert session["Expiration"] == now + timedelta(seconds=900)
+    server.delete_bucket("locked")
+
+
 def test_set_leniency_makes_keys_and_clocks_strict_and_lenient_again(
     server: Server, connect: Connect, web: httpx.Client, bucket: str, move_clock: Any
 ) -> None:

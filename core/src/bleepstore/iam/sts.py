@@ -12,6 +12,7 @@ from bleepstore.access import Session
 from bleepstore.auth.policies.policy_language import read_root
 from bleepstore.auth.policies.user_policy import check_user_policy, read_user_policy
 from bleepstore.auth.refusal_reasons import caller_arn
+from bleepstore.auth.signatures.sigv4 import clock_offset
 from bleepstore.auth.users.attached_policies import BuiltInPolicy
 from bleepstore.auth.users.permanent_keys import find_permanent_key
 from bleepstore.auth.users.session_tokens import MAX_TOKEN_LENGTH, NAME, Claims, compact, issue, sealing_key
@@ -99,7 +100,7 @@ async def _new_session(
         "AccessKeyId": access_key,
         "SecretAccessKey": secret_key.reveal(),
         "SessionToken": token.reveal(),
-        "Expiration": iso_time(expires).replace(".000Z", "Z"),
+        "Expiration": iso_time(expires + clock_offset(x)).replace(".000Z", "Z"),
     }
     session = describe_session(parent.identity, claims, access_key, token)
     return {"Credentials": credentials, "PackedPolicySize": percent}, session

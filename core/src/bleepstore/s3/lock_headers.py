@@ -6,6 +6,7 @@ AWS requires ``Content-MD5`` or a checksum for a write with a lock. This server 
 
 from __future__ import annotations
 
+from bleepstore.auth.signatures.sigv4 import clock_offset
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange
 from bleepstore.http.dates import iso_time, parse_iso_time
@@ -63,7 +64,7 @@ def retention_end(x: Exchange, text: str, name: str) -> int:
     if end is None:
         message = "The retain until date must be provided in ISO 8601 format"
         raise invalid_argument(message, name, text)
-    if end <= x.services.clock():
+    if end <= x.services.clock() + clock_offset(x):
         raise invalid_argument("The retain until date must be in the future!", name, text)
     return end
 

@@ -350,12 +350,20 @@ def check_clock(x: Exchange, at: int, date: str) -> None:
 
 
 def is_of_other_clock(x: Exchange, at: int) -> bool:
-    """Whether a lenient server ignores a time of the request, because it is far from its own time."""
+    """Whether a lenient server takes a time of the request for that of a frozen or moved clock."""
     return abs(x.now - at) > SKEW and is_lenient_request(x)
 
 
+def clock_offset(x: Exchange) -> int:
+    """Milliseconds, in whole seconds, by which such a clock is ahead of the server's. Otherwise 0."""
+    if not is_lenient_request(x):
+        return 0
+    signed = _parse_date(x.headers.get("x-amz-date") or x.query.get("X-Amz-Date", ""))
+    return signed - x.now // 1000 * 1000 if signed is not None and is_of_other_clock(x, signed) else 0
+
+
 def is_form_of_other_clock(x: Exchange, fields: Mapping[str, str], expiration: int) -> bool:
-    """The same for the time at which a form was signed. Version 2 has only the expiration of the policy."""
+    """Whether a form was signed with such a clock. Version 2 has only the expiration of the policy."""
     signed = _parse_date(fields.get("x-amz-date", ""))
     return is_of_other_clock(x, expiration if signed is None else signed)
 
