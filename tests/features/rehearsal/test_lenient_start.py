@@ -1,5 +1,7 @@
 """Only a store for tests can be lenient, and only for clients on this machine."""
 
+import json
+
 import boto3
 import httpx
 import pytest
@@ -109,3 +111,20 @@ def test_session_of_an_earlier_process_is_still_checked(tmp_path):
         }
         with refused(403, "AccessDenied"):
             boto3.client("s3", endpoint_url=server.url, **keys).create_bucket(Bucket="denied")
+
+
+@pytest.mark.full
+def test_store_with_invented_names_is_readable_in_an_ordinary_server(tmp_path):
+    named = {"ServerSideEncryption": "aws:kms:dsse", "SSEKMSKeyId": "invented", "StorageClass": "SNOW"}
+    statement = {"Effect": "Allow", "Principal": {"Federated": "*"}, "Action": "s3:*"}
+    resources = ["arn:aws:s3:::photos/*", "arn:aws:s3:us-east-1:123456789012:accesspoint/app"]
+    policy = json.dumps({"Version": "2012-10-17", "Statement": [{**statement, "Resource": resources}]})
+    with running(tmp_path, server=LENIENT) as server:
+        server.s3.create_bucket(Bucket="photos")
+        server.s3.put_object(Bucket="photos", Key="k", Body=bytes(100_000), **named)
+        server.s3.put_bucket_policy(Bucket="photos", Policy=policy)
+        server.restart(server={})
+        assert server.read("photos", "k") == bytes(100_000)
+        assert httpx.get(f"{server.url}/photos/k").status_code == 403
+        with refused(400, "MalformedPolicy"):
+            server.s3.put_bucket_policy(Bucket="photos", Policy=policy)

@@ -79,6 +79,11 @@ def test_first_example_of_faults_needs_no_other_file(tmp_path):
     assert "2 passed" in run(tmp_path, *PYTEST)
 
 
+def test_example_of_a_user_in_the_mock_passes(tmp_path):
+    write(tmp_path, "../specs/rehearsal.md", "Leniency")
+    assert "1 passed" in run(tmp_path, *PYTEST, AWS_EC2_METADATA_DISABLED="true")
+
+
 def test_tests_pass_after_the_move(tmp_path):
     write(tmp_path, *MOVED_TESTS)
     assert "1 passed" in run(tmp_path, *PYTEST)

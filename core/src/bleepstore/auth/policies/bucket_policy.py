@@ -75,7 +75,10 @@ def compile_policy(
     binding: Binding | None = None,
     dialect: Dialect | None = None,
 ) -> Policy:
-    """Read a stored policy. A principal that no longer exists matches no one."""
+    """Read a stored policy. A principal that no longer exists matches no one.
+
+    Invented names match nothing. Only a lenient server stores them; in others, :func:`check` refuses them.
+    """
     return _read(document, bucket, _Principals(accounts, binding, strict=False, any_name=True), dialect)
 
 
