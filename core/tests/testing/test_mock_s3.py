@@ -384,3 +384,19 @@ def test_patches_of_the_test_do_not_reach_the_start_of_the_server(mock_server, t
     ):
         assert add(s3, "photos") == ["photos"]
         assert list(tmp_path.iterdir()) == []
+
+
+def test_setup_with_the_name_of_nose_runs_as_in_pytest_7(s3, monkeypatch):
+    @mock_s3
+    class Old:
+        def setup(self):
+            add(s3, "of-nose")
+
+    monkeypatch.setattr(pytest, "version_tuple", (7, 4, 4))
+    test = Old()
+    Old.setup_class()
+    test.setup_method()
+    buckets = names(s3)
+    test.teardown_method()
+    Old.teardown_class()
+    assert (buckets, VARIABLE in os.environ) == (["of-nose"], False)

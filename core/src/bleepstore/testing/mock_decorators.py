@@ -173,7 +173,8 @@ class _Original:
     def call_as_pytest(self, owner: Any, argument: Any) -> None:
         """Call it, with the argument if it takes one."""
         method = self.of(owner)
-        if method is None and getattr(sys.modules.get("pytest"), "version_tuple", (8,)) < (8,):
-            method = getattr(owner, self._name.removesuffix("_method"), None)  # the names of nose
+        knows_nose = getattr(sys.modules.get("pytest"), "version_tuple", (8,)) < (8,)
+        if method is None and knows_nose and self._name.endswith("_method"):
+            method = getattr(owner, self._name.removesuffix("_method"), None)
         if method is not None:
             method(argument) if inspect.signature(method).parameters else method()
