@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 import pluggy
 
 from bleepstore import hookspecs
-from bleepstore.app.built_in_names import Version, added_in
+from bleepstore.app.built_in_names import Version, added_in, is_built_in
 from bleepstore.plugin import API_VERSION, PROJECT
 
 
@@ -46,6 +46,12 @@ class Manager(pluggy.PluginManager):
         """All except those of operations, which each server finds when it starts."""
         self.notices: list[str] = []
         """One line for each name of a plugin or a command that two plugins have."""
+
+    def parse_hookimpl_opts(self, plugin: object, name: str) -> pluggy.HookimplOpts | None:
+        """Inspecting an attribute is slow, and built-in plugins name each method after its hook."""
+        if not name.startswith(f"{PROJECT}_") and is_built_in(type(plugin).__module__):
+            return None
+        return super().parse_hookimpl_opts(plugin, name)
 
     def written_for(self, plugin: str) -> Version:
         """The ``requires_api`` of a plugin."""
