@@ -1,7 +1,5 @@
 """Random files and variables give either valid settings or an error in one line."""
 
-import functools
-import typing
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -77,14 +75,6 @@ TEXTS = st.one_of(st.text(max_size=60), st.lists(PIECES, max_size=25).map("".joi
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return tmp_path_factory.mktemp("any")
-
-
-@pytest.fixture(autouse=True, scope="module")
-def cached_type_hints() -> Iterator[None]:
-    """Each of a thousand loads would evaluate the annotations of all settings again."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(typing, "get_type_hints", functools.cache(typing.get_type_hints))
-        yield
 
 
 def outcome(path: Path | None, environ: dict[str, str]) -> None:

@@ -8,6 +8,7 @@ import types
 import typing
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, fields, is_dataclass, replace
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -153,12 +154,18 @@ def _secret(value: Any, place: Place) -> str:
     return _trimmed(value, place)
 
 
+@lru_cache(256)
+def field_types(shape: type) -> Mapping[str, Any]:
+    """The types of the fields of a section. They are cached, because each load needs them several times."""
+    return typing.get_type_hints(shape)
+
+
 def what_cannot_be_set(shape: Any) -> str:
     """Why a plugin's section is invalid, or ``""``. :func:`convert` must know the type of every field."""
     if not (isinstance(shape, type) and is_dataclass(shape)):
         return f"its section must be a dataclass, not {shape!r}"
     try:
-        hints = typing.get_type_hints(shape)
+        hints = field_types(shape)
     except Exception as error:
         return f"the types of {shape.__name__} cannot be read: {error}"
     for item in fields(shape):
@@ -329,7 +336,7 @@ def read_section(value: Any, kind: type, place: Place, **known: Any) -> Any:
     """Convert a dictionary to a dataclass. ``known``: fields that are not in the configuration."""
     if not isinstance(value, dict):
         raise place.error("expected a section with keys")
-    hints = typing.get_type_hints(kind)
+    hints = field_types(kind)
     check_keys(value, [item.name for item in fields(kind) if item.name not in known], place)
     for item in fields(kind):
         if not has_default(item) and item.name not in {**value, **known}:

@@ -9,7 +9,7 @@ from typing import Any
 
 from bleepstore.config.file import KeyPath, dotted
 from bleepstore.config.notification_targets import TARGETS, read_targets
-from bleepstore.config.setting_values import Place, RawValue, convert
+from bleepstore.config.setting_values import Place, RawValue, convert, field_types
 from bleepstore.notifications import TargetSpec
 from bleepstore.old_names.renamed_settings import OLD_NAMES
 from bleepstore.optional.parts import PARTS
@@ -60,7 +60,7 @@ class SettingsTree:
 
     def _walk(self, shape: type, at: KeyPath) -> None:
         self._shapes[at] = shape
-        hints = typing.get_type_hints(shape)
+        hints = field_types(shape)
         for item in settable(shape):
             if (*at, item.name) in self._plugins:
                 continue  # an earlier plugin has this name, and the core keeps its defaults
