@@ -71,7 +71,8 @@ def lengthen(log_file: Path) -> None:
         # Never create the file: the folder may have been moved and replaced by another one.
         with open(log_file, "ab", buffering=0, opener=_open_existing) as file:
             while (size := file.seek(0, os.SEEK_END)) < LOG_BYTES:
-                with mmap.mmap(-1, min(LOG_BYTES - size, STEP)) as zeros:  # the heap would keep ``bytes``
+                # The heap would keep ``bytes``. A private mapping that is only read takes no memory.
+                with mmap.mmap(-1, min(LOG_BYTES - size, STEP), mmap.MAP_PRIVATE) as zeros:
                     file.write(zeros)
                 sync_file(file.fileno())
     except OSError as error:
