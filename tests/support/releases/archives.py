@@ -15,10 +15,14 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import hashlib
 import json
+import lzma
 import os
+import shutil
 import sqlite3
 import tarfile
+import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -29,6 +33,8 @@ from tests.support.repository import ROOT
 
 FOLDER = ROOT / "tests/release/releases"
 SUFFIX = ".tar.xz"
+DECOMPRESSED = ROOT / ".pytest_cache" / "archives"
+"""An archive holds up to 90 MB, and ``tarfile`` would decompress them twice for each test."""
 RELEASES = sorted(path.name.removesuffix(SUFFIX) for path in FOLDER.glob(f"*{SUFFIX}"))
 LAST_RELEASE = "bc53116"
 """Its plugin API and its feature levels are closed, and a cluster can be upgraded from it."""
@@ -62,9 +68,23 @@ def archive_of(name: str) -> Path:
     return FOLDER / f"{name}{SUFFIX}"
 
 
+def _open(archive: Path) -> tarfile.TarFile:
+    if not archive.name.endswith(SUFFIX):
+        return tarfile.open(archive)
+    plain = DECOMPRESSED / f"{hashlib.sha256(archive.read_bytes()).hexdigest()}.tar"
+    if not plain.exists():
+        DECOMPRESSED.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=DECOMPRESSED) as folder:
+            draft = Path(folder, plain.name)
+            with lzma.open(archive) as source, draft.open("wb") as target:
+                shutil.copyfileobj(source, target)
+            draft.replace(plain)
+    return tarfile.open(plain, copybufsize=1024 * 1024)
+
+
 def unpack(archive: Path, folder: Path, *parts: str) -> Path:
     """Write these parts of an archive, or all, into a folder. Returns the folder."""
-    with tarfile.open(archive) as packed:
+    with _open(archive) as packed:
         members = [one for one in packed if not parts or one.name.partition("/")[0] in parts]
         packed.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
         packed.extractall(folder, members)
@@ -75,7 +95,7 @@ def restore_attributes(archive: Path, folder: Path) -> bool:
     """Set the extended attributes of unpacked files, like ``tar --xattrs``. Returns whether this works."""
     if not hasattr(os, "setxattr"):
         return False
-    with tarfile.open(archive) as packed:
+    with _open(archive) as packed:
         attributes = [
             (
                 folder / member.name,
@@ -98,7 +118,7 @@ def restore_attributes(archive: Path, folder: Path) -> bool:
 
 def read(name: str, part: str) -> str:
     """The text of one file of a release."""
-    with tarfile.open(archive_of(name)) as packed:
+    with _open(archive_of(name)) as packed:
         file = packed.extractfile(part)
         assert file is not None
         return file.read().decode()
