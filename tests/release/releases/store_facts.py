@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from botocore.exceptions import ClientError
@@ -105,11 +104,9 @@ def _bucket(s3: Any, bucket: str, *, versions: bool) -> Facts:
     wanted = [(entry["Key"], None) for entry in contents]
     if versions:
         wanted += [(entry["Key"], entry["VersionId"]) for entry in facts["versions"].get("Versions", [])]
-    with ThreadPoolExecutor(8) as pool:
-        detailed = len(contents) < MOST_IN_DETAIL
-        read = pool.map(lambda at: _object(s3, bucket, *at, detailed=detailed), wanted)
-        for (key, version), found in zip(wanted, read, strict=True):
-            facts[f"object {key!r}" + (f" version {version}" if version else "")] = found
+    for key, version in wanted:
+        name = f"object {key!r}" + (f" version {version}" if version else "")
+        facts[name] = _object(s3, bucket, key, version, detailed=len(contents) < MOST_IN_DETAIL)
     return facts
 
 
