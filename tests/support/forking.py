@@ -68,11 +68,16 @@ some commits. No test lives long enough for one of 16 MiB."""
 class Warm:
     """The process that forks; end it with ``close``."""
 
-    def __init__(self, more: Mapping[str, str] | None = None, prelude: str = "") -> None:
-        """``more``: of the environment. ``prelude``: Python that is run after the imports."""
+    def __init__(
+        self, more: Mapping[str, str] | None = None, prelude: str = "", *, is_release: bool = False
+    ) -> None:
+        """``more``: of the environment. ``prelude``: Python that is run after the imports.
+
+        ``is_release``: ``more`` selects the code of an earlier release.
+        """
         self._lock = threading.Lock()
         self._process = subprocess.Popen(
-            [sys.executable, "-P", "-m", __name__, prelude],
+            [sys.executable, "-P", "-m", __name__, prelude, "release" if is_release else "current"],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             env={**environment(), "PYTHONPATH": os.pathsep.join([*sys.path, str(ROOT)]), **(more or {})},
@@ -102,12 +107,19 @@ def shared_warm(prelude: str = "") -> Warm:
     Without a prelude it has imported nearly the whole product. A prelude may replace a name before other
     modules import it, so it runs in a process that has only the imports of a start.
     """
-    return _shared_warm("" if prelude else "preloading.import_product()")
+    return _shared_warm("" if prelude else "preloading.prepare_product()")
+
+
+def release_warm(code: Mapping[str, str]) -> Warm:
+    """The process that forks the servers of an earlier release. ``code`` is from ``environment_of``."""
+    _entry_points, *sources = code["PYTHONPATH"].split(os.pathsep)  # each test has its own entry points
+    return _shared_warm("", os.pathsep.join([*sources, str(ROOT)]))
 
 
 @functools.cache
-def _shared_warm(prelude: str) -> Warm:
-    warm = Warm(prelude=f"from tests.support import preloading\n{prelude}")
+def _shared_warm(prelude: str, release_path: str = "") -> Warm:
+    variables = {"PYTHONPATH": release_path, "PYTHONDONTWRITEBYTECODE": ""} if release_path else {}
+    warm = Warm(variables, f"from tests.support import preloading\n{prelude}", is_release=bool(release_path))
     atexit.register(warm.close)
     return warm
 
@@ -182,9 +194,10 @@ def _fork(
         os.environ.update(environ)
         sys.path[:0] = filter(None, environ.get("PYTHONPATH", "").split(os.pathsep))
         exec(prelude, {})
-        from bleepstore.cli.main import main
-
-        code = main(arguments)
+        has_package = hasattr(importlib.import_module("bleepstore.cli"), "__path__")  # f5aed7d has a module
+        code = importlib.import_module("bleepstore.cli.main" if has_package else "bleepstore.cli").main(
+            arguments
+        )
     except SystemExit as ended:  # argparse ends like this
         code = ended.code if isinstance(ended.code, int) else int(ended.code is not None)
     except BaseException:
@@ -202,16 +215,31 @@ def _poll(pid: int) -> int | None:
     return os.waitstatus_to_exitcode(status) if found else None
 
 
-def serve_forks() -> None:
-    """Answer requests: ``fork`` a server (see ``_fork``), ``poll PID`` whether and how it has ended."""
+def _import_current() -> None:
     import importlib_metadata
 
-    preloading.remember_distributions()
-    preloading.cache_entry_points()
     for name in IMPORTED:
         importlib.import_module(name)
     for plugin in importlib_metadata.entry_points(group="bleepstore"):
         plugin.load()
+
+
+def _import_release() -> None:
+    """Import those of the modules that the release has. The installed plugins do not belong to it."""
+    for name in IMPORTED:
+        if not name.startswith("bleepstore_features."):
+            with suppress(ModuleNotFoundError):
+                importlib.import_module(name)
+
+
+def serve_forks() -> None:
+    """Answer requests: ``fork`` a server (see ``_fork``), ``poll PID`` whether and how it has ended."""
+    preloading.remember_distributions()
+    preloading.cache_entry_points()
+    if sys.argv[2] == "release":
+        _import_release()
+    else:
+        _import_current()
     preloading.import_libraries()
     exec(sys.argv[1], {})
     out = os.fdopen(os.dup(1), "w")

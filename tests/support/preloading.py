@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import functools
 import importlib
+import os
 import pkgutil
+import shutil
 import sys
 from collections.abc import Callable
 from contextlib import suppress
@@ -42,6 +44,31 @@ def import_product() -> None:
     rooms = [module.name for module in pkgutil.iter_modules(core.__path__, "bleepstore.") if module.ispkg]
     for name in (*rooms, *PACKAGES):
         _import_all(name)
+
+
+def prepare_product() -> None:
+    """Import the product, and fill the caches that each command fills when it reads its configuration."""
+    import_product()
+    from bleepstore.app.discovery import discover
+    from bleepstore.config.loader import Choices, load
+    from bleepstore.sqlite import checkpoints
+
+    load(None, environ={}, choices=Choices.of(discover(lenient=True).manager.hook))
+    if hasattr(os, "posix_fallocate"):
+        checkpoints.lengthen = _allocate_log
+
+
+def _allocate_log(log_file: Path) -> None:
+    """Give the log the length and the zeros of ``checkpoints.lengthen``, without writing 16 MiB.
+
+    Servers with a prelude, with their own forking process or with ``forked=False`` run the real function.
+    """
+    from bleepstore.sqlite.checkpoints import LOG_BYTES, ROOMY
+
+    with suppress(OSError):
+        if shutil.disk_usage(log_file.parent).free >= ROOMY * LOG_BYTES:
+            with log_file.open("r+b") as file:
+                os.posix_fallocate(file.fileno(), 0, LOG_BYTES)
 
 
 def _import_all(name: str) -> None:

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self
 
 from tests.support.accounts import FIRST, SECOND, THIRD, Account
 from tests.support.commands import command, run
-from tests.support.forking import CHOSEN, Warm, fork
+from tests.support.forking import CHOSEN, Warm, fork, release_warm
 from tests.support.ports import answers
 from tests.support.shell import environment
 from tests.support.waiting import PATIENCE, wait_for
@@ -153,6 +153,11 @@ class ServerProcess:
             storage, metadata = self.settings.get("storage", {}), self.settings.get("metadata", {})
             imported = [*CHOSEN.get(storage.get("backend"), ()), *CHOSEN.get(metadata.get("engine"), ())]
             self.process = fork(self.log, arguments, self.environ, self.prelude, self.warm, imported)
+            return
+        if self.forked and self.code and not (self.python or self.warm):
+            self.process = fork(
+                self.log, arguments, {**self.environ, **self.code}, "", release_warm(self.code)
+            )
             return
         with self.log.open("wb") as log:
             self.process = subprocess.Popen(
