@@ -1,6 +1,7 @@
 """The set-up for the tests of all distributions. tests/README.md has the rules."""
 
 import fcntl
+import functools
 import gc
 import logging
 import os
@@ -79,6 +80,11 @@ def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, o
         return (yield)
     finally:
         os.close(descriptor)
+
+
+def pytest_collection_finish(session: pytest.Session) -> None:
+    """All conftest.py files are known now. pytest would select those of a test again for each hook call."""
+    session.gethookproxy = functools.cache(session.gethookproxy)
 
 
 def pytest_make_parametrize_id(val: object) -> str | None:

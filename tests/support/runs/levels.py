@@ -24,12 +24,15 @@ from __future__ import annotations
 
 import functools
 import os
+import re
 import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 import pytest
+
+from tests.support.runs import process_events
 
 LEVELS = ("quick", "ci", "full")
 QUICK_SUITES = ("tests/e2e/", "tests/protocol/wire/", "tests/support/")
@@ -40,6 +43,9 @@ SECOND_RUNS = {
     "tests/protocol/clients/": ("endpoint", "tls"),
 }
 """These suites run their tests twice. The values are the fixture and its parameter in the second run."""
+
+_LATER_MODULE = re.compile(r"^pytestmark = .*mark\.(ci|full|system)\b(?!\()", re.MULTILINE)
+_SIGNS_OF_CI = re.compile(r"mark\.(ci|system)\b|emulator", re.IGNORECASE)
 
 _started: list[str] = []
 """The Python processes that the current test has started."""
@@ -100,21 +106,29 @@ def pytest_configure(config: pytest.Config) -> None:
         "both_ways: its second run has the same level as the first",
     ):
         config.addinivalue_line("markers", line)
-    sys.addaudithook(_note_process)
+    process_events.add_hook(_note_process)
 
 
 @functools.cache
-def _mentions_quick(module: Path) -> bool:
-    return "mark.quick" in module.read_text(encoding="utf-8")
+def _possible_levels(module: Path, file: str) -> set[str]:
+    """The levels that the tests of a module can have according to its text."""
+    text, is_unit = module.read_text(encoding="utf-8"), is_quick_by_default(file)
+    levels = {"full"}
+    if "mark.quick" in text or (is_unit and not _LATER_MODULE.search(text)):
+        levels.add("quick")
+    # The second condition leaves no module that continuous integration never imports.
+    if not is_unit or "quick" not in levels or _SIGNS_OF_CI.search(text):
+        levels.add("ci")
+    return levels
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """`make test` imports a module of the other suites only if its text has the marker."""
+    """Do not import a module that has no tests of the selected levels."""
     is_module = collection_path.match("test_*.py") and collection_path.is_relative_to(config.rootpath)
-    if config.option.levels != ["quick"] or not is_module:
+    if not config.option.levels or not is_module:
         return None
     file = collection_path.relative_to(config.rootpath).as_posix()
-    return None if is_quick_by_default(file) or _mentions_quick(collection_path) else True
+    return _possible_levels(collection_path, file).isdisjoint(config.option.levels) or None
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -127,8 +141,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         level = "full" if item in outside_samples else level_of(item)
         if level == "quick" and item.get_closest_marker("system"):
             raise pytest.UsageError(f"{item.nodeid} is marked `system`, so it cannot be `quick`")
-        if level == "quick" and not (is_quick_by_default(item.nodeid) or _mentions_quick(item.path)):
-            raise pytest.UsageError(f"{item.nodeid} is marked `quick`: its module has to say `mark.quick`")
+        if level not in _possible_levels(item.path, item.nodeid.partition("::")[0]):
+            raise pytest.UsageError(f"{item.nodeid} is `{level}`: its module has to say `mark.{level}`")
         (selected if level in (config.option.levels or LEVELS) else others).append(item)
     config.hook.pytest_deselected(items=others)
     items[:] = selected

@@ -10,6 +10,7 @@ from typing import Any
 
 import botocore.endpoint_provider
 import botocore.hooks
+import botocore.parsers
 import botocore.session
 import botocore.useragent
 
@@ -22,6 +23,8 @@ def install() -> None:
     _cache_signatures()
     sanitize = botocore.useragent.sanitize_user_agent_string_component
     botocore.useragent.sanitize_user_agent_string_component = functools.lru_cache(1024)(sanitize)
+    parse_timestamp = botocore.parsers.DEFAULT_TIMESTAMP_PARSER
+    botocore.parsers.DEFAULT_TIMESTAMP_PARSER = functools.lru_cache(1024)(parse_timestamp)
 
 
 def _share_models() -> None:

@@ -14,6 +14,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.runs import process_events
+
 ENVIRONMENT, BASE = (Path(prefix).resolve() / "bin" for prefix in (sys.prefix, sys.base_prefix))
 """All programs of the environment are allowed. Of its base only Python is, because it can be ``/usr/bin``."""
 EVERYWHERE = {"false", "git", "sh", "sleep"}
@@ -64,7 +66,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
     A shell ignores these for what it starts in the background, and every program would inherit that.
     """
-    sys.addaudithook(_audit)
+    process_events.add_hook(_audit)
     for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT):
         if signal.getsignal(number) is signal.SIG_IGN:
             signal.signal(number, lambda *_: None)  # ignored here; whoever is started has the default
