@@ -85,6 +85,13 @@ def test_each_test_has_one_level(run, level, names):
     assert [line.partition("::test_")[2] for line in lines if "::" in line] == names.split()
 
 
+@pytest.mark.ci
+def test_marker_that_is_not_in_the_text_of_its_module_is_refused(run, pytester):
+    hidden = "import pytest\n@getattr(pytest.mark, 'ci')\ndef test_hidden(): pass"
+    pytester.makepyfile(**{"core/tests/test_hidden": hidden})
+    run("--levels=quick").stderr.fnmatch_lines(["*::test_hidden is `ci`: its module has to say `mark.ci`"])
+
+
 @pytest.mark.full
 def test_unmarked_unit_test_with_its_own_process_fails(run):
     done = run("--levels=quick")
