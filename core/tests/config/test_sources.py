@@ -127,7 +127,7 @@ def test_every_key_can_be_set_by_a_variable(load_text, name):
         variables = {f"BLEEPSTORE_SERVER_TLS_{half}": text for half in ("CERTIFICATE", "KEY")}
     if name in ("auth.access_key", "auth.secret_key"):
         variables = {f"BLEEPSTORE_AUTH_{half}_KEY": text for half in ("ACCESS", "SECRET")}
-    if name == "storage.cold_classes":
+    if name in ("storage.cold_classes", "server.lenient"):
         variables["BLEEPSTORE_SERVER_FOR_TESTS"] = "yes"
     loaded = load_text(environ=variables)
     value = loaded.settings

@@ -15,7 +15,7 @@ REMEDY = "remove server.port from the settings to get a free port"
 EXIT_TIME = 0.1
 """Seconds in which a killed test server closes its second socket."""
 
-log = logging.getLogger("bleepstore.testing")
+log = logging.getLogger("bleepstore.rehearsal")
 
 
 def listen(settings: Settings, running: ExitStack) -> list[socket.socket]:

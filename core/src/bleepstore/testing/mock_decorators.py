@@ -102,7 +102,7 @@ def _decorate_class(kind: Any, use: NewUse) -> None:
         _decorate_class(inner_kind, use)
     original = _Original(kind, "__init_subclass__")
 
-    def decorate_subclass(subclass: Any, **options: Any) -> None:
+    def decorate_subclass(subclass: Any, /, **options: Any) -> None:
         original.of(subclass)(**options)
         if "_mock_s3_use" not in vars(subclass):
             _decorate_class(subclass, subclass._mock_s3_use)
