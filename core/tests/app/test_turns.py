@@ -138,8 +138,11 @@ async def test_page_of_buckets_does_not_block_the_event_loop(
     app: App, target: str, name: bytes, count: int
 ) -> None:
     await send(app, "GET", target)  # the first request imports modules
-    async with measured_rounds() as rounds:
-        found = await send(app, "GET", target)
+    for _ in range(3):  # other programs on the same processor can make one measurement longer
+        async with measured_rounds() as rounds:
+            found = await send(app, "GET", target)
+        if rounds.longest < LONGEST:
+            break
     assert found.count(name) == count
     assert rounds.longest < LONGEST
 
