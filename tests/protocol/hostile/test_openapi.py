@@ -84,7 +84,9 @@ def test_no_request_that_the_document_leads_to_surprises_the_server(
 
 
 @pytest.mark.timeout(int(SECONDS or 0) + 900)
-@pytest.mark.parametrize("server", [{"server": {"for_tests": True}}], ids=["all calls"], indirect=True)
+@pytest.mark.parametrize(
+    "server", [{"server": {"for_tests": True, "lenient": True}}], ids=["all calls"], indirect=True
+)
 def test_admin_api_answers_as_its_document_says_and_administrators_alone(
     server: ServerProcess, tmp_path: Path
 ) -> None:
