@@ -16,6 +16,7 @@ from hatchling.metadata.plugin.interface import MetadataHookInterface
 SERVER = {
     "bleepstore-core": "core",
     "bleepstore-backend-local": "plugins/backend-local",
+    "bleepstore-backend-files": "plugins/backend-files",
     "bleepstore-features": "plugins/features",
     "bleepstore-console": "plugins/console",
     "bleepstore-minio-compat": "plugins/minio-compat",

@@ -20,7 +20,7 @@ from tests.support.shell import installer_variables
 from tests.support.waiting import PATIENCE, wait_for
 
 CLOUDS = ("aws", "azure", "gcp")
-DEFAULT_PLUGINS = ("backend-local", "console", "features", "minio-compat", "transfer")
+DEFAULT_PLUGINS = ("backend-files", "backend-local", "console", "features", "minio-compat", "transfer")
 OURS = (
     *(".", "core", *(f"plugins/{name}" for name in DEFAULT_PLUGINS)),
     *(f"plugins/backend-{cloud}" for cloud in CLOUDS),

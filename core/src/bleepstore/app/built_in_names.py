@@ -17,7 +17,7 @@ PACKAGES = frozenset(
     {"bleepstore"}
     | {f"bleepstore_{name}" for name in ("console", "metadata_raft", "minio_compat", "select")}
     | {"bleepstore_features", "bleepstore_transfer"}
-    | {f"bleepstore_backend_{name}" for name in ("aws", "azure", "gcp", "local")}
+    | {f"bleepstore_backend_{name}" for name in ("aws", "azure", "files", "gcp", "local")}
 )
 """The packages of BleepStore's own plugins."""
 
@@ -61,7 +61,12 @@ ADDED: dict[Version, dict[str, str]] = {
         "operation": "ListenBucketNotification ListenNotification",
         "configuration section": "groups policies users",
     },
-    (2, 6): {"command": "alerts", "configuration section": "alerts data_dir"},
+    (2, 6): {
+        "plugin": "files",
+        "command": "alerts",
+        "configuration section": "alerts data_dir",
+        "storage backend": "files",
+    },
 }
 """By version and kind, the names that came with it. The version of a name is that of its first release.
 

@@ -38,6 +38,9 @@ def configure(parser: ArgumentParser) -> None:
         metavar="NAME[:public-read]",
         help="create this bucket if it does not exist (repeatable)",
     )
+    text = "serve the files in this folder as they are: each folder in it is a bucket"
+    parser.add_argument("--files", metavar="FOLDER", help=text)
+    parser.add_argument("--read-only", action="store_true", help="with --files: never change the folder")
     text = "serve a store for tests, which can fail requests and age buckets; DIR must be new or such a store"
     parser.add_argument("--for-tests", action="store_true", help=text)
     text = "accept any keys, clocks and names that tests invent; needs --for-tests and a loopback address"
@@ -49,6 +52,7 @@ def configure(parser: ArgumentParser) -> None:
     )
     parser.add_argument("--json-logs", action="store_true", help="write the log as JSON, one object per line")
     keep_abbreviations(parser, "--config", "--c", "--co", "--con")
+    keep_abbreviations(parser, "--for-tests", "--f")
     keep_abbreviations(parser, "--json-logs", "--j", "--js", "--jso")
 
 
@@ -66,6 +70,10 @@ class Serve(Launcher):
     def sources(self) -> Sources:
         options = self._options
         given = {f"server.{name}": value for name in OPTIONS if (value := getattr(options, name)) is not None}
+        if options.files is not None:
+            given |= {"storage.backend": "files", "storage.files.path": options.files}
+        if options.read_only:
+            given["storage.files.read_only"] = True
         if options.for_tests:
             given["server.for_tests"] = True
         if options.lenient:

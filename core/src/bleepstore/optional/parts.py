@@ -129,6 +129,7 @@ PARTS = {
         Part("aws", "bleepstore-backend-aws", "aws", sections=("storage.aws", "encryption.aws")),
         Part("azure", "bleepstore-backend-azure", "azure", sections=("storage.azure",)),
         Part("console", "bleepstore-console", commands=("console",)),
+        Part("files", "bleepstore-backend-files", sections=("storage.files",)),
         Part("gcp", "bleepstore-backend-gcp", "gcp", sections=("storage.gcp",)),
         Part(
             "local",

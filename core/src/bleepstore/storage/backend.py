@@ -115,12 +115,23 @@ class DiskUnavailable(Unavailable):
     """
 
 
+class NotMounted(DiskUnavailable):
+    """A folder that had objects looks as if it were not mounted. Nothing was changed. Since API 2.6.
+
+    Its text names the folder and the sign that was found. The core keeps the metadata of the objects.
+    """
+
+
 class Unsupported(StorageFault):
     """The backend cannot store this key, name or value, or cannot do this operation."""
 
 
 class KeyTooLong(Unsupported):
     """The name upstream is too long. It consists of prefix, bucket and escaped key."""
+
+
+class ReadOnly(Unsupported):
+    """The backend is not allowed to change anything here, and has changed nothing. Since API 2.6."""
 
 
 class EncryptionRefused(Unsupported):

@@ -137,31 +137,37 @@ def locks_exclude(path: Path) -> bool:
         return not (second.writable() and lock(first, shared=True) and lock(second))
 
 
-def write_all(file: int, data: bytes) -> None:
+def write_all(file: int, data: bytes | bytearray | memoryview) -> None:
     """Write all of ``data``. One call may write only a part of it, for example if the disk is almost full."""
     view = memoryview(data)
     while view:
         view = view[os.write(file, view) :]
 
 
-def sync_file(file: int) -> None:
-    """Write the content and the size of an open file to the disk."""
+def sync_file(file: int, *, attributes: bool = False) -> None:
+    """Write the content and the size of an open file to the disk. ``attributes``: also times and rights."""
     if not _flush_drive(file):
-        getattr(os, "fdatasync", os.fsync)(file)
+        (os.fsync if attributes else getattr(os, "fdatasync", os.fsync))(file)
 
 
 def sync_folder(folder: Path | str) -> None:
     """Write the names in a folder to the disk. Some network drives cannot, which is not an error."""
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
+        with _naming(folder):
+            sync_open_folder(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def sync_open_folder(descriptor: int) -> None:
+    """Like :func:`sync_folder`, for a folder that is open."""
+    try:
         if not _flush_drive(descriptor):
             os.fsync(descriptor)
     except OSError as error:
         if error.errno not in _UNSUPPORTED:
-            error.filename = os.fspath(folder)
             raise
-    finally:
-        os.close(descriptor)
 
 
 def _flush_drive(descriptor: int) -> bool:

@@ -21,7 +21,7 @@ _shtab_bleepstore_disks_subparsers=(list add drain forget)
 _shtab_bleepstore_key_subparsers=(create add rotate)
 _shtab_bleepstore_subparsers=(serve config status health find mv sql presign user plugins plugin conformance completion alerts admin batch lifecycle events replication undo cluster server disks backup restore salvage console scrub import export rescan compact key rekey)
 
-_shtab_bleepstore_serve_option_strings=(-h --help --config --host --port --console-address --workers --bucket --for-tests --lenient --json --json-logs)
+_shtab_bleepstore_serve_option_strings=(-h --help --config --host --port --console-address --workers --bucket --files --read-only --for-tests --lenient --json --json-logs)
 _shtab_bleepstore_config_check_option_strings=(-h --help --json --config --strict)
 _shtab_bleepstore_config_show_option_strings=(-h --help --json --config)
 _shtab_bleepstore_config_schema_option_strings=(-h --help --json)
@@ -121,6 +121,7 @@ _shtab_bleepstore_option_strings=(-h --help --version)
 
 _shtab_bleepstore_serve_pos_0_COMPGEN=_shtab_compgen_dirs
 _shtab_bleepstore_serve___config_COMPGEN=_shtab_compgen_files
+_shtab_bleepstore_serve___files_COMPGEN=_shtab_compgen_dirs
 _shtab_bleepstore_config_check_pos_0_COMPGEN=_shtab_compgen_files
 _shtab_bleepstore_config_check___config_COMPGEN=_shtab_compgen_files
 _shtab_bleepstore_config_show_pos_0_COMPGEN=_shtab_compgen_files
@@ -272,6 +273,7 @@ _shtab_bleepstore_pos_0_choices=(serve config status health find mv sql presign 
 
 _shtab_bleepstore_serve__h_nargs=0
 _shtab_bleepstore_serve___help_nargs=0
+_shtab_bleepstore_serve___read_only_nargs=0
 _shtab_bleepstore_serve___for_tests_nargs=0
 _shtab_bleepstore_serve___lenient_nargs=0
 _shtab_bleepstore_serve___json_nargs=0

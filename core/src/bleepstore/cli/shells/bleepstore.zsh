@@ -1288,6 +1288,8 @@ _shtab_bleepstore_serve_options=(
   "--console-address[address of the console (default\: port 9001)\; \'off\' turns the console off]:[HOST]:PORT:"
   "--workers[number of worker processes (default\: auto)]:N:"
   "*--bucket[create this bucket if it does not exist (repeatable)]:NAME[:public-read]:"
+  "--files[serve the files in this folder as they are\: each folder in it is a bucket]:FOLDER:_files -/"
+  "--read-only[with --files\: never change the folder]"
   "--for-tests[serve a store for tests, which can fail requests and age buckets\; DIR must be new or such a store]"
   "--lenient[accept any keys, clocks and names that tests invent\; needs --for-tests and a loopback address]"
   "--json[when ready, print one line of JSON\: endpoint, console, access_key, secret_key, region, pid]"

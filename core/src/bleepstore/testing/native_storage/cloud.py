@@ -57,6 +57,8 @@ class CloudKit(StorageKit):
     """Whether upstream can copy ranges to parts. If not, ``stage_part_copy`` may raise Unsupported."""
     claims: ClassVar[bool] = True
     """Whether a new store can take over existing objects. If not, ``claim`` raises Unsupported."""
+    nests_keys: ClassVar[bool] = True
+    """Whether ``a`` and ``a/b`` can both be objects. If not, the second write raises Unsupported. API 2.6."""
     part_size: ClassVar[int] = 5 * MIB
     """Size in bytes of all parts except the last: the minimum of upstream."""
     most_memory: ClassVar[int | None] = 48 * MIB
@@ -166,6 +168,11 @@ class CloudKit(StorageKit):
 def unless_refused(*, possible: bool) -> contextlib.AbstractContextManager[None]:
     """Ignore Unsupported if the backend declares that it cannot do something."""
     return contextlib.nullcontext() if possible else contextlib.suppress(Unsupported)
+
+
+def is_folder_of(key: str, others: Sequence[str]) -> bool:
+    """Whether one of the other keys begins with this key and a slash."""
+    return any(other.startswith(f"{key}/") for other in others)
 
 
 def md5(data: bytes) -> str:

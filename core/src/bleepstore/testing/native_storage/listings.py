@@ -7,7 +7,7 @@ import pytest
 
 from bleepstore.storage import Blob
 from bleepstore.storage.native import RESERVED, NativeBackend
-from bleepstore.testing.native_storage.cloud import BUCKET, CloudKit
+from bleepstore.testing.native_storage.cloud import BUCKET, CloudKit, is_folder_of
 
 KEYS = ("a", "a/b", "a-b", "a/b/c", "b", "b/", "é", "z/1", "z/2", "z/3", "\uffee", "\N{GRINNING FACE}")
 """Keys whose order differs if a service compares bytes, UTF-16 code units or folders."""
@@ -21,9 +21,10 @@ class ListingTests(CloudKit):
         """Objects of a bucket. There are also other buckets with similar names."""
         for bucket in ("kit-two", "ki", "kit2"):
             await self.put_target(native, self.target("a", bucket=bucket), b"other")
+        keys = [key for key in KEYS if self.nests_keys or not is_folder_of(key, KEYS)]
         return {
             key: await self.put_target(native, self.target(key), key.encode() * n)
-            for n, key in enumerate(KEYS)
+            for n, key in enumerate(keys)
         }
 
     async def listed(self, native: NativeBackend, **arguments: str) -> list[str]:
@@ -34,7 +35,7 @@ class ListingTests(CloudKit):
         self, native: NativeBackend, stored: dict[str, Blob]
     ) -> None:
         found = {one.key: one async for one in native.objects(BUCKET)}
-        assert set(found) == set(KEYS)
+        assert set(found) == set(stored)
         for key, blob in stored.items():
             one = found[key]
             assert (one.name, one.bucket, one.size, one.token) == (blob.name, BUCKET, blob.size, blob.token)
@@ -46,7 +47,7 @@ class ListingTests(CloudKit):
         self, native: NativeBackend, stored: dict[str, Blob]
     ) -> None:
         first = await self.listed(native)
-        assert sorted(first) == sorted(KEYS)
+        assert sorted(first) == sorted(stored)
         assert await self.listed(native) == first
 
     async def test_listing_goes_on_after_any_object(

@@ -3,6 +3,8 @@
 # ruff: noqa: D102 - the name of a test is its sentence
 from __future__ import annotations
 
+import contextlib
+
 import pytest
 from hypothesis import assume, given
 from hypothesis import settings as examples
@@ -10,7 +12,7 @@ from hypothesis import strategies as st
 
 from bleepstore.storage import Unsupported
 from bleepstore.storage.native import RESERVED, NativeBackend
-from bleepstore.testing.native_storage.cloud import BUCKET, CloudKit
+from bleepstore.testing.native_storage.cloud import BUCKET, CloudKit, is_folder_of
 from bleepstore.testing.storage import new_name, patient
 
 MAX_KEY_BYTES = LONGEST = 1024  # with its old name
@@ -82,6 +84,8 @@ class NameTests(CloudKit):
                 native.name_of(BUCKET, key)
             except Unsupported:
                 continue
+            if not self.nests_keys and is_folder_of(key, (*PATHS, *TEXTS)):
+                continue
             held[key] = await self.put_target(native, self.target(key), key.encode())
         assert {one.key: one.name async for one in native.objects(BUCKET)} == {
             key: blob.name for key, blob in held.items()
@@ -89,6 +93,16 @@ class NameTests(CloudKit):
         assert [bucket async for bucket in native.buckets()] == [BUCKET]
         for key, blob in held.items():
             assert await self.read(native, blob) == key.encode()
+
+    @pytest.mark.parametrize("keys", [("a", "a/b"), ("a/b", "a"), ("a", "a/"), ("a/", "a")], ids=" ".join)
+    async def test_key_that_is_the_folder_of_another_never_replaces_it(
+        self, native: NativeBackend, keys: tuple[str, str]
+    ) -> None:
+        first = await self.put_target(native, self.target(keys[0]), b"first")
+        with contextlib.nullcontext() if self.nests_keys else pytest.raises(Unsupported):
+            second = await self.put_target(native, self.target(keys[1]), b"second")
+            assert await self.read(native, second) == b"second"
+        assert await self.read(native, first) == b"first"
 
     @patient
     @given(one=_keys, other=_keys)

@@ -1,0 +1,1 @@
+"""The storage backend ``files``: each folder is a bucket, and each file an object."""

@@ -1,0 +1,198 @@
+"""The storage contract for a folder. Each method hands its work to a thread, as a network drive may hang."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import AsyncIterator, Iterable, Sequence
+from functools import partial
+from pathlib import Path
+
+from bleepstore.storage import (
+    Blob,
+    BlobReader,
+    Capabilities,
+    Layout,
+    Measure,
+    StorageFault,
+    Target,
+    Unsupported,
+    disk_measures,
+)
+from bleepstore.storage.native import NativePart, NativeStaged, NativeUpload, UpstreamObject
+from bleepstore.storage.threads import Calls
+from bleepstore.storage.watched import Seen, Skipped, WatchedBackend
+
+from bleepstore_backend_files import buckets, uploads
+from bleepstore_backend_files.drafts import remove_abandoned
+from bleepstore_backend_files.faults import faults
+from bleepstore_backend_files.folder import Folder
+from bleepstore_backend_files.names import bucket_folder
+from bleepstore_backend_files.reading import FileReader
+from bleepstore_backend_files.scanning import Scan, top_entries
+from bleepstore_backend_files.settings import FilesSettings
+from bleepstore_backend_files.states import fingerprint_in
+from bleepstore_backend_files.writing import ObjectWrite, pieces_of
+
+THREADS, THREADS_FOR_COPIES = 16, 8
+
+
+class FilesBackend(WatchedBackend):
+    """Each folder in the served one is a bucket, and each file in a bucket is an object."""
+
+    capabilities = Capabilities(layout=Layout.NATIVE, inline=False)
+
+    def __init__(self, section: FilesSettings, directory: Path | None = None) -> None:
+        """``directory``: the data directory, in which the backend records the folders that it has seen."""
+        self.folder = Folder(section.path.absolute(), directory, read_only=section.read_only)
+        self.place = str(self.folder.root)
+        self.read_only = section.read_only
+        self.calls = Calls("files", THREADS, faults, long=THREADS_FOR_COPIES)
+        self.drafts: set[str] = set()
+
+    # --- the store --------------------------------------------------------------------------------------
+
+    async def start(self, store_id: str, *, fresh: bool) -> None:
+        await self.calls.run(self.place, self.folder.mounts.start, store_id, fresh=fresh)
+
+    async def claim(self, store_id: str) -> None:
+        await self.calls.run(self.place, self.folder.mounts.claim, store_id)
+
+    async def stop(self) -> None:
+        await self.calls.stop()
+
+    async def check(self) -> None:
+        await self.calls.run(self.place, self.folder.mounts.require)
+
+    async def accept_losses(self) -> None:
+        await self.calls.run(self.place, self.folder.mounts.forget_losses)
+
+    async def measures(self) -> Sequence[Measure]:
+        return await self.calls.run(self.place, disk_measures, self.folder.root)
+
+    async def abandoned(self) -> Iterable[str]:
+        """No metadata names a draft, so this removes abandoned ones itself."""
+        if not self.read_only:
+            await self.calls.run(self.place, self._remove_abandoned)
+        return ()
+
+    def _remove_abandoned(self) -> None:
+        names = {name for name in top_entries(self.folder.root) if isinstance(name, str)}
+        for name in names.union(self.folder.mounts.mounts_and_buckets()):
+            with contextlib.suppress(OSError):
+                remove_abandoned(self.folder.root, name.split("/"), self.drafts)
+
+    # --- buckets ----------------------------------------------------------------------------------------
+
+    async def has_bucket(self, bucket: str) -> bool:
+        return await self.calls.run(bucket, buckets.exists, self.folder, bucket)
+
+    async def create_bucket(self, bucket: str) -> None:
+        await self.calls.run(bucket, buckets.create, self.folder, bucket)
+
+    async def delete_bucket(self, bucket: str) -> None:
+        await self.calls.run(bucket, buckets.remove, self.folder, bucket)
+
+    # --- objects ----------------------------------------------------------------------------------------
+
+    def name_of(self, bucket: str, key: str) -> str:
+        bucket_folder(bucket)
+        return f"{bucket}/{key}"
+
+    async def stat(self, name: str) -> UpstreamObject | None:
+        return await self.calls.run(name, self.folder.stat, name)
+
+    async def is_current(self, blob: Blob) -> bool:
+        return await self.calls.run(blob.name, self.folder.is_current, blob)
+
+    def may_be_same(self, blob: Blob, found: UpstreamObject) -> bool:
+        return fingerprint_in(blob.token or "") == found.fingerprint
+
+    async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> BlobReader:
+        file, first = await self.calls.run(blob.name, self.folder.open, blob, start, length)
+        return FileReader(self.calls, blob.name, file, first)
+
+    async def delete(self, name: str, *, token: str | None = None) -> None:
+        await self.calls.run(name, self.delete_at, name, token)
+
+    def delete_at(self, name: str, token: str | None) -> None:
+        """Delete an object or a part, in a thread."""
+        if name.startswith(uploads.PARTS):
+            uploads.delete_part(self.folder, name)
+        else:
+            self.folder.delete(name, token)
+
+    async def stage(
+        self, name: str, *, size: int | None = None, target: Target | None = None
+    ) -> NativeStaged:
+        if target is None:
+            raise Unsupported(f"{name}: a file needs its bucket and key")
+        return await ObjectWrite(self, name, target).open()
+
+    async def stage_copy(self, name: str, source: Blob, target: Target) -> NativeStaged:
+        return await ObjectWrite(self, name, target, partial(pieces_of, self.folder, source)).open()
+
+    # --- multipart uploads ------------------------------------------------------------------------------
+
+    async def begin_upload(self, name: str, target: Target) -> str:
+        """Refuses a key that cannot be a file before the client sends its parts."""
+        write = ObjectWrite(self, name, target)
+        await self.calls.run(write.blob_name, write.place)
+        return ""
+
+    async def stage_part(
+        self, upload: NativeUpload, number: int, name: str, *, size: int | None = None
+    ) -> NativeStaged:
+        return await uploads.PartWrite(self, upload, name).open()
+
+    async def stage_part_copy(
+        self, upload: NativeUpload, number: int, name: str, source: Blob, start: int, length: int
+    ) -> NativeStaged:
+        pieces = partial(pieces_of, self.folder, source, start, length)
+        return await uploads.PartWrite(self, upload, name, pieces).open()
+
+    async def stage_upload(self, upload: NativeUpload, parts: Sequence[NativePart]) -> NativeStaged:
+        return await uploads.Completion(self, upload, parts).open()
+
+    async def abort_upload(self, upload: NativeUpload) -> None:
+        await self.calls.run(upload.name, uploads.delete_upload, self.folder, upload)
+
+    # --- listings ---------------------------------------------------------------------------------------
+
+    async def scan_buckets(self) -> Sequence[str | Skipped]:
+        await self.check()
+        return await self.calls.run(self.place, top_entries, self.folder.root)
+
+    async def scan(self, bucket: str, prefix: str = "") -> AsyncIterator[Sequence[Seen | Skipped]]:
+        bucket_folder(bucket)
+        scan = Scan(self.folder.root, self.folder.mounts, bucket, prefix)
+        while page := await self.calls.run(bucket, scan.next_page):
+            yield page
+
+    async def buckets(self) -> AsyncIterator[str]:
+        entries = await self.scan_buckets()
+        for name in entries:
+            if isinstance(name, str) and not name.startswith("."):
+                with contextlib.suppress(StorageFault):
+                    if await anext(self.objects(name), None) is None:
+                        continue
+                yield name
+        if not all(isinstance(name, str) for name in entries):
+            yield ""
+
+    async def objects(
+        self, bucket: str, *, prefix: str = "", after: str = ""
+    ) -> AsyncIterator[UpstreamObject]:
+        async for page in self.scan(bucket, prefix):
+            for seen in page:
+                name = f"{bucket}/{seen.key}" if isinstance(seen, Seen) else ""
+                if isinstance(seen, Seen) and seen.key.startswith(prefix) and name > after:
+                    yield UpstreamObject(
+                        name=name,
+                        bucket=bucket,
+                        key=seen.key,
+                        size=seen.size,
+                        token=seen.token,
+                        fingerprint=fingerprint_in(seen.token),
+                        etag=None,
+                        modified=seen.changed,
+                    )

@@ -1,0 +1,56 @@
+"""The path of each key, and the names that the backend reserves. ``specs/folders.md`` has the layout."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TypeAlias
+
+from bleepstore.storage import Unsupported
+from bleepstore.storage.file_names import ESCAPED, OURS, escape_reason, escaped, key_of
+
+DRAFTS = f"{OURS}tmp"
+"""The folder for files that are being written, and for the parts of uploads."""
+FOLDER_OBJECT = f"{OURS}folder"
+"""The file ``a/.bleepstore-folder`` is the object ``a/``."""
+
+Segments: TypeAlias = Sequence[str]
+"""A path below the served folder. The first segment is the bucket."""
+
+
+def bucket_folder(bucket: str) -> Segments:
+    """The path of a bucket. Raises Unsupported if the name would lead somewhere else."""
+    if not bucket or bucket.startswith(".") or "/" in bucket or "\0" in bucket:
+        raise Unsupported(f"{bucket!r} cannot be the name of a folder for a bucket")
+    return (bucket,)
+
+
+def path_of(name: str) -> Segments:
+    """The path of the blob ``BUCKET/KEY``. No segment is empty, ``.`` or ``..``."""
+    bucket, _, key = name.partition("/")
+    return (*bucket_folder(bucket), *_path_of_key(key))
+
+
+def _path_of_key(key: str) -> Segments:
+    if not key:
+        raise Unsupported("a key cannot be empty")
+    plain = key.removesuffix("/")
+    if escape_reason(plain) is not None or f"/{OURS}" in plain:
+        return escaped(key).split("/")
+    return plain.split("/") if plain == key else (*plain.split("/"), FOLDER_OBJECT)
+
+
+def escaped_key(path: str) -> str | None:
+    """The key of a file with this path in a bucket's folder of escaped keys. ``None``: no key has it."""
+    segments = path.split("/")
+    key = key_of(segments) if segments[0] == ESCAPED else None
+    return key if key and list(_path_of_key(key)) == segments else None
+
+
+def is_text(name: str) -> bool:
+    """Whether the name of a file is valid UTF-8."""
+    return name.isascii() or readable(name) == name
+
+
+def readable(name: str) -> str:
+    r"""The name of a file for a message: each byte that is not UTF-8 becomes ``\xNN``."""
+    return name.encode(errors="surrogateescape").decode(errors="backslashreplace")

@@ -1,0 +1,30 @@
+"""The plugin for ``storage.backend: files``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from bleepstore.plugin import Context, StorageSpec, hookimpl
+from bleepstore.storage import StorageBackend
+
+from bleepstore_backend_files.settings import FilesSettings
+
+
+def build(context: Context) -> StorageBackend:
+    from bleepstore_backend_files.backend import FilesBackend
+
+    return FilesBackend(context.section, context.directory)
+
+
+class FilesPlugin:
+    """Serves the files of an ordinary folder."""
+
+    name = "files"
+    requires_api = (2, 6)
+
+    @hookimpl
+    def bleepstore_storage_backends(self) -> Iterable[StorageSpec]:
+        return (StorageSpec(name="files", build=build, section=FilesSettings),)
+
+
+plugin = FilesPlugin()
