@@ -50,7 +50,9 @@ def probe(backend: Backend, monkeypatch: pytest.MonkeyPatch) -> Readiness:
     async def check() -> None:
         return
 
-    services: Any = SimpleNamespace(metadata=SimpleNamespace(check=check), storage=backend, users=None)
+    services: Any = SimpleNamespace(
+        metadata=SimpleNamespace(check=check), storage=backend, users=None, shared={}
+    )
     return Readiness(services)
 
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from time import monotonic
 
@@ -50,12 +51,21 @@ REASONS: Sequence[tuple[type[StorageFault], str]] = (
 log = logging.getLogger("bleepstore.admin")
 
 
+class FirstScan(ABC):
+    """``Services.shared`` has one under this key if the storage backend is watched."""
+
+    @abstractmethod
+    async def has_ended(self, seconds: float) -> bool:
+        """Whether all objects have got their metadata, after waiting up to ``seconds`` for it."""
+
+
 class Readiness:
     """The readiness of one process."""
 
     def __init__(self, services: Services, monitor: ProblemMonitor | None = None) -> None:
         self._metadata = services.metadata
         self._monitor = monitor
+        self._first_scan = services.shared.get(FirstScan)  # type: ignore[type-abstract]
         self._storage = StorageProbe(services.storage)
         self._awaited_users = services.users if isinstance(services.users, StoredUsers) else None
         self._users_deadline: float | None = None
@@ -68,6 +78,8 @@ class Readiness:
             return str(error)
         if await self._waits_for_users():
             return "the users of the configuration are not created yet"
+        if self._first_scan is not None and not await self._first_scan.has_ended(PROBE_TIMEOUT):
+            return "the first scan of the files has not ended"
         fault, monitor = await self._storage.fault(), self._monitor
         if monitor is None:
             return fault

@@ -49,6 +49,7 @@ from bleepstore.storage import ENDINGS, Blob, Measure
 
 _SEARCHED_PAGE = 1000
 """Objects per page of the listing that :meth:`MetadataEngine.search` reads."""
+_State = tuple[str, int, str, int]
 
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)
@@ -364,6 +365,13 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
     @abstractmethod
     async def part_blobs(self, segments: int) -> Mapping[int, Blob]:
         """The blobs of an unfinished upload's parts, by number. Parts with several spans are left out."""
+
+    async def upstream_states(self, bucket: BucketRecord, *, after: str, limit: int) -> Sequence[_State]:
+        """Key, size, token and seq of the next objects. An empty page is the end. Since API 2.6."""
+        page = await self.list_objects(bucket.id, prefix="", delimiter="", after=after, limit=limit)
+        entries = [entry for entry in page.entries if not isinstance(entry, str)]
+        rows = [(entry, (await self.object(bucket.name, entry.key))[1]) for entry in entries]
+        return [(e.key, e.size, row.token or "", row.seq) if row else (e.key, 0, "", 0) for e, row in rows]
 
     @abstractmethod
     async def intent(self, bucket: int, key: str) -> Intent | None:

@@ -46,6 +46,10 @@ SELECT
         ELSE {_SAID} END),
     coalesce((SELECT said FROM usual), '[null,[null,null,null]]')
 {_WITHIN} coalesce((SELECT key {_WITHIN} ?3 ORDER BY key LIMIT 1 OFFSET ?4), ?3)"""
+_STATES = """
+SELECT json_group_array(CAST(key AS TEXT)), json_group_array(size), json_group_array(coalesce(token, '')),
+    json_group_array(seq)
+FROM (SELECT key, size, token, seq FROM current WHERE bucket_id = ? AND key > ? ORDER BY key LIMIT ?)"""
 # Each key is the first one after the common prefix of the previous key. The last one has no common prefix, or
 # is NULL.
 _COMMON = "?4 + instr(substr(r.key, ?4 + 1), ?5)"
@@ -207,6 +211,14 @@ def _block(db: sqlite3.Connection, bucket: int, start: bytes, end: bytes, size: 
         owner, other = usual
         owners, attributes = [owner] * len(said), [[one] * len(said) for one in other]
     return ObjectColumns([*columns, owners, versions, *attributes])
+
+
+def states_page(
+    db: sqlite3.Connection, bucket: int, after: str, limit: int
+) -> list[tuple[str, int, str, int]]:
+    """Key, size, token and seq of the objects after ``after``."""
+    columns = db.execute(_STATES, (bucket, after.encode(), limit)).fetchone()
+    return list(zip(*map(_loads, columns), strict=True))
 
 
 def uploads_page(

@@ -51,7 +51,7 @@ from bleepstore.sqlite.apply.dialect_note import DIALECT_QUERY
 from bleepstore.sqlite.apply.references import segment_spans
 from bleepstore.sqlite.apply.upkeep_commands import FIRST_ACCOUNT
 from bleepstore.sqlite.job_reads import SqliteJobReads
-from bleepstore.sqlite.key_listing import objects_page, uploads_page
+from bleepstore.sqlite.key_listing import objects_page, states_page, uploads_page
 from bleepstore.sqlite.read_horizon import ReadHorizon
 from bleepstore.sqlite.reader import INTENTS, LEVEL, Reader
 from bleepstore.sqlite.rehearsal_reads import SqliteRehearsalReads
@@ -310,6 +310,11 @@ class SqliteReads(MetadataEngine):
             (bucket, key.encode(), limit),
         )
         return [intent_record(row) for row in rows]
+
+    async def upstream_states(
+        self, bucket: BucketRecord, *, after: str, limit: int
+    ) -> Sequence[tuple[str, int, str, int]]:
+        return await self._reader.long(lambda db: states_page(db, bucket.id, after, limit))
 
     async def is_alive(self, holder: str) -> bool:
         """Whether that process has its file in ``-readers/`` locked."""

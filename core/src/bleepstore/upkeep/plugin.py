@@ -6,14 +6,18 @@ import asyncio
 import logging
 import math
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
-from bleepstore.exchange import Services
+from bleepstore.admin.readiness import FirstScan
+from bleepstore.exchange import ExchangeWrapper, Services
 from bleepstore.monitoring.failing_work import FailingWork
 from bleepstore.plugin import API_VERSION, BackgroundTask, CommandSpec, Context, ProblemCheck, hookimpl
 from bleepstore.problems import Problem
 from bleepstore.settings import Settings, UpkeepSettings
 from bleepstore.storage import ENDINGS
+
+if TYPE_CHECKING:
+    from bleepstore.upkeep.rescanning.scanner import Scanner
 
 SCRUB_DELAY = 60
 """Maximum seconds after a start before the background scrub continues."""
@@ -31,6 +35,17 @@ class UpkeepPlugin:
         from bleepstore.upkeep.due_work import add_due_work
 
         add_due_work(services, "uploads", expire_uploads_now)
+        if getattr(services.storage, "is_watched", False):
+            from bleepstore.upkeep.rescanning.scan_state import ScanState
+            from bleepstore.upkeep.rescanning.scanner import Scanner
+
+            services.shared[FirstScan] = state = ScanState(services)
+            services.shared[Scanner] = Scanner(services, state)
+
+    @hookimpl
+    def bleepstore_exchange_wrappers(self, context: Context) -> Iterable[ExchangeWrapper]:
+        scanner = _scanner(context)
+        return () if scanner is None else (scanner.state.guard,)
 
     @hookimpl
     def bleepstore_background_tasks(self, context: Context) -> Iterable[BackgroundTask]:
@@ -51,12 +66,15 @@ class UpkeepPlugin:
         ]
         if _is_scrubbed(context.settings):
             tasks.append(_scrub_task(context.settings.upkeep))
+        if scanner := _scanner(context):
+            tasks.append(BackgroundTask(name="scan", run=scanner.run))
         return tasks
 
     @hookimpl
-    def bleepstore_problems(self) -> Iterable[ProblemCheck]:
-
+    def bleepstore_problems(self, context: Context) -> Iterable[ProblemCheck]:
+        scanner = _scanner(context)
         return (
+            *(() if scanner is None else (ProblemCheck(name="scan", run=scanner.problems),)),
             ProblemCheck(name="damaged-objects", run=_check_damaged_objects),
             ProblemCheck(name="failing-work", run=lambda services: FailingWork.of(services).problems()),
         )
@@ -74,6 +92,15 @@ class UpkeepPlugin:
                 examples=("bleepstore scrub ./data",),
             ),
         )
+
+
+def _scanner(context: Context) -> Scanner | None:
+    """``None`` unless the storage backend is watched. Other stores import nothing for scans."""
+    if FirstScan not in context.shared:
+        return None
+    from bleepstore.upkeep.rescanning.scanner import Scanner
+
+    return context.shared[Scanner]
 
 
 def _is_scrubbed(settings: Settings) -> bool:

@@ -42,6 +42,12 @@ async def adopt(
 
     Returns whether it had. Raises StorageFault, Refused.
     """
+    if engines.storage.is_watched:
+        from bleepstore.objects.gateway.foreign_files import adopt_file
+
+        return await adopt_file(
+            engines, name, bucket=bucket, key=key, seq=seq, owner=owner, reservation=reservation
+        )
     for _ in range(MAX_ATTEMPTS):
         found = await engines.storage.stat(name)
         row = None if found is None else await _row(engines, found, seq)

@@ -1,0 +1,60 @@
+"""The problems that scans find.
+
+Names that cannot be served are no problem: most folders have a ``README`` or a ``.git``, and the store would
+never be safe.
+"""
+
+from __future__ import annotations
+
+from bleepstore.monitoring.failing_work import MAX_EXAMPLES, one_line
+from bleepstore.problems import Problem
+from bleepstore.upkeep.rescanning.scan_round import Round
+
+
+def cases(ended: Round, kind: str) -> list[str]:
+    """The first findings of a kind, each with its cause. Other programs have chosen the names."""
+    return [f"{one_line(skipped.path) or '/'}: {one_line(skipped.cause)}" for skipped in ended.skipped[kind]]
+
+
+def first_scan(place: str, progress: str) -> Problem:
+    return Problem(
+        kind="first-scan",
+        severity="warning",
+        text=f"The first scan of {place} has found {progress}. Until it ends, the server is not ready, and "
+        "listings get 503.",
+        remedy="Wait. After a restart, the scan does not read these files again.",
+    )
+
+
+def of_round(place: str, ended: Round) -> list[Problem]:
+    problems = [
+        Problem(
+            kind="folder-not-mounted",
+            subject=one_line(skipped.path).removesuffix("/"),
+            severity="critical",
+            text=f"{one_line(skipped.cause)}. Requests for its files get 503, and their metadata is kept.",
+            remedy=_mount_remedy(skipped.path.partition("/")[0]),
+        )
+        for skipped in ended.skipped["unmounted"]
+    ]
+    if count := ended.counts["unreadable"]:
+        more = f"; and {count - MAX_EXAMPLES:,} more" if count > MAX_EXAMPLES else ""
+        problems.append(
+            Problem(
+                kind="files-unreadable",
+                severity="warning",
+                text=f"The server cannot read everything in {place}, so downloads fail and listings can be "
+                f"incomplete: {'; '.join(cases(ended, 'unreadable')[:MAX_EXAMPLES])}{more}.",
+                remedy="Let the server's user read them, or move them away. `bleepstore rescan` lists all.",
+            )
+        )
+    return problems
+
+
+def _mount_remedy(bucket: str) -> str:
+    if not bucket:
+        return "Mount the folder. If only its mark was deleted, a restart prints how to create it again."
+    return (
+        "Mount it. If its files were removed on purpose, delete their metadata with "
+        f"`bleepstore rescan --fix --bucket {bucket}`."
+    )

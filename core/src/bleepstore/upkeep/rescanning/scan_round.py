@@ -1,0 +1,83 @@
+"""One round over all buckets of a watched backend: its counts, its findings, and the pause after it."""
+
+from __future__ import annotations
+
+import contextlib
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from time import monotonic, process_time
+
+from bleepstore.objects.gateway.foreign_files import Reading
+from bleepstore.storage.watched import Seen, Skipped
+
+MIN_PAUSE = 2.0
+"""Seconds."""
+PAUSE_FACTOR = 40
+"""The pause is this multiple of the processor time for comparing, so an idle server uses 2.5 % for scans."""
+FILE_COST, FAILURE_COST = 25e-6, 250e-6
+"""Estimated seconds of processor time to compare a file, and for an adoption that fails in each round."""
+MAX_READ = 10**9
+"""Bytes that a round reads for ETags."""
+STABLE_AGE = 1000
+"""Milliseconds after its last change at which a file counts as written."""
+MAX_UNSTABLE = 50_000
+"""Files whose tokens a round keeps for the next one. Each takes about 70 bytes."""
+MAX_SKIPPED = 20
+"""Findings of each kind that a round keeps. It counts all."""
+MAX_HIDDEN = 1000
+
+
+class Round:
+    def __init__(self, previous: Round | None = None) -> None:
+        self.files = self.adopted = self.failures = 0
+        self.reading = Reading(MAX_READ)
+        self.skipped: defaultdict[str, list[Skipped]] = defaultdict(list)
+        """The first findings of each kind."""
+        self.counts = Counter[str]()
+        self.began = monotonic()
+        self._unstable: set[int] = set()
+        self._were_unstable: set[int] = set() if previous is None else previous._unstable
+        self._hidden: tuple[str, ...] = ()
+        self._were_hidden: tuple[str, ...] = () if previous is None else previous._hidden
+        self._not_comparing = 0.0
+        self._processor_began = process_time()
+
+    def skip(self, skipped: Skipped) -> None:
+        self.counts[skipped.kind] += 1
+        if len(kept := self.skipped[skipped.kind]) < MAX_SKIPPED:
+            kept.append(skipped)
+        if skipped.kind != "unusable" and skipped.path.endswith("/") and len(self._hidden) < MAX_HIDDEN:
+            self._hidden += (skipped.path,)
+
+    def is_hidden(self, path: str) -> bool:
+        """Whether a path is in a folder that cannot be read or is not mounted. Its row stays.
+
+        This only saves a question to the backend. A walk may report such a folder after the keys in it, so
+        the folders of the previous round count too.
+        """
+        return any(map(path.startswith, (self._hidden, self._were_hidden)))
+
+    def is_stable(self, path: str, seen: Seen, now: int) -> bool:
+        """Whether no program seems to write a file. Tokens are compared too, as its clock may be ahead."""
+        state = hash((path, seen.token))
+        if now - seen.changed >= STABLE_AGE or state in self._were_unstable:
+            return True
+        if len(self._unstable) < MAX_UNSTABLE:
+            self._unstable.add(state)
+        return False
+
+    @contextlib.contextmanager
+    def not_comparing(self) -> Iterator[None]:
+        """Surrounds work that the next round does not repeat, and that does not lengthen the pause."""
+        began = process_time()
+        try:
+            yield
+        finally:
+            self._not_comparing += process_time() - began
+
+    def pause(self, *, had_requests: bool) -> float:
+        """Seconds until the next round. The processor time of requests cannot be told from that of scans."""
+        comparing = process_time() - self._processor_began - self._not_comparing
+        if had_requests:
+            comparing = min(comparing, (self.files + self.counts.total()) * FILE_COST)
+        return max(MIN_PAUSE, PAUSE_FACTOR * (comparing + self.failures * FAILURE_COST))
