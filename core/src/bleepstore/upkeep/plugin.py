@@ -45,7 +45,7 @@ class UpkeepPlugin:
     @hookimpl
     def bleepstore_exchange_wrappers(self, context: Context) -> Iterable[ExchangeWrapper]:
         scanner = _scanner(context)
-        return () if scanner is None else (scanner.state.guard,)
+        return () if scanner is None else (scanner.guard.wrap,)
 
     @hookimpl
     def bleepstore_background_tasks(self, context: Context) -> Iterable[BackgroundTask]:

@@ -10,14 +10,14 @@ import asyncio
 from collections.abc import AsyncIterator
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, MetadataBusy
-from bleepstore.objects.gateway.engines import Engines
+from bleepstore.metadata import BucketRecord, MetadataBusy, Reason, Refused
 from bleepstore.objects.gateway.foreign_files import adopt_file
 from bleepstore.pacer import Pacer
 from bleepstore.storage import NotMounted, StorageFault, Unavailable
 from bleepstore.storage.watched import Seen, Skipped, WatchedBackend
 from bleepstore.upkeep.rescanning.findings import UNREACHABLE, is_key
 from bleepstore.upkeep.rescanning.scan_round import Round
+from bleepstore.upkeep.rescanning.upstream_listing import gateway_of
 
 ROWS = 2000
 """Rows in a page."""
@@ -26,21 +26,31 @@ BATCH = 256
 
 
 class BucketScan:
-    def __init__(
-        self, services: Services, engines: Engines, bucket: BucketRecord, current: Round, *, is_first: bool
-    ) -> None:
+    def __init__(self, services: Services, bucket: BucketRecord, current: Round, *, is_first: bool) -> None:
         """``is_first``: files are adopted even if they are still being written."""
-        assert isinstance(engines.storage, WatchedBackend)
-        self._services, self._engines, self._storage = services, engines, engines.storage
+        gateway = gateway_of(services)
+        assert gateway is not None
+        assert isinstance(gateway.storage, WatchedBackend)
+        self._services, self._engines, self._storage = services, gateway.engines, gateway.storage
         self._bucket, self._round, self._is_first = bucket, current, is_first
         self._pacer = Pacer.of(services)
         self._differences: list[tuple[str, int]] = []
         """Keys, each with the seq of its row or 0."""
-        self.is_complete = True
-        """``False`` if the engine or the backend was too busy for a difference."""
+        self._is_complete = True
 
-    async def run(self) -> None:
-        """Raises StorageFault for the whole bucket, Refused if it was deleted, and the engine's errors."""
+    async def run(self) -> bool:
+        """Returns ``False`` if the engine or the backend was too busy for a difference.
+
+        Raises StorageFault for the whole bucket, and the errors of the engine.
+        """
+        try:
+            await self._compare()
+        except Refused as refused:
+            if refused.reason is not Reason.NO_SUCH_BUCKET:
+                raise
+        return self._is_complete
+
+    async def _compare(self) -> None:
         pages = self._rows()
         rows = iter(await anext(pages))
         row = next(rows, None)
@@ -132,7 +142,7 @@ class BucketScan:
         except NotMounted:
             current.failures += 1  # the walk reports the folder
         except (MetadataBusy, Unavailable):
-            self.is_complete = False
+            self._is_complete = False
         except StorageFault as fault:
             current.failures += 1
             path = f"{bucket.name}/{key}"
