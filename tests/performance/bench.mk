@@ -31,6 +31,7 @@ BENCH_latency = --clients 1 100 1000 $(QUICK_SERVERS)
 BENCH_multipart = --size 256 $(QUICK_SERVERS)
 BENCH_listing = --keys 10000 50000 --peer-keys 10000 --fill-seconds 5 $(QUICK_SERVERS)
 BENCH_disks = --megabytes 768 --clients 16
+BENCH_folders = --files 10000 --large 64 --changes 2
 endif
 
 $(BENCH_PEERS)/.installed: $(BENCH)/peers.yaml
@@ -48,7 +49,7 @@ $(SDK_LOAD): $(GO_CLIENTS)/go.mod $(GO_CLIENTS)/go.sum $(wildcard $(GO_CLIENTS)/
 	cd $(GO_CLIENTS) && CGO_ENABLED=0 go build -buildvcs=false -o $(abspath $@) ./load
 	@touch $@
 
-.PHONY: bench bench-scale bench-peers sdk-load
+.PHONY: bench bench-scale bench-folders bench-peers sdk-load
 sdk-load: $(SDK_LOAD)
 bench-peers: $(BENCH_PEERS)/.installed $(EMULATORS)/moto/.installed $(EMULATORS)/seaweedfs/.installed
 
@@ -64,3 +65,7 @@ bench: $(BENCH_ENVIRONMENT)/.installed system-tools bench-peers sdk-load
 
 bench-scale: $(BENCH_ENVIRONMENT)/.installed system-tools
 	$(BENCH_PYTHON) $(BENCH)/bench_scale.py --output docs/benchmarks
+
+bench-folders: $(BENCH_ENVIRONMENT)/.installed system-tools $(BENCH_PEERS)/.installed
+	$(BENCH_PYTHON) $(BENCH)/bench_folders.py $(BENCH_OPTIONS) $(BENCH_folders)
+	$(BENCH_PYTHON) $(BENCH)/summary.py $(BENCH_OUTPUT)

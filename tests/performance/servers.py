@@ -101,6 +101,8 @@ class BleepStore(Server):
     """The commit that runs instead of this checkout."""
     code: dict[str, str] = field(default_factory=dict)
     """The variables that select the code of ``commit``."""
+    folder: Path | None = None
+    """The folder that it serves, as with ``--files``."""
     _process: ServerProcess | None = None
     supports_tls = True
 
@@ -113,6 +115,8 @@ class BleepStore(Server):
 
     def start(self) -> None:
         settings = dict(self.settings)
+        if self.folder:
+            settings["storage"] = {"backend": "files", "files": {"path": str(self.folder)}}
         if self.tls:
             files = {"certificate": str(self.tls.certificate), "key": str(self.tls.key)}
             settings["server"] = {**settings.get("server", {}), "tls": files}
@@ -140,7 +144,9 @@ class BleepStore(Server):
 
     def command_line(self) -> str:
         more = f" with {json.dumps(self.settings)}" if self.settings else ""
-        return f"bleepstore serve DIR --workers {self.workers}{more}"
+        return (
+            f"bleepstore serve DIR{' --files FOLDER' if self.folder else ''} --workers {self.workers}{more}"
+        )
 
 
 @dataclass

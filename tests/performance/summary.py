@@ -26,6 +26,7 @@ PROGRAMS = {
     "listing": "listings of up to a million keys",
     "scale": "requests to stores with up to ten million keys",
     "disks": "one disk and three, and the latency during a drain",
+    "folders": "a served folder with up to 100,000 files, next to `rclone serve s3`",
     "startup": "time to start, and memory",
 }
 """The programs, with a description of their results."""
@@ -56,6 +57,8 @@ STARTUP = (
     ("resident, idle after the load", "bleepstore:2", 160, "MB"),
 )
 """Goals: the case, the server if it is not the first, and the limit with its unit."""
+FOLDER_LIMITS = {"MB": 100, "%": 5}
+"""Goals for a served folder, by unit: its memory, and the share of a processor when it is idle."""
 MB_PER_MIB = 1.048576
 
 
@@ -113,6 +116,7 @@ def goals(found: dict[str, Found]) -> Iterator[Goal]:
     yield from _sdk(found["sdk"])
     yield from _startup(found["startup"])
     yield from _drain(found["disks"])
+    yield from _folders(found["folders"])
 
 
 def _goal(ours: Figure, limit: str, result: str, *, reached: bool) -> Goal:
@@ -168,6 +172,17 @@ def _drain(part: Found) -> Iterator[Goal]:
             yield _goal(during, "p99 under 2x during a drain", result, reached=is_complete and ratio < 2)
 
 
+def _folders(part: Found) -> Iterator[Goal]:
+    for ours in (figure for figure in part.figures if figure.server == part.servers[0]):
+        theirs = part.get(ours.case, "rclone")
+        if theirs and (": GET " in ours.case or ": LIST " in ours.case):
+            ratio = ours.ahead(theirs) or 0.0
+            yield _goal(ours, "at least 1x rclone", f"{ratio:.2f}x", reached=ratio >= 1)
+        elif limit := FOLDER_LIMITS.get(ours.unit):
+            result = f"{ours.value:.3g} {ours.unit}"
+            yield _goal(ours, f"under {limit} {ours.unit}", result, reached=ours.value < limit)
+
+
 def page(found: dict[str, Found]) -> str:
     """The text of README.md. It has no results, so that each figure is on one page."""
     lines = [
@@ -178,7 +193,7 @@ def page(found: dict[str, Found]) -> str:
         "",
         "## BleepStore and other servers",
         "",
-        "`make bench` and `make bench-scale` write these pages "
+        "`make bench`, `make bench-scale` and `make bench-folders` write these pages "
         "([method](../../tests/performance/README.md#method)).",
         "",
         "| page | content | version and commit | processors | data |",

@@ -33,9 +33,14 @@ SHORT = {
     "listing": ["--keys", "1500"],
     "scale": ["--keys", "1500"],
     "disks": ["--megabytes", "32", "--clients", "1", "--sizes", "128 KiB"],
+    "folders": ["--files", "1100", "--large", "2", "--changes", "1", "--servers", "bleepstore", "rclone"],
     "startup": ["--starts", "1", "--idle", "0"],
 }
-ENVIRONMENT = {**os.environ, "BLEEPSTORE_SDK_LOAD": str(TOOLS / "go" / "bin" / "load")}
+ENVIRONMENT = {
+    **os.environ,
+    "BLEEPSTORE_SDK_LOAD": str(TOOLS / "go" / "bin" / "load"),
+    "BLEEPSTORE_PEERS": str(TOOLS / "programs"),
+}
 
 
 @pytest.mark.parametrize("name", SHORT)
@@ -47,7 +52,8 @@ def test_a_benchmark_reports_figures_without_an_error(name: str, tmp_path: Path)
     assert done.returncode == 0, done.stderr[-4000:]
     figures = json.loads((output / f"{name}.json").read_text())["figures"]
     assert figures
-    assert [figure for figure in figures if figure["errors"] or not figure["value"]] == []
+    measured = [figure for figure in figures if figure["unit"] != "%" and figure["told"] != "later"]
+    assert [figure for figure in measured if figure["errors"] or not figure["value"]] == []
     assert (output / f"{name}.md").read_text().startswith("# ")
     assert ET.parse(output / f"{name}.svg").getroot().tag.endswith("svg")
     assert [path.name for path in tmp_path.iterdir()] == ["report"]

@@ -1,0 +1,270 @@
+#!/usr/bin/env python3
+"""Measures a served folder next to ``rclone serve s3``: requests, scans, memory and idle processor time.
+
+    python tests/performance/bench_folders.py [--files 10000 100000] [--large MIB] [--changes 3]
+
+Each server gets its own copy of a tree, which exists before its start. The trees are measured in turn.
+"""
+
+from __future__ import annotations
+
+import argparse
+import html
+import http.client
+import os
+import random
+import re
+import time
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+
+import clients
+import report
+import wrk
+from bench import BUCKET, Bench, arguments
+from figures import Figure
+from load import Load
+from processes import Peak, cpu_seconds, resident
+from servers import BleepStore, Server, remove
+
+MIB = 1024 * 1024
+SMALL = 1024
+IN_FOLDER = 100
+"""Files in each folder."""
+SAMPLE = 2000
+"""Files that GET and HEAD repeat."""
+OTHER = "other"
+"""The bucket of the large file and of uploads, so that they do not change the listings."""
+PUT_RATE = 2000
+"""PUTs per second to prepare. A faster server ends its run early, so the tree grows only a little."""
+MAX_LISTING = 5
+"""A listing of all pages is abandoned after this many times ``--seconds``."""
+MAX_SCAN = 300.0
+"""Seconds within which the first server must list a file."""
+POLL = 0.2
+"""Seconds between the listings that wait for a file."""
+
+
+@dataclass(frozen=True)
+class Tree:
+    """Small files in folders of equal size, and a large file in another bucket."""
+
+    files: int
+    large: int
+
+    def key(self, number: int) -> str:
+        return f"folder-{number // IN_FOLDER:05}/file-{number:07}.bin"
+
+    def case(self, name: str) -> str:
+        return f"{self.files:,} files: {name}"
+
+    def write(self, root: Path) -> None:
+        chance = random.Random(0)
+        for number in range(self.files):
+            path = root / BUCKET / self.key(number)
+            if number % IN_FOLDER == 0:
+                path.parent.mkdir(parents=True)
+            path.write_bytes(chance.randbytes(SMALL))
+        (root / OTHER).mkdir()
+        with (root / OTHER / "large").open("wb") as file:
+            file.writelines([chance.randbytes(MIB)] * (self.large // MIB))
+
+
+def served_folder(server: Server) -> Path:
+    return server.directory / ("share" if isinstance(server, BleepStore) else "data")
+
+
+# --- listings -------------------------------------------------------------------------------------------
+
+
+def connect(server: Server) -> closing[http.client.HTTPConnection]:
+    return closing(http.client.HTTPConnection("127.0.0.1", server.port, timeout=MAX_SCAN))
+
+
+def page(connection: http.client.HTTPConnection, server: Server, query: dict[str, str]) -> bytes:
+    """A page of ListObjectsV2, or an error document."""
+    connection.request("GET", server.presigner().request("GET", BUCKET, {"list-type": "2", **query}).target)
+    return connection.getresponse().read()
+
+
+def is_listed(server: Server, key: str) -> bool:
+    with connect(server) as connection:
+        return f"<Key>{key}</Key>".encode() in page(connection, server, {"prefix": key, "delimiter": "/"})
+
+
+def all_pages(server: Server, tree: Tree, seconds: float) -> Load:
+    """List the bucket repeatedly. A complete listing with a wrong number of keys is an error."""
+    done, query, keys = Load(0, 0.0, 0, 0, 0.0), {}, 0
+    began, used = time.perf_counter(), time.process_time()
+    with connect(server) as connection:
+        while done.seconds < seconds * (MAX_LISTING if query else 1):
+            body = page(connection, server, query)
+            done.requests, done.seconds = done.requests + 1, time.perf_counter() - began
+            keys += body.count(b"<Key>")
+            if token := re.search(rb"<NextContinuationToken>([^<]+)", body):
+                query = {"continuation-token": html.unescape(token[1].decode())}
+                continue
+            if keys < tree.files:
+                done.errors, done.told = done.errors + 1, f"only {keys} keys"
+            query, keys = {}, 0
+    return replace(done, generator_cpu=time.process_time() - used)
+
+
+# --- requests -------------------------------------------------------------------------------------------
+
+
+def loads(server: Server, tree: Tree, seconds: float) -> Iterator[tuple[str, Callable[[], Load]]]:
+    """The cases that read."""
+    sign, url = server.presigner().request, server.url
+    numbers = random.Random(0).sample(range(tree.files), min(SAMPLE, tree.files))
+    gets = [sign("GET", f"{BUCKET}/{tree.key(number)}") for number in numbers]
+    heads = [clients.Sent(sign("HEAD", f"{BUCKET}/{tree.key(number)}")) for number in numbers]
+    large = [clients.Sent(sign("GET", f"{OTHER}/large"))]
+    folder = tree.key(tree.files // 2).partition("/")[0]
+    one_folder = [sign("GET", BUCKET, {"list-type": "2", "delimiter": "/", "prefix": f"{folder}/"})]
+    yield "LIST all pages of 1,000 keys", partial(all_pages, server, tree, seconds)
+    yield (
+        f"LIST a folder of {IN_FOLDER} files",
+        partial(wrk.run, url, one_folder, connections=1, seconds=seconds),
+    )
+    for count in (1, 32):
+        yield f"GET 1 KiB, {count} conn.", partial(wrk.run, url, gets, connections=count, seconds=seconds)
+    yield "HEAD, 32 conn.", partial(clients.run, url, heads, connections=32, seconds=seconds)
+    yield "GET the large file, 1 conn.", partial(clients.run, url, large, connections=1, seconds=seconds)
+
+
+def measure_reads(bench: Bench, tree: Tree) -> None:
+    cases = [list(loads(server, tree, bench.options.seconds)) for server in bench.servers]
+    for round_ in bench.turns():
+        for same_case in zip(*cases, strict=True):
+            for server, (name, load) in zip(bench.servers, same_case, strict=True):
+                bench.run(server, tree.case(name), round_, load, size=tree.large if "large" in name else None)
+
+
+def measure_writes(bench: Bench, tree: Tree) -> None:
+    seconds, body = bench.options.seconds, os.urandom(SMALL)
+    for round_ in bench.turns():
+        for server in bench.servers:
+            sign = server.presigner().request
+            puts = [sign("PUT", f"{OTHER}/put-{round_}/{n}") for n in range(int(PUT_RATE * seconds))]
+            load = partial(wrk.run, server.url, puts, connections=32, seconds=seconds, body=body, once=True)
+            bench.run(server, tree.case("PUT 1 KiB, 32 conn."), round_, load)
+
+
+# --- scans ----------------------------------------------------------------------------------------------
+
+
+def wait_until_listed(servers: list[Server], key: str) -> dict[str, float]:
+    """Wait for the first server. Returns the seconds after which each server listed the key, if it did."""
+    began, seconds = time.monotonic(), {}
+    while servers[0].name not in seconds:
+        if time.monotonic() - began > MAX_SCAN:
+            raise RuntimeError(f"{servers[0].name} did not list {key} within {MAX_SCAN:g} s")
+        time.sleep(POLL)
+        for server in servers:
+            if server.name not in seconds and is_listed(server, key):
+                seconds[server.name] = time.monotonic() - began
+    return seconds
+
+
+def measure_start(bench: Bench, server: Server, tree: Tree) -> None:
+    began = time.monotonic()
+    server.start()
+    with Peak(lambda: resident(server.pids())) as peak:
+        wait_until_listed([server], tree.key(tree.files - 1))
+    bench.figure(Figure(tree.case("first start, until it lists"), server.name, time.monotonic() - began, "s"))
+    bench.figure(Figure(tree.case("peak memory, first start"), server.name, peak.highest / 1e6, "MB"))
+
+
+def measure_changes(bench: Bench, tree: Tree) -> None:
+    """Each file is added when the one before is listed. So the time covers whole rounds of the scan."""
+
+    def add(number: int) -> dict[str, float]:
+        key = f"{tree.key(0)}.{number}"
+        for server in bench.servers:
+            (served_folder(server) / BUCKET / key).write_bytes(b"new")
+        return wait_until_listed(bench.servers, key)
+
+    add(0)
+    began, before = time.monotonic(), [cpu_seconds(server.pids()) for server in bench.servers]
+    delays = [add(number + 1) for number in range(bench.options.changes)]
+    seconds = time.monotonic() - began
+    for server, used in zip(bench.servers, before, strict=True):
+        share = 100 * (cpu_seconds(server.pids()) - used) / seconds
+        longest = max(delay.get(server.name, float("inf")) for delay in delays)
+        listed = Figure(tree.case("until a new file is listed"), server.name, longest, "s")
+        bench.figure(replace(listed, value=0, told="later") if longest > MAX_SCAN else listed)
+        bench.figure(Figure(tree.case("idle share of a processor"), server.name, share, "%"))
+        bench.figure(Figure(tree.case("memory, idle"), server.name, resident(server.pids()) / 1e6, "MB"))
+
+
+def measure(bench: Bench, tree: Tree) -> None:
+    for server in bench.servers:
+        tree.write(served_folder(server))
+    os.sync()
+    for server in bench.servers:
+        measure_start(bench, server, tree)
+    measure_changes(bench, tree)
+    earlier = len(bench.runs)
+    measure_reads(bench, tree)
+    measure_writes(bench, tree)
+    for server in bench.servers:
+        peak = max(run.peak for run in bench.runs[earlier:] if run.server == server.name)
+        bench.figure(Figure(tree.case("peak memory, requests"), server.name, peak / 1e6, "MB"))
+        server.stop()
+        remove(server.directory)
+
+
+# --- report ---------------------------------------------------------------------------------------------
+
+
+def plain_cell(figure: Figure | None, _first: Figure | None) -> str:
+    return "" if figure is None else figure.told or report.value_text(figure)
+
+
+def finish(bench: Bench, options: argparse.Namespace) -> None:
+    names = [server.name for server in bench.servers]
+    rates = [figure for figure in bench.found() if figure.more_is_better]
+    text = f"""## Requests
+
+Each server has its own copy of the tree: files of 1 KiB, {IN_FOLDER} in each folder, and one file of
+{options.large} MiB. A cell has the rate, the processor time per request, and the rate of the first server
+divided by this one.
+
+{report.table(rates, names, report.cell_with_warning)}
+
+## Scans and memory
+
+A new file is added as soon as the first server lists the one before, {options.changes} times. The table has
+the longest delay; "later" means that the server had not listed a file by then. rclone keeps the entries of a
+folder for five minutes by default (`--dir-cache-time`). The idle share is measured during these rounds of the
+scan, and includes {1 / POLL:g} small listings per second. Memory is the resident memory of all processes.
+
+{report.table(bench.figures, names, plain_cell, generator=False)}"""
+    report.write(bench, "folders", "Folders", text, rates)
+
+
+def main() -> None:
+    parser = arguments(__doc__)
+    parser.set_defaults(servers=["bleepstore", "rclone"])
+    parser.add_argument("--files", type=int, nargs="+", default=[10_000, 100_000], help="files of each tree")
+    parser.add_argument("--large", type=int, default=256, help="size of the large file in MiB")
+    parser.add_argument("--changes", type=int, default=3, help="files that are added to an idle server")
+    options = parser.parse_args()
+    if options.peer or any(not name.startswith(("bleepstore", "rclone")) for name in options.servers):
+        parser.error("only bleepstore and rclone serve a folder: use --servers with these names")
+    with Bench(options, start=False) as bench:
+        for server in bench.servers:
+            bench.will_end(server)
+            if isinstance(server, BleepStore):
+                server.folder = served_folder(server)
+        for files in options.files:
+            measure(bench, Tree(files, options.large * MIB))
+        finish(bench, options)
+
+
+if __name__ == "__main__":
+    main()
