@@ -1,4 +1,4 @@
-"""The storage contract for a folder. Each method hands its work to a thread, as a network drive may hang."""
+"""The storage contract for a folder. Calls that can wait for a drive run in threads, as it may hang."""
 
 from __future__ import annotations
 
@@ -23,6 +23,7 @@ from bleepstore.storage.threads import Calls
 from bleepstore.storage.watched import Seen, Skipped, WatchedBackend
 
 from bleepstore_backend_files import buckets, uploads
+from bleepstore_backend_files.cached_files import CachedFiles
 from bleepstore_backend_files.drafts import remove_abandoned
 from bleepstore_backend_files.faults import faults
 from bleepstore_backend_files.folder import Folder
@@ -47,6 +48,7 @@ class FilesBackend(WatchedBackend):
         self.place = str(self.folder.root)
         self.read_only = section.read_only
         self.calls = Calls("files", THREADS, faults, long=THREADS_FOR_COPIES)
+        self.cached = CachedFiles(self.folder.root)
         self.drafts: set[str] = set()
 
     # --- the store --------------------------------------------------------------------------------------
@@ -102,12 +104,14 @@ class FilesBackend(WatchedBackend):
         return await self.calls.run(name, self.folder.stat, name)
 
     async def is_current(self, blob: Blob) -> bool:
-        return await self.calls.run(blob.name, self.folder.is_current, blob)
+        return self.cached.is_current(blob) or await self.calls.run(blob.name, self.folder.is_current, blob)
 
     def may_be_same(self, blob: Blob, found: UpstreamObject) -> bool:
         return fingerprint_in(blob.token or "") == found.fingerprint
 
     async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> BlobReader:
+        if (data := self.cached.read(blob, start, length)) is not None:
+            return FileReader(self.calls, blob.name, None, data)
         file, first = await self.calls.run(blob.name, self.folder.open, blob, start, length)
         return FileReader(self.calls, blob.name, file, first)
 

@@ -57,9 +57,10 @@ class OpenFile:
 class FileReader(BlobReader):
     """Gets the first piece from the call that opened the file, so a small object needs only that call."""
 
-    def __init__(self, calls: Calls, name: str, file: OpenFile, first: bytes) -> None:
+    def __init__(self, calls: Calls, name: str, file: OpenFile | None, first: bytes) -> None:
+        """Without ``file``, ``first`` is the whole span."""
         self._calls, self._name = calls, name
-        self._file: OpenFile | None = file
+        self._file = file
         self._first = first
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
