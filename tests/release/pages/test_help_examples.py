@@ -121,6 +121,7 @@ def test_examples_for_a_store_work(tmp_path, programs):
 @pytest.mark.system
 @pytest.mark.parametrize("command", ["serve", "server"])
 def test_examples_start_a_server(tmp_path, command):
+    (tmp_path / "share").mkdir()
     for example in parsers()[command].examples:
         with Shell(tmp_path).serving(example, SERVERS[command]):
             assert any(tmp_path.glob("*/metadata.db"))

@@ -25,7 +25,7 @@ from bleepstore.app.hook_results import one_line
 from bleepstore.app.hooks import Hooks
 from bleepstore.app.hooks import StartFailed as StartFailed
 from bleepstore.app.lifespan import Lifespan, answer_without_slash
-from bleepstore.app.new_store import NewStore
+from bleepstore.app.new_store import NewStore, check_served_folder
 from bleepstore.app.other_servers import OtherServer
 from bleepstore.app.plugin_apis import plugin_apis
 from bleepstore.app.plugin_manager import Manager, Replacement
@@ -428,6 +428,7 @@ class App:
             section = placed(self._settings, at, spec.section, self._data)
             if kind == "metadata" and (path := getattr(section, "path", None)) is not None:
                 self._folder = Path(path).parent
+                check_served_folder(self._settings, Path(path))
             self._new_store.note(at, section)
             engine = spec.build(self._context(name, section))
         except (MetadataFailed, StorageFault, ConfigError):

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from bleepstore.auth.users.key_file import KeyFile
+from bleepstore.config.data_directory import FILES, has_folder_record
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.storage import StoreMismatch
 
@@ -70,6 +71,14 @@ class NewStore:
             from bleepstore.sqlite.unused_store import discard_new_store
 
             discard_new_store(self._database, self._objects, settings)
+
+
+def check_served_folder(settings: Settings, database: Path | None) -> None:
+    """Raise ConfigError if the settings or the store name a folder that cannot be served in this way."""
+    if database is not None and (settings.storage.backend == FILES or has_folder_record(database.parent)):
+        from bleepstore.config.served_folder import check_store
+
+        check_store(settings, database)
 
 
 def _age(file: Path) -> float:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from bleepstore.app.hooks import StartFailed
+from bleepstore.config.data_directory import FILES
 from bleepstore.exchange import Stamp
 from bleepstore.metadata import MetadataEngine, Refused
 from bleepstore.metadata.rehearsal_commands import MarkForTests
@@ -27,9 +28,9 @@ def _check_engines(settings: Settings, metadata: MetadataEngine, storage: Storag
     if metadata.replicated:
         raise StartFailed(f"{OPTION} needs a single server, and this is a node of a cluster")
     if storage.capabilities.shared:
-        raise StartFailed(
-            f"{OPTION} needs its own storage, and this is a gateway to {settings.storage.backend}"
-        )
+        backend = settings.storage.backend
+        kind = "serves a folder" if backend == FILES else f"is a gateway to {backend}"
+        raise StartFailed(f"{OPTION} needs its own storage, and this {kind}")
 
 
 async def _mark_store(settings: Settings, metadata: MetadataEngine, stamp: Stamp) -> None:

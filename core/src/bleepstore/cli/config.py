@@ -43,12 +43,13 @@ def run(options: Namespace) -> int:
 
 
 def _check(options: Namespace) -> None:
-    from bleepstore.config.named_files import check_files
+    from bleepstore.config.named_files import check_files, check_folder
     from bleepstore.config.variable_files import minio_warnings
 
     loaded, _ = configuration(options.config)
     check_exposure(loaded)
     warnings = [*minio_warnings(os.environ, loaded.warnings), *check_files(loaded.settings)]
+    warnings += check_folder(loaded.settings)
     name, has_failed = loaded.path or "no file", options.strict and warnings
     print_outcome(
         {"file": loaded.path and str(loaded.path), "warnings": warnings},

@@ -3,6 +3,7 @@
 EXAMPLES = (
     "bleepstore serve ./data  # the directory is created at the first start",
     "bleepstore serve ./data --port 9000 --bucket photos",
+    "bleepstore serve ./state --files ./share --read-only  # the files of a folder, as they are",
     "bleepstore config init new.yaml  # write a file with comments",
     "bleepstore config check bleepstore.yaml",
     "bleepstore config show  # all settings, and where each comes from",

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from bleepstore import __version__
 from bleepstore.app.discovery import Plugins
+from bleepstore.app.new_store import check_served_folder
 from bleepstore.auth.regions import CLASSIC_REGION, default_region
 from bleepstore.cli.console_port import ConsolePort, bind_console
 from bleepstore.cli.options import (
@@ -23,8 +24,10 @@ from bleepstore.cli.options import (
     local_endpoint,
 )
 from bleepstore.config.data_directory import (
+    FILES,
     check_not_shared,
     check_writable,
+    database_path,
     local_objects,
     missing_database,
     note_configured_files,
@@ -97,12 +100,14 @@ def run_server(launcher: Launcher) -> int:
     loaded, plugins = _read(launcher)
     settings = loaded.settings
     check_exposure(loaded)
+    check_served_folder(settings, database_path(settings))
     new_database = missing_database(settings)  # before the lock files are created
     if launcher.refuses_foreign_files:
         check_not_shared(settings)
     check_writable(settings)
     logs.configure(json_lines=launcher.json_logs)
-    for warning in loaded.warnings:
+    folder_warnings, folder_lines = _about_folder(settings)
+    for warning in (*loaded.warnings, *folder_warnings):
         log.warning("%s", warning)
     if loaded.credentials and has_documented_keys(settings):
         log.warning(
@@ -124,7 +129,7 @@ def run_server(launcher: Launcher) -> int:
         note_address(settings, port)
         if launcher.writes_run_file:
             while_serving.enter_context(run_file(settings, port))
-        launcher.ready(settings, _banner(loaded, port, console))
+        launcher.ready(settings, _banner(loaded, port, console, folder_lines))
 
     def read_again() -> Settings:
         return _read(launcher)[0].settings
@@ -156,7 +161,17 @@ def _read(launcher: Launcher) -> tuple[Configuration, Plugins]:
     return replace(loaded, settings=launcher.adjust(loaded.settings), warnings=warnings), plugins
 
 
-def _banner(loaded: Configuration, port: int, console: ConsolePort) -> list[str]:
+def _about_folder(settings: Settings) -> tuple[Sequence[str], Sequence[str]]:
+    """The warnings and the lines of the banner, if the server serves a folder."""
+    if settings.storage.backend != FILES or (database := database_path(settings)) is None:
+        return (), ()
+    from bleepstore.config.served_folder import banner_lines, configured_folder, start_warnings
+
+    folder = configured_folder(settings)
+    return ((), ()) if folder is None else ([*start_warnings(folder, database.parent)], banner_lines(folder))
+
+
+def _banner(loaded: Configuration, port: int, console: ConsolePort, folder: Sequence[str]) -> list[str]:
     settings, server = loaded.settings, loaded.settings.server
     endpoint = local_endpoint(server, port)
     region = "" if default_region(settings) == CLASSIC_REGION else f" --region {server.region}"
@@ -167,7 +182,8 @@ def _banner(loaded: Configuration, port: int, console: ConsolePort) -> list[str]
         f"BleepStore {__version__}",
         f"  endpoint    {endpoint}",
         *([f"  console     {shown}"] if (shown := console.url or console.problem) else ()),
-        *(f"  data        {place}" for place in _data(settings)),
+        *(f"  data        {place}" for place in _data(settings)[: 1 if folder else None]),
+        *folder,
         *(
             ["  for tests   requests can be made to fail, and buckets can be aged"]
             if server.for_tests

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from bleepstore.app.discovery import Plugins, discover
 from bleepstore.auth.regions import default_region
 from bleepstore.config.console_address import console_address
-from bleepstore.config.data_directory import in_directory, locate
+from bleepstore.config.data_directory import database_path, has_folder_record, in_directory, locate
 from bleepstore.config.loader import Choices, Configuration, disabled_plugins, find_file, load
 from bleepstore.config.run_file import read_run_file
 from bleepstore.secret import Secret
@@ -179,8 +179,7 @@ def on_store(run: Callable[[Any], int]) -> Callable[[Namespace], int]:
         configure_command()
         if arrange := getattr(options, "arrange", None):
             arrange(options)
-        # The parser has already discovered the plugins and printed their problems.
-        loaded, plugins = configuration(options.config, options.directory, warn=False)
+        loaded, plugins = _store_configuration(options)
         for warning in loaded.warnings:
             print_error(warning)
         options.settings, options.configuration_file = loaded.settings, loaded.path
@@ -192,9 +191,21 @@ def on_store(run: Callable[[Any], int]) -> Callable[[Namespace], int]:
     return run_on_store
 
 
+def _store_configuration(options: Namespace) -> tuple[Configuration, Plugins]:
+    """The configuration of a command. Only ``serve`` has ``--files``, so the store knows its folder."""
+    # The parser has already discovered the plugins and printed their problems.
+    loaded, plugins = configuration(options.config, options.directory, warn=False)
+    database = database_path(loaded.settings)
+    if database is None or not has_folder_record(database.parent):
+        return loaded, plugins
+    from bleepstore.config.served_folder import settings_for_commands
+
+    values = settings_for_commands(loaded.settings, database.parent)
+    return configuration(options.config, options.directory, values, warn=False)
+
+
 def completed(text: str, settings: Settings) -> str:
     """The text with commands that run as printed for the store of these settings."""
-    from bleepstore.config.data_directory import database_path
     from bleepstore.monitoring.backup_runs import read_runs
     from bleepstore.monitoring.printed_commands import BACKUP, PrintedCommands
 

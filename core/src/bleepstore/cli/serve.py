@@ -15,8 +15,9 @@ from bleepstore.cli.console_port import OPTION
 from bleepstore.cli.launcher import Launcher, Sources, run_server
 from bleepstore.cli.options import add_store_options
 from bleepstore.config.bucket_references import check_buckets
+from bleepstore.config.data_directory import FILES
 from bleepstore.config.setting_values import Place, bucket
-from bleepstore.settings import Settings
+from bleepstore.settings import ConfigError, Settings
 from bleepstore.terminal import print_result
 
 OPTIONS = ("host", "port", "workers")
@@ -38,9 +39,9 @@ def configure(parser: ArgumentParser) -> None:
         metavar="NAME[:public-read]",
         help="create this bucket if it does not exist (repeatable)",
     )
-    text = "serve the files in this folder as they are: each folder in it is a bucket"
+    text = "serve the files in FOLDER as they are: each folder in it is a bucket, and DIR has only metadata"
     parser.add_argument("--files", metavar="FOLDER", help=text)
-    parser.add_argument("--read-only", action="store_true", help="with --files: never change the folder")
+    parser.add_argument("--read-only", action="store_true", help="with --files: refuse uploads and deletes")
     text = "serve a store for tests, which can fail requests and age buckets; DIR must be new or such a store"
     parser.add_argument("--for-tests", action="store_true", help=text)
     text = "accept any keys, clocks and names that tests invent; needs --for-tests and a loopback address"
@@ -71,7 +72,7 @@ class Serve(Launcher):
         options = self._options
         given = {f"server.{name}": value for name in OPTIONS if (value := getattr(options, name)) is not None}
         if options.files is not None:
-            given |= {"storage.backend": "files", "storage.files.path": options.files}
+            given["storage.files.path"] = _without_parents(options.files)
         if options.read_only:
             given["storage.files.read_only"] = True
         if options.for_tests:
@@ -82,9 +83,12 @@ class Serve(Launcher):
             given["console.enabled"] = console_address != "off"
             if console_address != "off":
                 given["console.address"] = console_address
-        return Sources(directory=options.directory, config=options.config, overrides=given)
+        # As a default, it does not hide another backend in the configuration.
+        defaults = {} if options.files is None else {"storage.backend": (FILES, "command line")}
+        return Sources(directory=options.directory, config=options.config, overrides=given, defaults=defaults)
 
     def adjust(self, settings: Settings) -> Settings:
+        self._check_backend(settings)
         if not self._buckets:
             return settings
         sources = {**settings.sources}
@@ -93,8 +97,22 @@ class Serve(Launcher):
         check_buckets(settings, lambda _: "--bucket")
         return settings
 
+    def _check_backend(self, settings: Settings) -> None:
+        backend, source = settings.storage.backend, settings.sources.get("storage.backend")
+        if backend != FILES and self._options.files is not None:
+            raise ConfigError(
+                f"{source}: storage.backend: is {backend}, but --files serves a folder: remove one of them"
+            )
+        if backend != FILES and self._options.read_only:
+            raise ConfigError("--read-only applies only to a served folder: add --files FOLDER, or remove it")
+
     def ready(self, settings: Settings, banner: Sequence[str]) -> None:
         print_result(*([json_line(settings)] if self._options.json else banner))
+
+
+def _without_parents(folder: str) -> str:
+    """A path with ``..`` would stop working if the current folder is removed."""
+    return os.path.realpath(os.path.expanduser(folder)) if ".." in folder.split("/") else folder  # noqa: PTH111 - Path.expanduser can raise
 
 
 def json_line(settings: Settings) -> str:

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from bleepstore.config.environment import FILE, variable_file
-from bleepstore.config.minio_volumes import SYSTEM_FOLDERS, how_to_import, is_volume
+from bleepstore.config.minio_volumes import SYSTEM_FOLDERS, has_plain_files, how_to_import, is_volume
 from bleepstore.settings import ConfigError, Settings
 
 log = logging.getLogger("bleepstore")
@@ -31,6 +31,10 @@ STORE_ID = "store-id"
 CONFIGURED_FILES = Path("status", "configured-files.json")
 """In the directory of the database: the :func:`configured_files` of the last server, for ``backup``."""
 VARIABLES = "environment variables"
+FILES = "files"
+"""The storage backend that serves a folder."""
+FOLDER_RECORD = "served-folders.json"
+"""In the directory of the database: the file by which that backend remembers its folder."""
 
 
 def in_directory(directory: Path | str) -> dict[str, Path]:
@@ -124,6 +128,11 @@ def placed(settings: Settings, at: str, shape: type | None, data: Path | str | N
     if data is not None and at.startswith("metadata.") and not _exists(Path(data) / DATABASE):
         _check_not_minio(Path(data))
     return section
+
+
+def has_folder_record(directory: Path) -> bool:
+    """Whether a data directory or a backup is of a store that serves a folder."""
+    return os.path.lexists(directory / FOLDER_RECORD)
 
 
 def _warn_of_default(section: Any, at: str) -> None:
@@ -268,7 +277,8 @@ def _check_not_minio(*folders: Path | None) -> None:
     """Raise ConfigError if a new store would be created in a volume of MinIO: its buckets would seem lost."""
     for folder in filter(None, folders):
         if is_volume(folder):
+            as_files = f"; or serve its files with `bleepstore serve NEW --files {shlex.quote(str(folder))}`"
             raise ConfigError(
                 f"{folder} is a data directory of MinIO: use an empty directory NEW instead, and to copy the "
-                f"objects, {how_to_import(folder)}"
+                f"objects, {how_to_import(folder)}{as_files * has_plain_files(folder)}"
             )

@@ -14,7 +14,9 @@ from dataclasses import is_dataclass
 from pathlib import Path
 from typing import Any
 
+from bleepstore.config.data_directory import FILES, database_path, is_located
 from bleepstore.config.file import KeyPath, dotted
+from bleepstore.config.served_folder import check_store
 from bleepstore.kms import KeyUnavailable
 from bleepstore.objects.encryption.root_keys import read_key_file
 from bleepstore.settings import ConfigError, Settings, TargetSettings, settable
@@ -58,6 +60,20 @@ def check_files(settings: Settings) -> list[str]:
     if errors:
         raise ConfigError("; ".join(errors))
     return warnings
+
+
+def check_folder(settings: Settings) -> list[str]:
+    """Raises ConfigError if ``storage.files.path`` cannot be served. Returns warnings."""
+    section = settings.sections.get(f"storage.{FILES}") if settings.storage.backend == FILES else None
+    if section is None:
+        return []
+    if _problem(section.path) == errno.ENOENT:
+        name = _setting(settings, ("storage", FILES, "path"))
+        return [f"{name}: {settings.shown(section.path)} does not exist; the server needs this folder"]
+    # Without a location, the command line of the server may name the data directory.
+    if is_located(settings) and (database := database_path(settings)):
+        check_store(settings, database)
+    return []
 
 
 def _paths(value: Any, at: KeyPath) -> Iterator[tuple[KeyPath, Path]]:

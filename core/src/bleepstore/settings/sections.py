@@ -135,7 +135,7 @@ class StorageSettings:
     """Section ``storage``. The settings of a backend are in ``storage.NAME``."""
 
     backend: str = setting(
-        "local", "Name of the storage backend: local, aws, gcp, azure, or a backend of a plugin."
+        "local", "Name of the storage backend: local, files, aws, gcp, azure, or a backend of a plugin."
     )
     inline_limit: int = setting(
         64 * 1024,

@@ -1,7 +1,8 @@
 """Tells a folder that is not mounted from one that is empty.
 
 The served folder has a mark with the id of the store, unless the server cannot write there. For the folders
-in it, the data directory has the inode that each bucket and each mount had at the last scan.
+in it, the data directory has the inode that each bucket and each mount had at the last scan. That record
+also has the path and the mode, from which the core configures commands such as ``rescan``.
 """
 
 from __future__ import annotations
@@ -45,7 +46,9 @@ class Mounts:
         self._loaded: tuple[int, int] | None = None
         self._folders: Mapping[str, Known] = {}
         self._was_marked: bool | None = None
-        """``None``: no start is recorded, as in a new or restored data directory."""
+        """``None``: no start is recorded, as in a new data directory."""
+        self._recorded: tuple[object, object] | None = None
+        """The path and the mode in the record."""
         self._store: str | None = None
         """The id that the mark must have. ``None``: the folder has no mark of this store."""
 
@@ -155,10 +158,11 @@ class Mounts:
                 return
             try:
                 fields = json.loads(self._file.read_bytes())
-                self._folders = {name: Known(*known) for name, known in fields["folders"].items()}
-                self._was_marked = bool(fields["marked"])
+                self._folders = {name: Known(*known) for name, known in fields.get("folders", {}).items()}
+                self._was_marked = bool(fields["marked"]) if fields else None
+                self._recorded = fields.get("path"), fields.get("read_only")
             except (ValueError, KeyError, TypeError, AttributeError) as error:
-                text = "check that all folders are mounted, and then delete this file"
+                text = "check that all folders are mounted, and then replace its content with {}"
                 raise StoreMismatch(f"{self._file} is damaged: {text}") from error
             self._loaded = found.st_ino, found.st_mtime_ns
 
@@ -166,9 +170,12 @@ class Mounts:
         self._load()
         with self._lock:
             was_marked = self._was_marked if was_marked is None else was_marked
-            if was_marked == self._was_marked and all(self._folders.get(n) == k for n, k in changes.items()):
+            served = str(self._root), self._read_only
+            is_same = was_marked == self._was_marked and served == self._recorded
+            if is_same and all(self._folders.get(n) == k for n, k in changes.items()):
                 return
             folders = {name: known for name, known in {**self._folders, **changes}.items() if known}
             if self._file is not None:
-                write_file(self._file, json.dumps({"marked": was_marked, "folders": folders}).encode())
-            self._folders, self._was_marked = folders, was_marked
+                fields = {"path": served[0], "read_only": served[1], "marked": was_marked, "folders": folders}
+                write_file(self._file, json.dumps(fields).encode())
+            self._folders, self._was_marked, self._recorded = folders, was_marked, served

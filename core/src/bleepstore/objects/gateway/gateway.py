@@ -118,7 +118,9 @@ class GatewayObjects(ObjectStore):
         try:
             await super().start()
         except StoreMismatch as error:
-            if not fresh:
+            from bleepstore.storage.watched import WatchedBackend
+
+            if not fresh or isinstance(self._upstream, WatchedBackend):  # its scan finds all objects
                 raise
             hint = "if the metadata of that store is lost, run `bleepstore import --claim` to create it again"
             raise StoreMismatch(f"{error}; {hint}") from error

@@ -89,7 +89,8 @@ class BucketFolders:
             directory = shlex.quote(str(self._directory))
             log.warning(
                 "these folders are not served, because they have files: %s; to copy them into buckets, move "
-                "them to another directory FILES, stop the server and run `bleepstore import %s FILES`",
+                "them to another directory FILES, stop the server and run `bleepstore import %s FILES`; "
+                "or serve them there as they are: `bleepstore serve NEW --files FILES`",
                 ", ".join(self._with_files),
                 directory,
             )

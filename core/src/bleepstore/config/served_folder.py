@@ -1,0 +1,217 @@
+"""The folder of ``storage.backend: files``: finds it for commands, and refuses dangerous places.
+
+The backend records its folder and mode in the data directory, in :data:`FOLDER_RECORD`. See
+``specs/folders.md``. Other stores do not import this module.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import shlex
+import stat
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from bleepstore.auth.users.key_file import KeyFile
+from bleepstore.config.data_directory import (
+    DATABASE,
+    FILES,
+    FOLDER_RECORD,
+    OBJECTS,
+    STORE_ID,
+    VARIABLES,
+    configured_files,
+)
+from bleepstore.config.minio_volumes import first_bytes, has_plain_files, how_to_import, is_volume
+from bleepstore.config.server_address import NOTE
+from bleepstore.settings import ConfigError, Settings
+from bleepstore.sqlite.backup_files import MAX_SMALL_FILE
+
+SQLITE = b"SQLite format 3\0"
+"""The first bytes of a database file."""
+
+
+class ServedFolder(NamedTuple):
+    path: Path
+    read_only: bool
+
+    def options(self) -> str:
+        """The options of ``serve``."""
+        return f"--files {shlex.quote(str(self.path))}{' --read-only' * self.read_only}"
+
+
+def configured_folder(settings: Settings) -> ServedFolder | None:
+    """``None`` with another backend."""
+    section = settings.sections.get(f"storage.{FILES}") if settings.storage.backend == FILES else None
+    return None if section is None else ServedFolder(section.path.absolute(), section.read_only)
+
+
+def recorded_folder(directory: Path) -> ServedFolder | None:
+    """The folder of the last server of a data directory or backup. ``None``: no record can be read."""
+    with contextlib.suppress(ValueError, KeyError, TypeError, RecursionError):
+        record = json.loads(first_bytes(directory / FOLDER_RECORD, MAX_SMALL_FILE))
+        return ServedFolder(Path(record["path"]), record["read_only"] is not False)
+    return None
+
+
+def serve_command(directory: Path, folder: ServedFolder | None) -> str:
+    """The command line that serves a data directory again."""
+    options = "--files FOLDER" if folder is None else folder.options()
+    return f"bleepstore serve {shlex.quote(str(directory.absolute()))} {options}"
+
+
+def settings_for_commands(settings: Settings, directory: Path) -> dict[str, Any]:
+    """The values that a command adds to its configuration, by dotted path.
+
+    A folder that the server did not change stays read-only, whatever the configuration says.
+    """
+    recorded, values = recorded_folder(directory), dict[str, Any]()
+    if recorded is None or (settings.storage.backend != FILES and "storage.backend" in settings.sources):
+        return values
+    if settings.storage.backend != FILES:
+        values |= {"storage.backend": FILES, "storage.files.path": recorded.path}
+    return values | ({"storage.files.read_only": True} if recorded.read_only else {})
+
+
+def check_store(settings: Settings, database: Path) -> None:
+    """Raise ConfigError if this store must not be opened with these settings. Nothing is written."""
+    directory, folder = database.parent, configured_folder(settings)
+    if folder is None:
+        command = serve_command(directory, recorded_folder(directory))
+        raise ConfigError(
+            f"{directory}: this store serves a folder, and cannot have the storage backend "
+            f"{settings.storage.backend}: start it with `{command}`"
+        )
+    if settings.metadata.engine != "sqlite":
+        raise ConfigError(
+            f"metadata.engine: is {settings.metadata.engine}, but only a single server can serve a folder: "
+            "use sqlite"
+        )
+    _check_is_folder(folder.path)
+    if not os.path.lexists(directory / FOLDER_RECORD):
+        _check_is_new(database)
+    if (recorded := recorded_folder(directory)) is None or recorded.path != folder.path:
+        _check_has_plain_files(folder.path)
+    check_places(settings, database, folder)
+
+
+def _check_is_folder(path: Path) -> None:
+    try:
+        is_folder = stat.S_ISDIR(path.stat().st_mode)
+    except FileNotFoundError:
+        raise ConfigError(f"{path}: the folder to serve does not exist: create or mount it") from None
+    except OSError as error:
+        raise ConfigError(f"{path}: the folder cannot be served: {error.strerror}") from None
+    if not is_folder:
+        raise ConfigError(f"{path}: is not a folder: name a folder whose folders are the buckets")
+    if not os.access(path, os.R_OK | os.X_OK, effective_ids=True):
+        raise ConfigError(f"{path}: the user {os.geteuid()} may not read this folder: run as a user who may")
+
+
+def _check_is_new(database: Path) -> None:
+    """The first scan would remove all objects of another kind of store from its metadata."""
+    from bleepstore.sqlite.unused_store import is_unused
+
+    directory = database.parent
+    if os.path.lexists(directory / OBJECTS / STORE_ID) or os.path.lexists(directory / STORE_ID):
+        raise ConfigError(f"{directory}: holds a local store: to serve a folder, name a new data directory")
+    was_served = os.path.lexists(directory / NOTE)
+    if os.path.lexists(database) and (was_served or not is_unused(database, None, ())):
+        raise ConfigError(
+            f"{directory}: holds a store that does not serve a folder: name a new data directory. If it did, "
+            f"and its file {FOLDER_RECORD} is lost, create that file with the content {{}}"
+        )
+
+
+def _check_has_plain_files(path: Path) -> None:
+    if os.path.lexists(path / STORE_ID) and os.path.lexists(path / "blobs"):
+        raise ConfigError(f"{path}: has the blobs of a BleepStore store, which are not plain files")
+    if first_bytes(path / DATABASE, len(SQLITE)) == SQLITE:
+        raise ConfigError(
+            f"{path}: is a data directory of BleepStore, whose objects are not plain files: serve it as DIR, "
+            "or write its objects to a folder with `bleepstore export`"
+        )
+    if not has_plain_files(path) and is_volume(path):
+        raise ConfigError(
+            f"{path}: is a data directory of MinIO, whose objects are not plain files: to copy them to a new "
+            f"store, {how_to_import(path)}"
+        )
+
+
+def check_places(settings: Settings, database: Path, folder: ServedFolder) -> None:
+    """Raise ConfigError if clients could read or replace a file of the server."""
+    directory = database.parent
+    outside = Path(os.path.realpath(f"{os.path.realpath(folder.path)}-state"))
+    remedy = f"choose a data directory outside of it, as in `{serve_command(outside, folder)}`"
+    if (inner := path_below(folder.path, directory)) is not None:
+        relation = "is inside" if inner else "is also"
+        raise ConfigError(f"{folder.path}: the folder to serve {relation} the data directory: {remedy}")
+    if is_served(directory, folder, is_folder=True) or is_served(database, folder):
+        raise ConfigError(
+            f"{directory}: the data directory is inside the served folder {folder.path}, where clients could "
+            f"read it: {remedy}"
+        )
+    for name, path in _files_of_server(settings, directory):
+        if is_served(path, folder):
+            raise ConfigError(
+                f"{name}: {path} is in a bucket of the served folder {folder.path}, where clients could read "
+                "it: move it outside of that folder"
+            )
+
+
+def _files_of_server(settings: Settings, directory: Path) -> Iterator[tuple[str, Path]]:
+    file = settings.server.configuration_file
+    for name, path in configured_files(settings, Path(file) if file else None).items():
+        if name != VARIABLES:
+            yield name, Path(path)
+    if (key_file := KeyFile(settings.auth.key_file, directory).path) is not None:
+        yield "auth.key_file", key_file
+
+
+def is_served(path: Path, folder: ServedFolder, *, is_folder: bool = False) -> bool:
+    """Whether a path is, or would be, a bucket or in one. No bucket has a name that begins with a dot."""
+    names = path_below(path, folder.path) or ()
+    return len(names) > (0 if is_folder else 1) and not names[0].startswith(".")
+
+
+def path_below(path: Path, folder: Path) -> tuple[str, ...] | None:
+    """The names that lead from a folder to a path, which need not exist. ``None``: the path is outside.
+
+    It follows symbolic links, and recognizes a folder that is mounted twice.
+    """
+    real = Path(os.path.realpath(path))
+    for ancestor in (real, *real.parents):
+        with contextlib.suppress(OSError):
+            if ancestor.samefile(folder):
+                return real.relative_to(ancestor).parts
+    return None
+
+
+def check_outside(settings: Settings, destination: Path) -> None:
+    """Raise ConfigError if a command would write its output into the served folder."""
+    folder = configured_folder(settings)
+    if folder is not None and path_below(destination, folder.path) is not None:
+        raise ConfigError(f"{destination}: is inside the served folder {folder.path}: name a place outside")
+
+
+def start_warnings(folder: ServedFolder, directory: Path) -> Iterator[str]:
+    """Lines for the log of a server, before it records its folder."""
+    recorded = recorded_folder(directory)
+    if recorded is not None and os.path.realpath(recorded.path) != os.path.realpath(folder.path):
+        yield (
+            f"{directory} served {recorded.path} before: its policies and lifecycle rules now apply to the "
+            f"buckets of the same names in {folder.path}"
+        )
+    if not folder.read_only and not os.access(folder.path, os.W_OK, effective_ids=True):
+        yield (
+            f"the user {os.geteuid()} cannot write {folder.path}, so no bucket can be created or deleted, "
+            "and uploads may fail: give it the right, or add --read-only"
+        )
+
+
+def banner_lines(folder: ServedFolder) -> list[str]:
+    effect = "deletes and lifecycle rules remove the real files, and uploads replace them"
+    return [f"  folder      {folder.path}", f"              {'read-only' if folder.read_only else effect}"]

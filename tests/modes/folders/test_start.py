@@ -1,0 +1,127 @@
+"""``serve --files``: the banner, and the mistakes that are refused before anything is written."""
+
+import json
+import shlex
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from bleepstore.cli.main import main
+
+from tests.modes.folders.folder_server import write
+from tests.support.commands import run, run_command
+from tests.support.server import ServerProcess
+
+RECORD = "served-folders.json"
+
+
+def tree(folder: Path) -> dict[Path, bytes | None]:
+    return {path: path.read_bytes() if path.is_file() else None for path in folder.rglob("*")}
+
+
+@pytest.fixture
+def here(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
+    """The current folder, with ``share/photos/cat.jpg``. A start that is not refused fails the test."""
+    write(tmp_path / "share/photos/cat.jpg")
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setattr("bleepstore.cli.launcher.logs.configure", lambda **_: pytest.fail("it starts"))
+    return tmp_path
+
+
+@pytest.fixture
+def server(here: Path) -> Iterator[ServerProcess]:
+    """It serves ``share`` with the data directory ``data``, and has no configuration of its storage."""
+    line = ["serve", here / "data", "--port", "0", "--console-address", "off", "--files", here / "share"]
+    created = ServerProcess(here, arguments=[*map(str, line)])
+    yield created
+    created.kill()
+
+
+def refusal(line: str, capsys: pytest.CaptureFixture[str]) -> str:
+    """The message of a command that fails and changes no file."""
+    before = tree(Path.cwd())
+    assert main(shlex.split(line)) == 2
+    assert tree(Path.cwd()) == before
+    return capsys.readouterr().err
+
+
+MISTAKES = {
+    "state --read-only": "add --files FOLDER",
+    "state --files ~/gone": "{here}/gone: the folder to serve does not exist",
+    "state --files share/photos/cat.jpg": "is not a folder",
+    "state --files share --config local.yaml": "is local, but --files serves a folder",
+    "state --files .": "as in `bleepstore serve {here}-state --files {here}`",
+    "share/photos/state --files share --read-only": "the data directory is inside the served folder",
+    "link/state --files share": "the data directory is inside the served folder",
+    "share --files share": "is also the data directory",
+    ". --files share": "is inside the data directory",
+    "state --files share --config link/empty.yaml": "configuration: {here}/link/empty.yaml is in a bucket",
+    "state --files share --config key.yaml": "auth.key_file: {here}/share/new/users.key is in a bucket",
+    "state --files share --config tls.yaml": "server.tls.key: {here}/link/cat.jpg is in a bucket",
+    "state --files share --config cluster.yaml": "only a single server can serve a folder",
+    "state --files minio": "is a data directory of MinIO",
+    "state --files local": "is a data directory of BleepStore",
+    "local --files share": "holds a local store",
+    "served": "start it with `bleepstore serve {here}/served --files '/my files' --read-only`",
+}
+
+
+@pytest.mark.parametrize("line", MISTAKES)
+def test_mistake_is_refused_with_remedy(here: Path, capsys: pytest.CaptureFixture[str], line: str) -> None:
+    (here / "link").symlink_to("share/photos")
+    files = {
+        "local.yaml": "storage: {backend: local}",
+        "link/empty.yaml": "{}",
+        "key.yaml": "auth: {key_file: share/new/users.key}",
+        "tls.yaml": "server: {tls: {certificate: key.yaml, key: link/cat.jpg}}",
+        "cluster.yaml": "metadata: {engine: raft}",
+        "minio/.minio.sys/format.json": '{"format": "xl-single"}',
+        "local/metadata.db": "SQLite format 3\0",
+        "local/objects/store-id": "",
+        f"served/{RECORD}": json.dumps({"path": "/my files", "read_only": True}),
+    }
+    for name, text in files.items():
+        write(here / name, text.encode())
+    assert MISTAKES[line].format(here=here) in refusal(f"serve {line}", capsys)
+
+
+@pytest.mark.parametrize("line", [".state --files .", "state --files old", "state --files share/../share"])
+def test_harmless_place_is_accepted(here: Path, line: str) -> None:
+    write(here / "old/.minio.sys/format.json", b'{"format": "fs"}')
+    write(here / "bleepstore.yaml", b"{}")
+    with pytest.raises(pytest.fail.Exception, match="it starts"):
+        main(["serve", *line.split()])
+
+
+def test_config_check_finds_data_directory_in_folder(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    write(
+        here / "bleepstore.yaml", b"{data_dir: share/state, storage: {backend: files, files: {path: share}}}"
+    )
+    assert "inside the served folder" in refusal("config check", capsys)
+
+
+def test_command_keeps_folder_read_only(here: Path, server: ServerProcess) -> None:
+    before = tree(here / "share")
+    server.arguments = [*server.arguments, "--read-only"]
+    server.start().stop()
+    assert f"  folder      {here}/share\n              read-only\n" in server.log.read_text()
+    writable = write(here / "writable.yaml", b"storage: {backend: files, files: {path: share}}")
+    write(here / "source/photos/new.jpg")
+    assert run_command("rescan", server.data, "--fix", "--config", writable).returncode in (0, 1)
+    assert "read-only" in run("import", server.data, here / "source", status=1)
+    assert tree(here / "share") == before
+
+
+@pytest.mark.full
+def test_store_of_another_kind_is_refused(
+    here: Path, server: ServerProcess, capsys: pytest.CaptureFixture[str]
+) -> None:
+    server.start().stop()
+    assert "remove the real files" in server.log.read_text()
+    assert "--claim" not in run("serve", here / "second", "--files", here / "share", "--port", 0, status=2)
+    (server.data / RECORD).unlink()  # a gateway to a cloud has the same files now
+    assert main(["serve", "data", "--files", "share"]) == 2
+    assert "holds a store that does not serve a folder" in capsys.readouterr().err
+    (server.data / RECORD).write_text("{}")
+    server.start()
