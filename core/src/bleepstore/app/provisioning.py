@@ -28,6 +28,7 @@ from bleepstore.metadata.commands import PutBucketDocument, PutIamDocuments, Set
 from bleepstore.objects.name_rules import check_bucket_name
 from bleepstore.s3.cors_headers import CORS_DOCUMENT, METHODS
 from bleepstore.settings import BucketSettings, ConfigError, Duration, Settings
+from bleepstore.storage import NotMounted, StorageFault
 from bleepstore.upkeep.keep_deleted import NO_VERSIONS, keep_deleted
 from bleepstore.upkeep.missing_buckets import find_bucket
 from bleepstore.xml.shapes import CORSConfiguration, CORSRule
@@ -62,6 +63,11 @@ def check_buckets(services: Services) -> None:
     for bucket in configured_buckets(services.settings):
         if bucket.keep_deleted is not None and not services.objects.keeps_versions:
             raise ConfigError(f"buckets: {bucket.name}: keep_deleted: {NO_VERSIONS} Remove the setting.")
+        owner = NamedBucket.parse(bucket.name).account(services.accounts)
+        if services.objects.is_watched and owner is not None and owner.id != services.accounts.first.id:
+            raise ConfigError(
+                f"buckets: {bucket.name}: in a served folder, only the first account has buckets"
+            )
     bucket_references.check_buckets(services.settings, lambda _: "buckets")
 
 
@@ -73,7 +79,16 @@ async def provision(services: Services) -> None:
         named = NamedBucket.parse(configured.name)
         documents = {POLICY: configured.initial_policy.encode()} if configured.initial_policy else None
         owner = named.account(services.accounts)
-        bucket = await find_bucket(services, named.name, make=True, documents=documents, owner=owner)
+        try:
+            bucket = await find_bucket(services, named.name, make=True, documents=documents, owner=owner)
+            if bucket is not None:
+                await services.objects.restore_bucket(bucket)
+        except NotMounted as fault:  # the other buckets can be served
+            log.warning("bucket %s: %s", named.name, fault)
+            bucket = await services.metadata.bucket(named.name)
+        except (S3Error, StorageFault) as error:
+            cause = error.message if isinstance(error, S3Error) else error
+            raise ConfigError(f"bucket {named.name!r} cannot be created: {cause}") from error
         if bucket is not None and is_named(services, "buckets", (configured.name,), bucket):
             await _apply(services, bucket, replace(configured, name=bucket.name))
     await _apply_quotas(services)

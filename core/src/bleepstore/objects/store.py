@@ -56,7 +56,9 @@ if TYPE_CHECKING:
         Content,
         CopyObject,
         CopyPart,
+        CreateBucket,
         CreateUpload,
+        DeleteBucket,
         DeleteObject,
     )
     from bleepstore.objects.body import BodyStream, IncomingBody, Sender
@@ -125,6 +127,10 @@ class ObjectStore(ABC):
     """The data keys, if this server encrypts objects itself."""
     encrypts_all = False
     """Whether new objects are encrypted even if neither their request nor their bucket asks for it."""
+    is_watched = False
+    """Whether the backend is a :class:`~bleepstore.storage.watched.WatchedBackend`, such as a folder."""
+    is_read_only = False
+    """Whether all writes and deletes of objects raise :class:`~bleepstore.storage.ReadOnly`."""
 
     def __init__(self, metadata: MetadataEngine, storage: StorageBackend) -> None:
         self.metadata = metadata
@@ -147,6 +153,19 @@ class ObjectStore(ABC):
             await self.storage.attach(self.metadata.store_id)
         else:
             await self.storage.start(self.metadata.store_id, fresh=self.metadata.fresh)
+
+    # --- buckets --------------------------------------------------------------------------------------
+
+    async def create_bucket(self, command: CreateBucket) -> BucketRecord:
+        """Create a bucket, and its folder if buckets have one. Raises Refused, StorageFault, S3Error."""
+        return await self.metadata.apply(command)
+
+    async def restore_bucket(self, bucket: BucketRecord) -> None:  # noqa: B027 - most buckets have no folder
+        """Create the folder of a bucket again if another program has removed it. Raises StorageFault."""
+
+    async def delete_bucket(self, bucket: BucketRecord, command: DeleteBucket) -> None:
+        """Delete an empty bucket, and its folder if it has one. Raises as :meth:`create_bucket`."""
+        await self.metadata.apply(command)
 
     # --- writes ---------------------------------------------------------------------------------------
 

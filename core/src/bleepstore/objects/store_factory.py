@@ -27,8 +27,14 @@ def make_store(
         # Imported here, so that a local store does not keep this code in memory.
         from bleepstore.objects.gateway.engines import Engines
         from bleepstore.objects.gateway.gateway import GatewayObjects
+        from bleepstore.storage.watched import WatchedBackend
 
-        return GatewayObjects(Engines(metadata, storage, clock, new_id), encrypted_at_rest=encrypted_at_rest)
+        engines = Engines(metadata, storage, clock, new_id)
+        if isinstance(storage, WatchedBackend):
+            from bleepstore.objects.gateway.folder_objects import FolderObjects
+
+            return FolderObjects(engines, encrypted_at_rest=encrypted_at_rest)
+        return GatewayObjects(engines, encrypted_at_rest=encrypted_at_rest)
     return LocalObjects(
         metadata, storage, new_id, inline_limit=min(inline_limit, metadata.inline_limit), keys=keys
     )

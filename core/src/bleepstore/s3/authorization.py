@@ -99,7 +99,7 @@ async def authorize(x: Exchange) -> None:
     """
     operation, bucket = x.operation, x.bucket
     if bucket is not None and REQUESTER_PAYS in bucket.documents:
-        _check_payer(x, bucket)
+        check_payer(x, bucket)
     if operation.per_key and x.key is None:
         return
     dialect = x.services.dialect
@@ -189,7 +189,7 @@ def _check_owner(x: Exchange, bucket: BucketRecord, header: str) -> None:
         raise access_denied(f"{header} does not name the account that owns the bucket")
 
 
-def _check_payer(x: Exchange, bucket: BucketRecord) -> None:
+def check_payer(x: Exchange, bucket: BucketRecord) -> None:
     """If requesters pay, they must sign and agree to pay. Raises S3Error AccessDenied."""
     if REQUESTER_PAYS in bucket.documents and not is_owner(x, bucket):
         agreed = x.headers.get("x-amz-request-payer", "").lower() == "requester"
@@ -248,7 +248,7 @@ async def load_source(x: Exchange) -> CopySource:
             raise denied(x)
     if bucket is None:
         raise S3Error("NoSuchBucket", BucketName=address.bucket)
-    _check_payer(x, bucket)
+    check_payer(x, bucket)
     _check_owner(x, bucket, "x-amz-source-expected-bucket-owner")
     if record is None:
         error = await _missing(x, permission, bucket, address.key, address.version)

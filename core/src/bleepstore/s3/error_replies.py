@@ -28,7 +28,9 @@ from bleepstore.storage import (
     DiskUnavailable,
     EncryptionRefused,
     KeyTooLong,
+    NotMounted,
     OutOfSpace,
+    ReadOnly,
     StorageFault,
     Unavailable,
     Unsupported,
@@ -42,6 +44,15 @@ OUTAGES = (MetadataBusy, MetadataUnavailable, Unavailable)
 ACCOUNT_ID = "x-amz-account-id"
 CONTROL_PATH = "/v20180820/"
 """A request with this path and the header ACCOUNT_ID is for S3 Control, whatever bucket its host names."""
+NOT_MOUNTED = (
+    "The served folder, or a folder in it, seems not to be mounted. Nothing was changed. Ask the operator of "
+    "the server to look at `bleepstore status`."
+)
+READ_ONLY = "Access Denied because the folder is served read-only."
+FILE_REFUSED = (
+    "The file system denies the server access to {}. Ask the operator of the server to check the owner and "
+    "the mode of the file and its folders."
+)
 
 log = logging.getLogger("bleepstore.s3")
 
@@ -55,6 +66,10 @@ def s3_error(fault: Exception, x: Exchange) -> S3Error:
     if isinstance(fault, Refused):
         return _refused(fault, x)
     note_fault(fault, x)
+    if isinstance(fault, NotMounted):  # its text has a path of this machine
+        return _noted(S3Error("ServiceUnavailable", NOT_MOUNTED), fault)
+    if isinstance(fault, ReadOnly):
+        return _noted(S3Error("AccessDenied", READ_ONLY), fault)
     if isinstance(fault, DiskUnavailable):
         return _noted(S3Error("SlowDown"), fault)
     if isinstance(fault, MetadataBusy | Unavailable):
@@ -69,6 +84,8 @@ def s3_error(fault: Exception, x: Exchange) -> S3Error:
     if isinstance(fault, MetadataFull | OutOfSpace):
         return _noted(S3Error("InsufficientStorage"), fault)
     if isinstance(fault, AccessRefused):
+        if x.services.objects.is_watched:
+            return _noted(S3Error("UpstreamAccessDenied", FILE_REFUSED.format(fault)), fault)
         return _noted(S3Error("UpstreamAccessDenied"), fault)
     if isinstance(fault, UploadConflict):
         return S3Error("ConditionalRequestConflict")

@@ -65,6 +65,11 @@ class Pipeline:
         self._has_default_cors = bool(services.settings.server.cors_origins)
         self._addressing = addressing
         self._wrappers = wrappers
+        self._load = load
+        if services.objects is not None and services.objects.is_watched:
+            from bleepstore.s3.folder_requests import load_current
+
+            self._load = load_current
         self._run: Callable[[Exchange, Operation], Awaitable[Reply]] = self._run_operation
         if intercept := RehearsalHooks.of(services).intercept:
             self._run = lambda x, _: intercept(x, self._run_intercepted)
@@ -153,7 +158,7 @@ class Pipeline:
         return S3Error("MethodNotAllowed", Method=x.method, ResourceType=kind, headers=headers)
 
     async def _run_operation(self, x: Exchange, operation: Operation) -> Reply:
-        await load(x)
+        await self._load(x)
         if x.object is None and "+" in x.raw_path:
             await self._try_key_with_spaces(x, operation)
         try:
@@ -193,7 +198,7 @@ class Pipeline:
             return
         name, key = x.bucket_name, x.key
         self._read_plus_as_space(x)
-        await load(x)
+        await self._load(x)
         if x.object is None:
             x.bucket_name, x.key = name, key
 

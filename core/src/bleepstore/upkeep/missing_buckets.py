@@ -19,10 +19,12 @@ async def find_bucket(
     make: bool,
     documents: Mapping[str, bytes] | None = None,
     owner: Account | None = None,
+    is_upstream: bool = False,
 ) -> BucketRecord | None:
     """Find a bucket. With ``make``, a missing one is created with ``documents``.
 
     ``owner``: of a new bucket; by default the first account.
+    ``is_upstream``: the bucket was found in the storage, so nothing is created there.
     """
     bucket = await services.metadata.bucket(name)
     if bucket is not None or not make:
@@ -36,7 +38,9 @@ async def find_bucket(
         documents={**(documents or {}), **documents_of_owner(owner)},
     )
     try:
-        return await services.metadata.apply(command)
+        if is_upstream:
+            return await services.metadata.apply(command)
+        return await services.objects.create_bucket(command)
     except Refused as refused:
         if refused.reason is not Reason.BUCKET_EXISTS:
             raise

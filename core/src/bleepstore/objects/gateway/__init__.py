@@ -10,6 +10,7 @@ Each write first records an intent, changes the cloud, and then records the resu
 The modules:
 
 - ``gateway``: the object store
+- ``folder_objects``: the object store if the cloud is a folder
 - ``writes``: writes and deletes
 - ``intent_resolution``: finds out whether an interrupted write succeeded
 - ``upstream_changes``: updates the metadata after another program changed an object in the cloud

@@ -38,6 +38,7 @@ from bleepstore.objects.gateway.upstream_encryption import as_reported, result_o
 from bleepstore.shares import Slots
 from bleepstore.storage import (
     AccessRefused,
+    NotMounted,
     OutOfSpace,
     StorageFault,
     TokenMismatch,
@@ -60,7 +61,7 @@ OUTCOME_TIMEOUT = 3.0
 """How many seconds a client whose write failed waits until its data is removed and the result is known."""
 MIN_POLL_INTERVAL, MAX_POLL_INTERVAL = FIRST_POLL_INTERVAL, LONGEST_POLL_INTERVAL = 0.5, 30.0  # old names
 """Seconds between two attempts to find out the result of a write."""
-REFUSALS = (AccessRefused, OutOfSpace, Unsupported, UploadConflict)
+REFUSALS = (AccessRefused, NotMounted, OutOfSpace, Unsupported, UploadConflict)
 """After one of these errors the cloud is certainly unchanged."""
 FAULTS = (StorageFault, Refused, MetadataBusy, MetadataFull, MetadataUnavailable)
 

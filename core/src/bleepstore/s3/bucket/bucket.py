@@ -16,7 +16,7 @@ from bleepstore.xml.shapes import LocationConstraint
 async def delete_bucket(x: Exchange) -> Reply:
     """Fails if the bucket contains objects. Pending multipart uploads are deleted with the bucket."""
     command = DeleteBucket(id=x.services.new_id(), at=x.now, bucket=x.loaded_bucket.id)
-    await x.services.metadata.apply(command)
+    await x.services.objects.delete_bucket(x.loaded_bucket, command)
     return Reply(status=204)
 
 

@@ -93,7 +93,7 @@ async def _create(x: Exchange, command: CreateBucket) -> None:
     if bucket is None:
         await authorize_settings(x, command)
         try:
-            await metadata.apply(command)
+            await x.services.objects.create_bucket(command)
         except Refused as refusal:
             if refusal.reason is not Reason.BUCKET_EXISTS:
                 raise
@@ -115,6 +115,7 @@ async def _create_again(x: Exchange, command: CreateBucket, bucket: BucketRecord
         raise S3Error("BucketAlreadyExists", BucketName=command.name)
     x.bucket = bucket
     await authorize_settings(x, command)
+    await x.services.objects.restore_bucket(bucket)
     unlocked = OBJECT_LOCK in command.documents and OBJECT_LOCK not in bucket.documents
     if unlocked or not command.region == location_of(x.services.settings, bucket) == CLASSIC_REGION:
         raise S3Error("BucketAlreadyOwnedByYou", BucketName=command.name)

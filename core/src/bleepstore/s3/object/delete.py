@@ -34,7 +34,7 @@ from bleepstore.s3.lock_headers import bypasses, wants_bypass
 from bleepstore.s3.replica_headers import REPLICATE_DELETE, requested_replica
 from bleepstore.s3.requested_version import check_version_id, version_id
 from bleepstore.s3.version_headers import DELETE_MARKER, VERSION_ID
-from bleepstore.storage import AccessRefused
+from bleepstore.storage import AccessRefused, NotMounted, ReadOnly
 from bleepstore.turns import in_turns, next_turn
 from bleepstore.xml.shapes import Delete, DeletedObject, DeleteResult, Error, ObjectIdentifier
 
@@ -121,7 +121,7 @@ async def _delete_group(x: Exchange, entries: Sequence[ObjectIdentifier]) -> lis
     results: list[DeletedObject | Error] = []
     for refusal in refusals:
         outcome = next(outcomes) if refusal is None else refusal
-        if isinstance(outcome, OUTAGES):
+        if isinstance(outcome, OUTAGES) and not isinstance(outcome, NotMounted):
             log.warning("%s is answered 503, request %s: %s", x.operation.name, x.request_id, outcome)
             raise S3Error("ServiceUnavailable")
         if isinstance(outcome, BaseException):
@@ -133,15 +133,17 @@ async def _delete_group(x: Exchange, entries: Sequence[ObjectIdentifier]) -> lis
 async def _attempt(x: Exchange, entry: ObjectIdentifier, work: Awaitable[T]) -> T | Error:
     """The result of ``work`` for a key, or the error for the reply.
 
-    Raises :data:`OUTAGES` and AccessRefused, which affect all keys.
+    Raises :data:`OUTAGES`, ReadOnly and the AccessRefused of a cloud, which affect all keys.
     """
     try:
         return await work
     except S3Error as error:
         return _failed(entry, error)
-    except (*OUTAGES, AccessRefused):
+    except (*OUTAGES, ReadOnly):
         raise
     except FAULTS as fault:
+        if isinstance(fault, AccessRefused) and not x.services.objects.is_watched:
+            raise
         return _failed(entry, s3_error(fault, x))
 
 

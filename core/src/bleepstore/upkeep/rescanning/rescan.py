@@ -58,7 +58,7 @@ class Rescan:
         async for name in self._upstream.buckets():
             looked.add(name)
             self._seen.clear()
-            bucket = await find_bucket(self._services, name, make=self._fix)
+            bucket = await find_bucket(self._services, name, make=self._fix, is_upstream=True)
             await for_each(self._upstream.objects(name, ""), partial(self._compare, bucket))
             if bucket is not None:
                 await for_each(all_rows(self._services, bucket), partial(self._check_row, bucket))

@@ -109,7 +109,7 @@ class Scanner:
         """DeleteBucket removes the folder before the row. So look for the folder after the row is missed."""
         try:
             if await self._services.metadata.bucket(name) is None and await self._storage.has_bucket(name):
-                await find_bucket(self._services, name, make=True)
+                await find_bucket(self._services, name, make=True, is_upstream=True)
         except StorageFault as fault:
             self._skip(f"{name}/", fault)
 

@@ -1,0 +1,164 @@
+"""The object store for a watched backend, such as a folder. ``specs/folders.md`` has the rules.
+
+A row may be missing or stale at any time, because other programs change the files. So a decision that depends
+on a row first compares it with the file. Each bucket has a folder, which is created and removed with it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+
+from bleepstore.errors import S3Error
+from bleepstore.metadata import BucketRecord, Committed, Deleted, ObjectRecord, Reason, Refused
+from bleepstore.metadata.commands import (
+    CommitObject,
+    CompleteUpload,
+    CreateBucket,
+    DeleteBucket,
+    DeleteObject,
+)
+from bleepstore.metadata.encryption import SSE_S3
+from bleepstore.objects.gateway.engines import Engines, attempts, blob_of
+from bleepstore.objects.gateway.gateway import BATCH, GatewayObjects
+from bleepstore.objects.gateway.upstream_changes import adopt
+from bleepstore.objects.gateway.writes import Gateway
+from bleepstore.storage import ReadOnly, StorageFault, Unavailable, Unsupported
+from bleepstore.storage.native import NativeStaged
+from bleepstore.storage.watched import WatchedBackend
+
+READ_ONLY = "the folder is served read-only"
+
+
+class FolderGateway(Gateway):
+    async def discover(self, bucket: BucketRecord, key: str) -> bool:
+        """Create the row of a file that has none. Returns whether the file exists. Raises as ``renew``."""
+        name = self.storage.name_of(bucket.name, key)
+        if await self.storage.stat(name) is None:
+            return False
+        async with self.keys.hold(("renew", bucket.id, key)):  # concurrent requests hash the file only once
+            async for _ in attempts():
+                intent = await self.settle(bucket.id, key)
+                if (await self.engines.metadata.object(bucket.name, key))[1] is not None:
+                    return True
+                if intent is None and await adopt(
+                    self.engines, name, bucket=bucket.id, key=key, seq=0, owner=bucket.owner
+                ):
+                    return True
+        raise Unavailable(f"{key}: another write of this object is in progress")
+
+    async def _was_stale(self, bucket: BucketRecord, key: str, refused: Refused) -> bool:
+        if refused.reason is Reason.NO_SUCH_KEY:
+            return await self.discover(bucket, key)
+        return await super()._was_stale(bucket, key, refused)
+
+    async def _outcome(
+        self,
+        command: CommitObject | CompleteUpload | DeleteObject,
+        reservation: str,
+        staged: NativeStaged | None = None,
+    ) -> Committed | Deleted | None:
+        """Record the state of the file, but never report a success: the sync of the change has failed."""
+        await super()._outcome(command, reservation, staged)
+        return None
+
+
+class FolderObjects(GatewayObjects):
+    is_watched = True
+    gateway: FolderGateway
+
+    def __init__(self, engines: Engines, *, encrypted_at_rest: bool = False) -> None:
+        super().__init__(engines, encrypted_at_rest=encrypted_at_rest)
+        assert isinstance(engines.storage, WatchedBackend)
+        self.folder = engines.storage
+        self.gateway = FolderGateway(engines)
+        self.is_read_only = self.folder.read_only
+
+    # --- objects ----------------------------------------------------------------------------------------
+
+    async def is_stale(self, found: ObjectRecord) -> bool:
+        return not await self.folder.is_current(blob_of(found))
+
+    async def refresh(self, bucket: BucketRecord, key: str, row: ObjectRecord | None) -> bool:
+        """Create, update or delete the row of a key if its file differs. Returns whether it did."""
+        if row is None:
+            return await self.gateway.discover(bucket, key)
+        if not await self.is_stale(row):
+            return False
+        await self.renew(bucket, row)
+        return True
+
+    async def remove(self, bucket: BucketRecord, command: DeleteObject) -> Deleted:
+        if self.is_read_only:
+            raise ReadOnly(READ_ONLY)
+        _, row = await self.metadata.object(bucket.name, command.key)
+        # The backend notices a changed file itself. It ignores a missing one, which must fail If-Match.
+        if row is None or command.condition.if_match is not None:
+            await self.refresh(bucket, command.key, row)
+        return await super().remove(bucket, command)
+
+    def check_encryption(self, algorithm: str) -> None:
+        if algorithm != SSE_S3 or not self._encrypted_at_rest:
+            raise S3Error(
+                "NotImplemented",
+                f"This server keeps objects as ordinary files, and cannot encrypt them with {algorithm}. "
+                f"It accepts only {SSE_S3}, and only if storage.encrypted_at_rest says that the disk is "
+                "encrypted.",
+                Header="x-amz-server-side-encryption",
+            )
+
+    # --- buckets ----------------------------------------------------------------------------------------
+
+    async def create_bucket(self, command: CreateBucket) -> BucketRecord:
+        """The row comes first. Otherwise a scan could create it, without the settings of the command."""
+        if await self.folder.has_bucket(command.name):
+            return await super().create_bucket(command)
+        if self.is_read_only:
+            raise ReadOnly(f"{READ_ONLY}, and has no folder {command.name}")
+        return await self.gateway.finish(self._create_with_folder(command))
+
+    async def _create_with_folder(self, command: CreateBucket) -> BucketRecord:
+        bucket = await super().create_bucket(command)
+        try:
+            await self.folder.create_bucket(bucket.name)
+        except StorageFault as fault:
+            with contextlib.suppress(Refused):
+                await self.gateway.engines.apply(DeleteBucket, bucket=bucket.id)
+            if type(fault) is Unsupported:
+                raise S3Error("InvalidRequest", f"The bucket cannot get its folder: {fault}.") from fault
+            raise
+        return bucket
+
+    async def restore_bucket(self, bucket: BucketRecord) -> None:
+        if not await self.folder.has_bucket(bucket.name):
+            await self.folder.create_bucket(bucket.name)
+
+    async def delete_bucket(self, bucket: BucketRecord, command: DeleteBucket) -> None:
+        """The folder goes first. Otherwise the bucket would lose its settings if a file is still there."""
+        if self.is_read_only:
+            raise ReadOnly(READ_ONLY)
+        if await self._has_objects(bucket):
+            raise Refused(Reason.BUCKET_NOT_EMPTY)
+        await self.gateway.finish(self._delete_with_folder(bucket, command))
+
+    async def _delete_with_folder(self, bucket: BucketRecord, command: DeleteBucket) -> None:
+        try:
+            await self.folder.delete_bucket(bucket.name)
+        except ReadOnly:
+            raise
+        except Unsupported as fault:
+            message = f"The bucket you tried to delete is not empty: {fault}."
+            raise S3Error("BucketNotEmpty", message, BucketName=bucket.name) from fault
+        await super().delete_bucket(bucket, command)
+
+    async def _has_objects(self, bucket: BucketRecord) -> bool:
+        """Whether a write is in progress, or a row has its file. Deletes the rows of removed files."""
+        intents = await self.metadata.intents(1, after=(bucket.id, ""))
+        if intents and intents[0].bucket == bucket.id:
+            return True
+        page = await self.metadata.list_objects(bucket.id, prefix="", delimiter="", after="", limit=BATCH)
+        for entry in page.entries:
+            assert not isinstance(entry, str)
+            _, row = await self.metadata.object(bucket.name, entry.key)
+            if row is not None and await self.renew(bucket, row) is not None:
+                return True
+        return page.truncated
