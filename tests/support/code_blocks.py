@@ -46,4 +46,5 @@ def write(folder: Path, page: str, *sections: str) -> None:
     found = files(page, *sections)
     assert found, f"{page}: no files"
     for name, text in found.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text)

@@ -7,7 +7,7 @@ import os
 import re
 import sys
 from collections.abc import Iterator, Mapping
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager
 from functools import cached_property
 from importlib import import_module
 from pathlib import Path
@@ -52,12 +52,16 @@ class Server(Rehearsing):
     region = "us-east-1"
     _purpose = ""
 
-    def __init__(self, settings: Mapping[str, Any] | None = None) -> None:
+    def __init__(
+        self, settings: Mapping[str, Any] | None = None, *, files: str | os.PathLike[str] | None = None
+    ) -> None:
         """``settings`` has the form of a configuration file, for example ``{"lifecycle": {"day": "1s"}}``.
 
         With settings, the server also loads the installed plugins and takes longer to start.
+        ``files`` is a folder to serve read-only: each folder in it is a bucket. Since API 2.6.
         """
-        given = dict(settings or {})
+        given = _with_folder(dict(settings or {}), files)
+        self._serves_folder = (given.get("storage") or {}).get("backend") == "files"
         super().__init__(obstacle_in(given))
         for_tests = {} if self._obstacle else {"for_tests": True}
         auth, server = (given.get(name) or {} for name in ("auth", "server"))
@@ -101,7 +105,27 @@ class Server(Rehearsing):
             )
         self.endpoint = f"http://127.0.0.1:{port}"
         self._begin_rehearsal(Path(self._folder, COUNTS))
+        try:
+            while self._serves_folder and self._is_scanning(int(port)):
+                pass  # the server delays its reply while the scan runs
+        except BaseException:
+            self._stop()
+            raise
         return self
+
+    def _is_scanning(self, port: int) -> bool:
+        """Whether the first scan is running. Raises RuntimeError if the server has another obstacle."""
+        from http.client import HTTPConnection
+
+        try:
+            with closing(HTTPConnection("127.0.0.1", port)) as connection:
+                connection.request("GET", "/_bleepstore/health/ready")
+                reason = json.load(connection.getresponse()).get("reason", "")
+        except OSError as error:
+            reason = str(error)
+        if reason and "first scan" not in reason:
+            raise RuntimeError(f"the S3 server could not start: {reason}")
+        return bool(reason)
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
@@ -147,6 +171,7 @@ class Server(Rehearsing):
 
     def create_bucket(self, name: str) -> None:
         """Create an empty bucket. Raises RuntimeError."""
+        self._refuse_for_folder(f"create the bucket {name}")
         location = f"<LocationConstraint>{self.region}</LocationConstraint>"
         body = f"<CreateBucketConfiguration>{location}</CreateBucketConfiguration>".encode()
         self._request("PUT", name, body=b"" if self.region == "us-east-1" else body)
@@ -156,11 +181,16 @@ class Server(Rehearsing):
 
         If the bucket does not exist, nothing happens. Raises RuntimeError.
         """
+        self._refuse_for_folder(f"delete the bucket {name}")
         try:
             self._request("DELETE", name, {WITH_OBJECTS: ""})
         except RuntimeError:  # the bucket policy may deny it
             self._request("DELETE", name, {"policy": ""})
             self._request("DELETE", name, {WITH_OBJECTS: ""})
+
+    def _refuse_for_folder(self, action: str) -> None:
+        if self._serves_folder:
+            raise RuntimeError(f"cannot {action}: this server serves a folder read-only; start a second one")
 
     def recorded_events(self, bucket: str, after: int | str, wait: float) -> list[dict[str, Any]]:
         """The events after a position, each with ``seq`` and ``record``. Prefer :meth:`events`."""
@@ -188,6 +218,7 @@ class Server(Rehearsing):
 
         ``initial``: return to the state of a new server. This also removes users and the buckets of other
         accounts, and then applies the settings again. Raises RuntimeError if this is not a server for tests.
+        The buckets of a served folder stay.
         """
         if initial and self._obstacle:
             raise RuntimeError(
@@ -198,7 +229,7 @@ class Server(Rehearsing):
             self._request("GET", "", {_INITIAL_STATE: ""})
             self._begin_test(with_fixtures=False)
             return
-        for name in re.findall("<Name>(.+?)</Name>", self._request("GET", "")):
+        for name in () if self._serves_folder else re.findall("<Name>(.+?)</Name>", self._request("GET", "")):
             self.delete_bucket(name)
 
     @cached_property
@@ -231,6 +262,24 @@ class Server(Rehearsing):
                 return ""
             kind = NoAnswer if error.code == UNREACHABLE else RuntimeError
             raise kind(f"{method} /{bucket}: {error.status} {error}") from None
+
+
+def _with_folder(settings: dict[str, Any], files: str | os.PathLike[str] | None) -> dict[str, Any]:
+    """The settings with ``files`` as their storage. A folder is always read-only. Raises ValueError."""
+    storage = dict(settings.get("storage") or {})
+    section = dict(storage.get("files") or {})
+    if files is not None:
+        if storage.setdefault("backend", "files") != "files" or "path" in section:
+            raise ValueError("the settings already name a storage: remove it, or the argument files")
+        section["path"] = files
+    if not section:
+        return settings
+    if section.setdefault("read_only", True) is not True:
+        raise ValueError("storage.files.read_only: a server for tests never changes a folder: remove it")
+    # A relative path in the file of the settings would start at the temporary directory.
+    if (path := os.fspath(section.get("path", ""))) and not path.startswith("${"):
+        section["path"] = Path(path).expanduser().absolute()
+    return settings | {"storage": storage | {"files": section}}
 
 
 @contextmanager
