@@ -1500,6 +1500,14 @@ components:
           $ref: "#/components/schemas/Engine"
         storage:
           $ref: "#/components/schemas/Engine"
+        folder:
+          type: object
+          description: Only if the store serves a folder.
+          required: [path, read_only]
+          additionalProperties: false
+          properties:
+            path: {type: string}
+            read_only: {type: boolean}
         disks:
           $ref: "#/components/schemas/Disks"
         encryption:
@@ -2063,6 +2071,16 @@ components:
             backup_elsewhere:
               $ref: "#/components/schemas/Backup"
             lack: {type: [string, "null"], description: Why the store is not protected.}
+        folder:
+          type: object
+          description: Only if the store serves a folder. Such a store is never protected.
+          required: [path, read_only, disk_bytes, disk_free_bytes]
+          additionalProperties: false
+          properties:
+            path: {type: string}
+            read_only: {type: boolean}
+            disk_bytes: {type: [integer, "null"], description: null if the folder does not answer.}
+            disk_free_bytes: {type: [integer, "null"]}
         objects: {type: [integer, "null"], minimum: 0, description: null if the metadata cannot be read.}
         bytes: {type: [integer, "null"], minimum: 0}
         last_backup: {type: [string, "null"], description: The latest backup of any node.}

@@ -38,7 +38,7 @@ def rewrite_record(server, *days_ago, **changes):
     """Replace the record by copies of its last run at these times."""
     last = recorded_runs(server.data)[-1]
     for path in (*server.data.glob("status/backup.*"), server.data / "objects/backed-up"):
-        path.unlink()
+        path.unlink(missing_ok=True)
     for days in days_ago:
         began = int(1000 * time.time()) - days * DAY
         document = asdict(replace(last, began=began, finished=began, **changes))

@@ -13,6 +13,7 @@ from bleepstore.admin.processes import Processes
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataBusy, MetadataUnavailable
+from bleepstore.monitoring.protection import served_folder
 from bleepstore.storage import Measure, StorageFault
 
 LEVELS = {"debug": 10, "info": 20, "warning": 30, "error": 40}
@@ -24,6 +25,7 @@ async def get_server(call: Call) -> Json:
     """GetServer: in a cluster, the node that gets the request."""
     settings, started = call.services.settings, call.services.shared[Processes].started
     storage, disks = await asyncio.gather(_measures(call.services.storage), _disks(call.services))
+    folder = served_folder(call.services)
     return {
         "version": __version__,
         "started": iso(started),
@@ -43,6 +45,7 @@ async def get_server(call: Call) -> Json:
             **await _measures(call.services.metadata),
         },
         "storage": {"backend": settings.storage.backend, **storage},
+        **({"folder": {"path": folder.place, "read_only": folder.read_only}} if folder else {}),
         **({"disks": disks} if disks else {}),
         "encryption": await _encryption(call.services),
         "disabled_features": sorted(call.services.disabled_features),

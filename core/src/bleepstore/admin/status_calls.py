@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import logging
 from collections.abc import Sequence
 
@@ -10,8 +12,12 @@ from bleepstore.admin.usage_calls import configured_accounts
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
 from bleepstore.metadata import MetadataBusy, MetadataUnavailable
 from bleepstore.monitoring.problem_monitor import ProblemMonitor
-from bleepstore.monitoring.protection import Protection, protection_document, protection_of
+from bleepstore.monitoring.protection import Protection, protection_document, protection_of, served_folder
 from bleepstore.problems import NodeStatus, Problem
+from bleepstore.storage import StorageFault
+
+FOLDER_TIMEOUT = 2
+"""Seconds for which the status waits for the free space of a served folder."""
 
 log = logging.getLogger("bleepstore.admin")
 
@@ -24,7 +30,7 @@ async def get_status(call: Call) -> Json:
     monitor = call.services.shared[ProblemMonitor]
     nodes = monitor.last() if cached in ("true", "1") else await monitor.current()
     objects, size = await _size(call)
-    return status_document(nodes, objects, size, protection_of(call.services, nodes))
+    return status_document(nodes, objects, size, protection_of(call.services, nodes)) | await _folder(call)
 
 
 async def acknowledge_losses(call: Call) -> Json:
@@ -77,6 +83,19 @@ async def _size(call: Call) -> tuple[int, int] | tuple[None, None]:
     except (MetadataBusy, MetadataUnavailable):
         return None, None
     return sum(one.objects for one in used), sum(one.bytes for one in used)
+
+
+async def _folder(call: Call) -> Json:
+    """The member ``folder``, if the store serves one."""
+    if (backend := served_folder(call.services)) is None:
+        return {}
+    measures = {}
+    with contextlib.suppress(StorageFault, TimeoutError):  # a problem has the reason
+        async with asyncio.timeout(FOLDER_TIMEOUT):
+            await backend.check()  # otherwise the numbers may be those of the disk below a mount point
+            measures = {measure.name: int(measure.value) for measure in await backend.measures()}
+    space = {name: measures.get(name) for name in ("disk_bytes", "disk_free_bytes")}
+    return {"folder": {"path": backend.place, "read_only": backend.read_only, **space}}
 
 
 def _node(node: NodeStatus) -> Json:

@@ -51,9 +51,10 @@ def configured_folder(settings: Settings) -> ServedFolder | None:
 
 def recorded_folder(directory: Path) -> ServedFolder | None:
     """The folder of the last server of a data directory or backup. ``None``: no record can be read."""
-    with contextlib.suppress(ValueError, KeyError, TypeError, RecursionError):
+    with contextlib.suppress(ValueError, KeyError, TypeError, AttributeError, RecursionError):
         record = json.loads(first_bytes(directory / FOLDER_RECORD, MAX_SMALL_FILE))
-        return ServedFolder(Path(record["path"]), record["read_only"] is not False)
+        if record["path"].startswith("/") and "\0" not in record["path"]:
+            return ServedFolder(Path(record["path"]), record["read_only"] is not False)
     return None
 
 

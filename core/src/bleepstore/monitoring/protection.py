@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from bleepstore.admin_calls import Json, iso
 from bleepstore.exchange import Services
 from bleepstore.metrics import MetricFamily
 from bleepstore.monitoring.backup_history import HOUR, BackupHistory, now, unrecorded_backup
 from bleepstore.problems import NodeStatus
+
+if TYPE_CHECKING:
+    from bleepstore.storage.watched import WatchedBackend
 
 MAX_DAYS = 35
 """An older backup does not count as protection. Monthly backups do."""
@@ -45,7 +48,18 @@ def protection_of(services: Services, nodes: Sequence[NodeStatus]) -> Protection
     backups = sorted(_backups(nodes, is_gateway=copies is None), key=lambda backup: -backup.began)
     last = backups[0] if backups else None
     elsewhere = next((backup for backup in backups if backup.same_disk is False and not backup.ended), None)
+    if served_folder(services) is not None:
+        return Protection(copies, last, elsewhere, "the files of its folder need a backup by another program")
     return Protection(copies, last, elsewhere, _lack(copies, nodes, last, elsewhere))
+
+
+def served_folder(services: Services) -> WatchedBackend | None:
+    """The storage backend, if it is a folder. A local store imports nothing for the answer."""
+    if not services.storage.capabilities.shared:
+        return None
+    from bleepstore.storage.watched import WatchedBackend
+
+    return services.storage if isinstance(services.storage, WatchedBackend) else None
 
 
 def protection_document(protection: Protection) -> Json:

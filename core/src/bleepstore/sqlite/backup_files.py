@@ -28,6 +28,7 @@ _SMALL_FILES = (
     "notes.json",
     "notes.json.new",
     "expires",
+    "served-folders.json",
     f"{_DATABASE}-folded",
     f"{_DATABASE}-server",
 )

@@ -14,6 +14,7 @@ PUBLISHED = (
     *("storage.backend", "storage.native", "storage.threads", "storage.staging", "storage.reading"),
     *("storage.cloud_backend", "storage.piece_memory", "certificate_expiry", "admin_calls", "metrics"),
     *("backups.due_rules", "backups.found_damage", "backups.needed_files", "backups.recorded_runs"),
+    "backups.folder_records",
     *("storage.disk_files", "storage.watched", "storage.file_names", "storage.guessed_types"),
     *("storage.names", "metadata.records", "metadata.errors", "metadata.engine", "metadata.commands"),
     *("signed_apis", "objects.store", "objects.body", "imports", "event_messages", "watching"),

@@ -13,6 +13,7 @@ from functools import partial
 from pathlib import Path
 
 from bleepstore.arguments.bucket_addresses import merge_prefixes
+from bleepstore.backups.folder_records import check_outside
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, ObjectEntry, ObjectRecord
 from bleepstore.objects.store import CHANGED
@@ -76,6 +77,7 @@ def _target(options: Namespace, services: Services, buckets: int) -> Target:
         root = Path(options.destination).absolute()
         if is_data_directory(root):
             raise CommandFailed(f"{root} is a data directory of BleepStore: export to another directory")
+        check_outside(services.settings, root)
         return TreeTarget(root, services)
     place = s3_endpoint.parse_url(options.destination)
     if place.bucket is not None and buckets > 1:

@@ -30,7 +30,8 @@ def protection_rows(status: Json) -> Iterator[tuple[str, str]]:
         yield "last backup", _backup(protection["backup"])
         if protection["backup_elsewhere"] not in (None, protection["backup"]):
             yield "last backup elsewhere", _backup(protection["backup_elsewhere"])
-    yield "last complete check", ago(status["last_scrub"])
+    if "folder" not in status:  # files have no checksums to check
+        yield "last complete check", ago(status["last_scrub"])
 
 
 def ago(text: str | None) -> str:
@@ -44,7 +45,7 @@ def ago(text: str | None) -> str:
 def _copies(status: Json) -> str:
     copies = status["protection"]["copies"]
     if copies is None:
-        return "the storage service has the objects"
+        return "1, the files in the folder" if "folder" in status else "the storage service has the objects"
     if copies == 1:
         return "1"
     lacking = ("too-few-copies", "files-without-copy", "node-silent", "disk-missing")

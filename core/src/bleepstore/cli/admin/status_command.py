@@ -24,6 +24,7 @@ from bleepstore.terminal import (
     format_bytes,
     print_error,
     print_json,
+    printable,
 )
 
 OUTAGES = ("ServiceUnavailable", "SlowDown", "InternalError")
@@ -107,6 +108,9 @@ def _show(status: Json) -> Iterator[Shown]:
     is_cluster, objects = nodes[0]["name"] is not None, status["objects"]
     size = "unknown" if objects is None else f"{counted(objects, 'object')}, {format_bytes(status['bytes'])}"
     rows = [("size", size), *(() if is_cluster else [("free space", _free(nodes[0]))])]
+    if folder := status.get("folder"):
+        mode = "read-only" if folder["read_only"] else "writable"
+        rows[1:] = [("folder", f"{printable(folder['path'])}, {mode}"), ("free space", _free(folder))]
     yield ""
     yield facts([*protection_rows(status), *rows])
     if is_cluster:

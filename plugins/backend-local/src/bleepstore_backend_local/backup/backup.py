@@ -14,6 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
+from bleepstore.backups import folder_records
 from bleepstore.backups.found_damage import record_damaged_blobs
 from bleepstore.backups.needed_files import files_to_save, needed_files
 from bleepstore.exchange import Services
@@ -65,6 +66,8 @@ from bleepstore_backend_local.blobs.blob_paths import is_blob_name
 from bleepstore_backend_local.blobs.root_files import LOCK
 from bleepstore_backend_local.disks.store_settings import disk_timeout
 
+ONLY_METADATA = "This is only the metadata of a gateway. The objects are in the cloud."
+
 
 class Source(NamedTuple):
     """The store that is copied."""
@@ -77,6 +80,8 @@ class Source(NamedTuple):
     node: Services | None = None
     """The services of a cluster's node. They update its metadata, and read blobs from other nodes."""
     is_read_only: bool = False
+    directory: Path | None = None
+    """The data directory, if ``database`` is a copy in another place."""
 
 
 class Copied(NamedTuple):
@@ -108,6 +113,7 @@ def run(options: Namespace) -> int:
             raise CommandFailed(f"{database}: {NO_STORE}")
         if options.ended:
             return end_backups(options, given, database)
+        folder_records.check_outside(options.settings, options.destination)
         return run_recorded(options, given, database, objects, partial(_copy, options, database, objects))
 
 
@@ -153,7 +159,7 @@ async def _run(options: Namespace, database: Path, objects: Path | None, destina
             snapshot = SnapshotEngine(database, reason, durable=durable)
             stack.push_async_callback(snapshot.stop)
             await snapshot.attach()
-            source = source._replace(database=snapshot.database, is_read_only=True)
+            source = source._replace(database=snapshot.database, is_read_only=True, directory=database.parent)
         elif is_node:
             source = source._replace(node=await stack.enter_async_context(options.open_store(shared=True)))
         else:
@@ -238,6 +244,7 @@ async def back_up(
         await safeguards.keep_intact_keys(new)
         files = await asyncio.to_thread(files_for, new)
         write_notes(folder, Notes(files, copied.damaged_blobs))
+        folder_records.copy_record(source.directory or source.database.parent, folder)
         new.replace(backup)
         sync_folder(folder)
         if source.objects is not None:
@@ -249,7 +256,7 @@ async def back_up(
     contents = await asyncio.to_thread(summary, backup)
     print_outcome(
         {"directory": str(folder), **contents._asdict(), "intact": copied.code == DONE}
-        | {"same_disk": destination.same_disk}
+        | {"same_disk": destination.same_disk, "metadata_only": source.objects is None}
         | safeguards.facts(),
         f"{folder}: {contents}{copied.changes}",
         *copied.lines,
@@ -299,7 +306,8 @@ def _make_restorable(new: Path, original: Path) -> list[str]:
 async def _copy_blobs(source: Source, folder: Path, new: Path, *, verify: bool, as_json: bool) -> Copied:
     """Copy the blobs of the database ``new``."""
     if source.objects is None:
-        return Copied(DONE, "", ["This is only the metadata of a gateway. The objects are in the cloud."], ())
+        line = folder_records.backup_line(source.directory or source.database.parent)
+        return Copied(DONE, "", [line or ONLY_METADATA], ())
     earlier, notes = folder / DATABASE, read_notes(folder)
     unshare_lock(folder / OBJECTS)
     async with started(folder / OBJECTS, store_id(new)) as target:

@@ -40,7 +40,7 @@ def places_of(settings: Settings) -> tuple[Path, Path | None]:
     database: Path | None = getattr(settings.sections.get(f"metadata.{engine}"), "path", None)
     for name, chosen, known in (
         ("metadata.engine", engine, database is not None),
-        ("storage.backend", backend, backend in ("local", *GATEWAYS)),
+        ("storage.backend", backend, backend in ("local", "files", *GATEWAYS)),
     ):
         if not known:
             raise CommandFailed(f"{name}: {chosen} cannot be backed up or restored by this command")

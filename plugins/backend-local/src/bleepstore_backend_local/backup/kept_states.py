@@ -19,6 +19,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import NamedTuple
 
+from bleepstore.backups.folder_records import copy_record
 from bleepstore.metadata import MetadataFailed, MetadataUnavailable
 from bleepstore.sqlite.backup_files import check_backup_files
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
@@ -121,6 +122,7 @@ async def _create(folder: Path, state: Path, expires: str | None) -> None:
             with contextlib.suppress(MetadataUnavailable), unless_damaged():
                 await remove_others(new / DATABASE, new / OBJECTS)  # files of this run or an interrupted one
         write_notes(new, read_notes(folder))
+        copy_record(folder, new)
         if expires is not None:
             _mark(new, expires)
         new.rename(state)

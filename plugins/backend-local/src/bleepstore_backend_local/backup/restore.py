@@ -11,6 +11,7 @@ from itertools import islice
 from pathlib import Path
 
 from bleepstore.backups.due_rules import due_rules
+from bleepstore.backups.folder_records import copy_record, restores_folder, start_line
 from bleepstore.backups.needed_files import files_to_bring_back
 from bleepstore.problems import Problems
 from bleepstore.settings import Settings
@@ -85,10 +86,15 @@ def run(options: Namespace) -> int:
             "restore works only for a single server: restore there, then start a cluster with its data"
         )
     database, objects = places_of(options.settings)
-    if objects is None and (options.missing or options.disk):
-        raise CommandFailed("--missing and --disk need storage.backend: local. A gateway has no files")
     TIMEOUT.set(disk_timeout(options.settings))
     with failures(database.parent):
+        if serves_folder := restores_folder(options.backup, options.settings, database):
+            objects = None
+        if objects is None and (options.missing or options.disk):
+            reason = "This backup has only metadata" if serves_folder else "A gateway has no files"
+            raise CommandFailed(f"--missing and --disk need storage.backend: local. {reason}")
+        if serves_folder and is_present(database.parent / OBJECTS):
+            raise CommandFailed(f"{database.parent}: holds a local store: restore into a new directory")
         if options.missing and objects is not None:
             return asyncio.run(restore_missing(options, database, objects))
         return asyncio.run(
@@ -101,6 +107,7 @@ def run(options: Namespace) -> int:
                 verify=options.verify,
                 as_json=options.json,
                 complete=options.complete,
+                serves_folder=serves_folder,
             )
         )
 
@@ -150,6 +157,7 @@ async def restore(
     verify: bool = False,
     as_json: bool = False,
     complete: Callable[[str], str] = str,
+    serves_folder: bool = False,
 ) -> int:
     """Create a store from a backup. Returns the exit code. ``objects``: ``None`` for a gateway.
 
@@ -172,6 +180,7 @@ async def restore(
         with await directory_locks.admit(lock_path(database), directory_locks.new_token()):
             _check_free(database, objects, settings)
             remove_store(database, objects)
+            copy_record(folder, database.parent)
             if objects is not None:
                 code, changes = await _copy_files(folder, objects, disks, verify=verify, as_json=as_json)
             advice = await asyncio.to_thread(_put_database, backup, database)
@@ -186,7 +195,8 @@ async def restore(
             f"{database.parent}: {contents}{changes}",
             *map(complete, (*keys.lines, *unused.lines())),
             *([states_line(states)] if states else ()),
-            *([RESCAN + complete("`bleepstore rescan --fix`")[1:-1]] if objects is None else ()),
+            *([complete(start_line(database.parent, settings))] if serves_folder else ()),
+            *([RESCAN + complete("`bleepstore rescan --fix`")[1:-1]] * (not objects and not serves_folder)),
             *await asyncio.to_thread(key_reminders, backup),
             *files_to_bring_back(notes.needed_files, backup, database.parent, settings),
             *map(complete, advice),

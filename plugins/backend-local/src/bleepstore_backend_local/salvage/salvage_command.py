@@ -41,6 +41,11 @@ def configure(parser: ArgumentParser) -> None:
 
 def run(options: Namespace) -> int:
     """Salvage, print, and return the exit code. Raises CommandFailed."""
+    if options.settings.storage.backend == "files":
+        raise CommandFailed(
+            "a served folder needs no salvage: restore a backup of its metadata, or serve the folder with a "
+            "new data directory"
+        )
     if options.settings.storage.backend != "local":
         raise CommandFailed(
             "salvage works only for the storage backend local: for a gateway, restore a backup and run "

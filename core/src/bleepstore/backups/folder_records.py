@@ -1,0 +1,64 @@
+"""What backup and restore do for a store that serves a folder. Since API 2.6.
+
+Its backup has the metadata, and the record by which the backend recognizes folders that are not mounted.
+Without that record, the first scan after a restore would take them for empty.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from bleepstore.config.data_directory import FILES, FOLDER_RECORD, has_folder_record
+from bleepstore.config.served_folder import (
+    check_outside,
+    check_places,
+    configured_folder,
+    recorded_folder,
+    serve_command,
+)
+from bleepstore.settings import Settings
+from bleepstore.storage.disk_files import write_file
+from bleepstore.terminal import CommandFailed, printable
+
+__all__ = ["backup_line", "check_outside", "copy_record", "restores_folder", "start_line"]
+
+
+def copy_record(source: Path, target: Path) -> None:
+    """Copy the record of a data directory or backup to another one, if it exists. Raises OSError."""
+    if has_folder_record(source):
+        write_file(target / FOLDER_RECORD, (source / FOLDER_RECORD).read_bytes())
+
+
+def backup_line(directory: Path) -> str:
+    """What ``backup`` says about the files. Empty if the store in ``directory`` serves no folder."""
+    if not has_folder_record(directory):
+        return ""
+    folder = recorded_folder(directory)
+    place = "the served folder" if folder is None else printable(str(folder.path))
+    return f"This is only the metadata. The files in {place} are not in it: copy them with another program."
+
+
+def restores_folder(backup: Path, settings: Settings, database: Path) -> bool:
+    """Whether a backup is of a store that serves a folder. Raises CommandFailed if it does not fit here."""
+    backend, folder = settings.storage.backend, configured_folder(settings)
+    if not has_folder_record(backup):
+        if backend == FILES and backup.joinpath("metadata.db").exists():
+            raise CommandFailed(
+                f"{backup}: is not the backup of a store that serves a folder: restore it into a new "
+                "directory, with its own configuration"
+            )
+        return False
+    if backend != FILES and "storage.backend" in settings.sources:
+        raise CommandFailed(
+            f"{backup}: is the backup of a store that serves a folder: restore it without storage.backend: "
+            f"{backend}"
+        )
+    if folder := folder or recorded_folder(backup):
+        check_places(settings, database, folder)
+    return True
+
+
+def start_line(directory: Path, settings: Settings) -> str:
+    """What ``restore`` says about the start of the store in ``directory``."""
+    command = serve_command(directory, configured_folder(settings) or recorded_folder(directory))
+    return f"The backup has no files. Mount their folder, then start the server: `{printable(command)}`"

@@ -1,0 +1,98 @@
+"""A backup has only the metadata of a served folder, and never makes the store safe."""
+
+import json
+import shutil
+import sqlite3
+from collections.abc import Callable
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from tests.faults.status.test_protection import rewrite_record
+from tests.modes.folders.folder_server import write
+from tests.support.commands import run
+from tests.support.server import ServerProcess
+from tests.support.waiting import wait_for
+
+OwnServer = Callable[..., ServerProcess]
+TAGS = [{"Key": "kind", "Value": "cat"}]
+
+
+def started_with_tags(own_server: OwnServer, tmp_path: Path, *, read_only: bool) -> ServerProcess:
+    write(tmp_path / "share/photos/cat.jpg")
+    write(tmp_path / "share/notes/a.txt")
+    server = own_server(read_only=read_only).start()
+    wait_for(lambda: len(keys_in(server.data)) == 2, "the first scan")
+    wait_for(lambda: len(json.loads((server.data / "served-folders.json").read_text())["folders"]) == 2, "it")
+    server.s3.put_object_tagging(Bucket="photos", Key="cat.jpg", Tagging={"TagSet": TAGS})
+    server.s3.put_object_acl(Bucket="photos", Key="cat.jpg", ACL="public-read")
+    return server
+
+
+def keys_in(directory: Path) -> list[tuple[str]]:
+    with closing(sqlite3.connect(f"file:{directory}/metadata.db?mode=ro", uri=True)) as connection:
+        return connection.execute("SELECT key FROM current").fetchall()
+
+
+def test_backup_says_that_it_lacks_files_and_protects_nothing(own_server: OwnServer, tmp_path: Path) -> None:
+    server, share = started_with_tags(own_server, tmp_path, read_only=False), tmp_path / "share"
+    assert f"The files in {share} are not in it" in run("backup", server.data, tmp_path / "backup")
+    rewrite_record(server, 1, same_disk=False)
+    status = json.loads(run("status", server.data, "--json"))
+    assert status["protection"]["backup_elsewhere"]["metadata_only"]
+    assert not status["protected"]
+    assert (status["folder"]["path"], status["folder"]["read_only"]) == (str(share), False)
+    assert status["folder"]["disk_bytes"] == shutil.disk_usage(share).total
+    shown = " ".join(run("status", server.data, environ={"COLUMNS": "300"}).split())
+    assert "but the files of its folder need a backup by another program" in shown
+    assert f"folder {share}, writable" in shown
+
+
+@pytest.mark.full
+def test_commands_write_nothing_into_served_folder(own_server: OwnServer, tmp_path: Path) -> None:
+    server, share = started_with_tags(own_server, tmp_path, read_only=True), tmp_path / "share"
+    before = sorted(share.rglob("*"))
+    run("backup", server.data, tmp_path / "backup")
+    for command in ("backup", "export"):
+        assert "inside the served folder" in run(command, server.data, share / "photos/new", status=2)
+    assert "inside the served folder" in run("restore", share / "new", tmp_path / "backup", status=2)
+    run("export", server.data, tmp_path / "copy")
+    assert (tmp_path / "copy/photos/cat.jpg").read_bytes() == b"content"
+    assert sorted(share.rglob("*")) == before
+
+
+@pytest.mark.parametrize("read_only", [False, pytest.param(True, marks=pytest.mark.full)])
+def test_restore_keeps_rows_while_folders_are_not_mounted(
+    own_server: OwnServer, tmp_path: Path, read_only: bool
+) -> None:
+    server, share = started_with_tags(own_server, tmp_path, read_only=read_only), tmp_path / "share"
+    server.iam.create_user(UserName="kim")
+    server.stop()
+    run("backup", server.data, tmp_path / "backup")
+    shutil.rmtree(server.data)
+    command = f"bleepstore serve {server.data} --files {share}{' --read-only' * read_only}`"
+    assert command in run("restore", server.data, tmp_path / "backup")
+
+    share.rename(tmp_path / "away")
+    share.mkdir()
+    if read_only:
+        server.start()
+        wait_for(lambda: "mounted" in server.log.read_text(), "a scan")
+        server.stop()
+    else:
+        with pytest.raises(RuntimeError, match="mount the folder"):
+            server.start()
+    share.rmdir()
+    (tmp_path / "away").rename(share)
+
+    (share / "photos").rename(tmp_path / "away")
+    (share / "photos").mkdir()
+    write(share / "zebras/new.txt")
+    server.start()
+    wait_for(lambda: len(keys_in(server.data)) == 3, "a scan of the last bucket")
+    (tmp_path / "away").replace(share / "photos")
+
+    assert server.s3.get_object_tagging(Bucket="photos", Key="cat.jpg")["TagSet"] == TAGS
+    assert len(server.s3.get_object_acl(Bucket="photos", Key="cat.jpg")["Grants"]) == 2
+    assert server.iam.get_user(UserName="kim")
