@@ -39,9 +39,6 @@ ALLOWED = (
         "a node's own disk needs mounts",
     ),
     Skip("tests/*", "file systems cannot be mounted here: *", "loop devices need root"),
-    Skip(
-        "tests/faults/disks/*", "files of another user need root", "only root can change the owner of a file"
-    ),
     Skip("*", "the code of release * needs git and a clone *", "shallow clones and archives have no history"),
     Skip("*", "the temporary folder does not support *", "some systems keep it on tmpfs"),
     Skip("*::TestKeyFolder::*", "the class has no fixture named outage", "the example uses no service"),
@@ -61,6 +58,8 @@ ALLOWED = (
         )
         for cloud in ("aws", "gcp", "azure")
     ),
+    Skip("plugins/backend-files/*", "*: override damage()", "an ordinary file has no checksums"),
+    Skip("*", "files of another user need root", "only root can change the owner of a file"),
     Skip("*::TestOutbox::*", "the broker accepts messages of any size", "the example writes to a folder"),
     Skip(
         "tests/protocol/clients/test_terraform_provider.py::*",

@@ -32,7 +32,7 @@ from bleepstore_backend_files.reading import FileReader
 from bleepstore_backend_files.scanning import Scan, top_entries
 from bleepstore_backend_files.settings import FilesSettings
 from bleepstore_backend_files.states import fingerprint_in
-from bleepstore_backend_files.writing import ObjectWrite, pieces_of
+from bleepstore_backend_files.writing import Copy, ObjectWrite, pieces_of
 
 THREADS, THREADS_FOR_COPIES = 16, 8
 
@@ -133,7 +133,7 @@ class FilesBackend(WatchedBackend):
         return await ObjectWrite(self, name, target).open()
 
     async def stage_copy(self, name: str, source: Blob, target: Target) -> NativeStaged:
-        return await ObjectWrite(self, name, target, partial(pieces_of, self.folder, source)).open()
+        return await Copy(self, name, target, source).open()
 
     # --- multipart uploads ------------------------------------------------------------------------------
 

@@ -4,27 +4,34 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
+import stat
 import time
 from pathlib import Path
 
-from bleepstore.storage.disk_files import lock
+from bleepstore.storage.disk_files import is_locked, lock
 
 from bleepstore_backend_files.names import DRAFTS, Segments
 from bleepstore_backend_files.tree import Walk, opened
 
 GRACE = 10
 """Seconds for which a draft without a lock stays: a write closes its draft just before the rename."""
+OWN_NAME = re.compile(r"[0-9a-f]{32}")
+"""The name of a draft, an upload or a part. The server never removes other names in the folder of drafts."""
 
 
 class Draft:
     """A new, private file. Its lock shows other processes that it is not abandoned."""
 
-    def __init__(self, root: Path, place: Segments, name: str) -> None:
+    def __init__(self, root: Path, place: Segments) -> None:
         """Create the file in the folder of drafts in ``place``."""
-        self.name = name
+        self.name = name = os.urandom(16).hex()
         self._file: int | None = None
         with Walk(root) as walk:
-            walk.make((*place, DRAFTS))
+            walk.make(place)
+            walk.make(
+                (DRAFTS,), 0o700
+            )  # a draft gets its rights before it is in its folder, which may be private
             self._folder: int | None = os.dup(walk.folder)
         try:
             self._file = os.open(name, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600, dir_fd=self.folder)
@@ -70,21 +77,26 @@ class Draft:
 
 
 def remove_abandoned(root: Path, place: Segments, active: set[str]) -> None:
-    """Remove the drafts of processes that have ended. The folders there have the parts of uploads."""
+    """Remove the drafts of processes that have ended, and the folders of uploads that have no parts."""
     with opened(root, (*place, DRAFTS)) as walk:
         if walk is None:
             return
         with os.scandir(walk.folder) as entries:
-            names = {entry.name for entry in entries if entry.is_file(follow_symlinks=False)}
+            names = {entry.name for entry in entries if OWN_NAME.fullmatch(entry.name)}
         for name in names - active:
             with contextlib.suppress(OSError):
-                if _is_abandoned(walk.folder, name):
+                found = walk.look(name)
+                if found is None or time.time() - found.st_ctime <= GRACE:
+                    continue
+                if stat.S_ISDIR(found.st_mode):
+                    os.rmdir(name, dir_fd=walk.folder)
+                elif not _is_locked(walk.folder, name):
                     os.unlink(name, dir_fd=walk.folder)
 
 
-def _is_abandoned(folder: int, name: str) -> bool:
+def _is_locked(folder: int, name: str) -> bool:
     file = os.open(name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder)
     try:
-        return time.time() - os.fstat(file).st_ctime > GRACE and lock(file, shared=True)
+        return is_locked(file)
     finally:
         os.close(file)

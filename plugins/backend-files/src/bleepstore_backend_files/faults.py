@@ -20,7 +20,8 @@ from bleepstore.storage import (
 from bleepstore.storage.threads import fault_of
 
 FAULTS: Mapping[int | None, type[StorageFault]] = {
-    errno.ENOENT: BlobMissing,
+    **dict.fromkeys((errno.ENOENT, errno.ELOOP, errno.ESPIPE), BlobMissing),
+    **dict.fromkeys((errno.EISDIR, errno.ENOTDIR, errno.ENOTEMPTY), Unsupported),
     errno.EROFS: ReadOnly,
     errno.ENAMETOOLONG: KeyTooLong,
     **dict.fromkeys((errno.EACCES, errno.EPERM), AccessRefused),

@@ -6,8 +6,8 @@ import contextlib
 import os
 import stat
 import threading
-from collections import defaultdict
 from pathlib import Path
+from weakref import WeakValueDictionary
 
 from bleepstore.storage import Blob, BlobMissing, ReadOnly, TokenMismatch
 from bleepstore.storage.disk_files import sync_open_folder
@@ -20,7 +20,7 @@ from bleepstore_backend_files.names import Segments, path_of
 from bleepstore_backend_files.reading import OpenFile
 from bleepstore_backend_files.rights import current_umask
 from bleepstore_backend_files.states import fingerprint_of, token_of
-from bleepstore_backend_files.tree import NOT_THERE, Walk, opened, remove_made_folders
+from bleepstore_backend_files.tree import NOT_THERE, Walk, opened
 
 _READING = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY
 """Without O_NONBLOCK, a pipe that has taken the name of a file would block the thread."""
@@ -34,14 +34,20 @@ class Folder:
         self.read_only = read_only
         self.mounts = Mounts(root, directory, read_only=read_only)
         self.umask = current_umask()
-        self.changing: defaultdict[str, threading.Lock] = defaultdict(threading.Lock)
-        """By bucket, the lock around the comparison of a token and the change of the file."""
+        self._locks: WeakValueDictionary[str, threading.Lock] = WeakValueDictionary()
+        self._locks_lock = threading.Lock()
+
+    def changing(self, bucket: str) -> threading.Lock:
+        """The lock around the comparison of a token and the change of a file in this bucket."""
+        with self._locks_lock:
+            return self._locks.setdefault(bucket, threading.Lock())
 
     def allow_change(self, path: Segments) -> None:
         """Raises ReadOnly and NotMounted."""
         if self.read_only:
             raise ReadOnly("the folder is served read-only")
         self.mounts.require(path)
+        self.mounts.require_any_folder()
 
     def stat(self, name: str) -> UpstreamObject | None:
         """The object that has this name now."""
@@ -91,7 +97,7 @@ class Folder:
         *folders, last = path_of(name)
         self.allow_change(folders)
         with opened(self.root, folders) as walk:
-            with self.changing[folders[0]]:
+            with self.changing(folders[0]):
                 if walk is None or (found := walk.file(last)) is None:
                     self.mounts.require(folders)
                     return
@@ -101,8 +107,8 @@ class Folder:
                     os.unlink(last, dir_fd=walk.folder)
             with after_change(name):
                 sync_open_folder(walk.folder)
-        with self.changing[folders[0]]:
-            remove_made_folders(self.root, folders)
+            with self.changing(folders[0]):
+                walk.remove_made_folders()
 
 
 def _description(walk: Walk, name: str) -> tuple[attributes.Texts, attributes.Texts]:

@@ -8,6 +8,8 @@ from __future__ import annotations
 import contextlib
 import os
 import stat
+import sys
+from pathlib import Path
 
 from bleepstore_backend_files import attributes
 
@@ -15,7 +17,9 @@ ACL, DEFAULT_ACL, NFS_ACL = "system.posix_acl_access", "system.posix_acl_default
 
 
 def current_umask() -> int:
-    """Reading the umask changes it for a moment, so call this before threads create files."""
+    """Linux shows it. Elsewhere, other threads create private files for a moment."""
+    with contextlib.suppress(OSError, IndexError):
+        return int(Path("/proc/self/status").read_bytes().split(b"\nUmask:")[1].split()[0], 8)
     umask = os.umask(0o077)
     os.umask(umask)
     return umask
@@ -24,9 +28,9 @@ def current_umask() -> int:
 def as_new_file(draft: int, folder: int, umask: int) -> None:
     """The rights of a file that is created in this folder: see acl(5), "Object creation and default ACLs"."""
     parent = os.fstat(folder)
-    if parent.st_mode & stat.S_ISGID:
-        with contextlib.suppress(OSError):
-            os.fchown(draft, -1, parent.st_gid)
+    inherits_group = parent.st_mode & stat.S_ISGID or sys.platform != "linux"
+    _set_owner(draft, os.geteuid(), -1)  # it may have got the rights of a file that is gone
+    _set_owner(draft, -1, parent.st_gid if inherits_group else os.getegid())
     inherited = attributes.read(folder, DEFAULT_ACL)
     attributes.write(draft, ACL, inherited)
     with contextlib.suppress(OSError):
@@ -35,17 +39,26 @@ def as_new_file(draft: int, folder: int, umask: int) -> None:
 
 def as_replaced_file(draft: int, folder: int, name: str, old: os.stat_result) -> None:
     """The rights of the file that the draft replaces, except setuid and setgid."""
-    with contextlib.suppress(OSError):
-        os.fchown(draft, -1, old.st_gid)
-    with contextlib.suppress(OSError):
-        os.fchmod(draft, old.st_mode & 0o777)
+    _set_owner(draft, os.geteuid(), -1)
+    _set_owner(draft, -1, old.st_gid)
+    acl = nfs_acl = None
     with contextlib.suppress(OSError):
         file = os.open(name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder)
-        try:
-            attributes.write(draft, ACL, attributes.read(file, ACL))
-            if (value := attributes.read(file, NFS_ACL)) is not None:
-                attributes.write(draft, NFS_ACL, value)
-        finally:
-            os.close(file)
+        acl, nfs_acl = attributes.read(file, ACL), attributes.read(file, NFS_ACL)
+        os.close(file)
+    attributes.write(draft, ACL, acl)
+    mode = old.st_mode & 0o777
+    if os.fstat(draft).st_gid != old.st_gid:  # the server's group gets no more than all others had
+        mode &= ~stat.S_IRWXG | (mode & stat.S_IRWXO) << 3
     with contextlib.suppress(OSError):
-        os.fchown(draft, old.st_uid, -1)
+        os.fchmod(draft, mode)
+    if nfs_acl is not None:
+        attributes.write(draft, NFS_ACL, nfs_acl)
+    _set_owner(draft, old.st_uid, -1)
+
+
+def _set_owner(draft: int, user: int, group: int) -> None:
+    found = os.fstat(draft)
+    if user not in (-1, found.st_uid) or group not in (-1, found.st_gid):
+        with contextlib.suppress(OSError):
+            os.fchown(draft, user, group)

@@ -15,7 +15,7 @@ from bleepstore.storage.native import RESERVED
 from bleepstore.storage.watched import Seen, Skipped
 
 from bleepstore_backend_files.faults import cause_of
-from bleepstore_backend_files.mounts import Known, Mounts
+from bleepstore_backend_files.mounts import Mounts
 from bleepstore_backend_files.names import DRAFTS, FOLDER_OBJECT, Segments, escaped_key, is_text, readable
 from bleepstore_backend_files.states import token_of
 from bleepstore_backend_files.tree import Walk, kind_of, opened
@@ -50,7 +50,6 @@ class Scan:
     def __init__(self, root: Path, mounts: Mounts, bucket: str, prefix: str = "") -> None:
         """Only folders that can have keys with ``prefix`` are entered. Other keys are not filtered."""
         self._root, self._mounts, self._bucket, self._prefix = root, mounts, bucket, prefix
-        self._known = set[str]()
         self._found = self._all()
 
     def next_page(self) -> list[Seen | Skipped]:
@@ -59,11 +58,10 @@ class Scan:
 
     def _all(self) -> Iterator[Seen | Skipped]:
         self._mounts.require((self._bucket,))
-        self._known = set(self._mounts.mounts_and_buckets())
         escaped = sorted(map(self._unescaped, self._tree((ESCAPED,), MAX_ESCAPED)), key=_order)
         plain = self._tree((), MAX_KEY)
         yield from heapq.merge(escaped, plain, key=_order) if escaped else plain
-        for name in sorted(self._known):
+        for name in sorted(self._mounts.mounts_and_buckets()):
             if name.startswith(f"{self._bucket}/"):
                 try:
                     self._mounts.require(name.split("/"))
@@ -108,27 +106,20 @@ class Scan:
 
     def _names(self, path: Segments) -> list[str]:
         """The sorted names in a folder. Those of folders end in a slash, and that of its object is empty."""
-        name = "/".join(path)
-        if len(path) > 1 and name in self._known:
-            try:
-                self._mounts.require(path)
-            except NotMounted:
-                return []  # the end of the scan reports it
-        with opened(self._root, path, exact=False) as walk:
+        with opened(self._root, path, exact=len(path) <= 2) as walk:  # deeper names come from listings
             if walk is None:
                 if len(path) == 1:
                     self._mounts.require(path)
-                    self._mounts.remember(path, None)
+                    self._mounts.forget(path)
                 return []
+            try:
+                self._mounts.observe(walk)
+            except NotMounted:
+                if len(path) == 1:
+                    raise
+                return []  # the end of the scan reports it
             with os.scandir(walk.folder) as entries:
-                names = sorted(map(_sorted_as, entries))
-            found = os.fstat(walk.folder)
-            is_mount = found.st_dev != os.stat("..", dir_fd=walk.folder).st_dev
-            if is_mount or len(path) == 1 or name in self._known:
-                self._mounts.require(path)
-                has_files = len(path) == 1 and not walk.is_empty()
-                self._mounts.remember(path, Known(found.st_ino, is_mount) if is_mount or has_files else None)
-        return names
+                return sorted(map(_sorted_as, entries))
 
     def _entry(self, walk: Walk, begin: str, name: str, longest: int) -> Seen | Skipped | list[str] | None:
         key = begin + name

@@ -7,7 +7,11 @@ from __future__ import annotations
 
 import functools
 import os
+import time
 import unicodedata
+
+COARSEST_CLOCK = 2
+"""Seconds. On FAT, a folder can change again within this time and keep its dates."""
 
 
 def is_spelled(folder: int, name: str) -> bool:
@@ -15,6 +19,8 @@ def is_spelled(folder: int, name: str) -> bool:
     if not _may_be_alias(folder, name):
         return True
     found = os.fstat(folder)
+    if time.time() - max(found.st_mtime, found.st_ctime) <= COARSEST_CLOCK:
+        return name in os.listdir(folder)
     names = _known_names((found.st_dev, found.st_ino, found.st_mtime_ns, found.st_ctime_ns))
     if name not in names:
         names.update(os.listdir(folder))
@@ -35,4 +41,4 @@ def _may_be_alias(folder: int, name: str) -> bool:
     if not name.isascii():
         others |= {unicodedata.normalize("NFC", name), unicodedata.normalize("NFD", name)}
         others.add("".join(letter.swapcase() if len(letter.swapcase()) == 1 else letter for letter in name))
-    return any(os.access(other, os.F_OK, dir_fd=folder) for other in others - {name})
+    return any(os.access(other, os.F_OK, dir_fd=folder, follow_symlinks=False) for other in others - {name})

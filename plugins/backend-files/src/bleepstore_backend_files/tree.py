@@ -7,14 +7,14 @@ import errno
 import os
 import stat
 from collections.abc import Iterator
+from itertools import islice
 from pathlib import Path
 
 from bleepstore.storage import Unsupported
 from bleepstore.storage.disk_files import sync_open_folder
-from bleepstore.storage.file_names import OURS
 
 from bleepstore_backend_files import attributes
-from bleepstore_backend_files.names import Segments
+from bleepstore_backend_files.names import DRAFTS, Segments
 from bleepstore_backend_files.spelling import is_spelled
 
 _FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
@@ -58,19 +58,19 @@ class Walk:
             self.path.append(name)
         return True
 
-    def make(self, path: Segments) -> None:
+    def make(self, path: Segments, mode: int = 0o777) -> None:
         """Go down, and create missing folders. Raises Unsupported if something else has their name."""
         for name in path:
             if self.enter((name,)):
                 continue
             try:
-                os.mkdir(name, dir_fd=self.folder)
+                os.mkdir(name, mode, dir_fd=self.folder)
             except FileExistsError:  # another request may have been first
                 if not self.enter((name,)):
                     raise self.obstacle(name) from None
             else:
                 if not self.enter((name,)):
-                    raise Unsupported(f"the file system does not keep the name {name!r} as it is")
+                    raise self.obstacle(name)
                 attributes.mark_as_made(self.folder)
 
     def look(self, name: str) -> os.stat_result | None:
@@ -87,18 +87,53 @@ class Walk:
         found = self.look(name)
         return found if found and stat.S_ISREG(found.st_mode) and is_spelled(self.folder, name) else None
 
-    def obstacle(self, name: str) -> Unsupported:
-        """The fault for an entry of the folder that is in the way of a key."""
+    def obstacle(self, name: str) -> Unsupported | FileNotFoundError:
+        """The error for an entry of the folder that is in the way of a key, or has just been."""
         found, path = self.look(name), "/".join((*self.path, name))
-        if found is not None and not is_spelled(self.folder, name):
+        if found is None:
+            return FileNotFoundError(errno.ENOENT, f"another request or program has just removed {path}")
+        if not is_spelled(self.folder, name):
             return Unsupported(f"the file system takes {path} for an existing name with another spelling")
-        kind = "not there" if found is None else kind_of(found.st_mode)
-        return Unsupported(f"{path} is {kind}, and a name in a folder can be only one thing")
+        return Unsupported(f"{path} is {kind_of(found.st_mode)}, and a name can be only one thing")
 
     def is_empty(self) -> bool:
-        """Whether the folder has nothing except names that the backend reserves."""
+        """Whether the folder has nothing except drafts."""
         with os.scandir(self.folder) as entries:
-            return all(entry.name.startswith(OURS) for entry in entries)
+            return all(entry.name == DRAFTS for entry in entries)
+
+    def is_mount(self) -> bool:
+        """Whether a file system is mounted at the folder."""
+        parent = os.open("..", _FOLDER, dir_fd=self.folder)
+        try:
+            return mount_of(parent) != mount_of(self.folder)
+        finally:
+            os.close(parent)
+
+    def remove_made_folders(self, depth: int = 1) -> None:
+        """Go up and remove the empty folders that the server made. The first ``depth`` segments stay."""
+        with contextlib.suppress(OSError):
+            while len(self.path) > depth and attributes.is_made(self.folder):
+                inner, self.folder = self.folder, os.open("..", _FOLDER, dir_fd=self.folder)
+                try:
+                    name = self.path.pop()
+                    found = self.look(name)
+                    if found is None or not os.path.samestat(found, os.fstat(inner)):
+                        return  # another program has moved it
+                finally:
+                    os.close(inner)
+                os.rmdir(name, dir_fd=self.folder)
+
+
+def mount_of(folder: int) -> tuple[int, bytes]:
+    """Identifies the mount of a folder. A bind mount differs only in ``mnt_id``: see proc_pid_fdinfo(5)."""
+    number = b""
+    with contextlib.suppress(FileNotFoundError):  # only Linux has this file
+        file = os.open(f"/proc/self/fdinfo/{folder}", os.O_RDONLY)
+        try:
+            number = os.read(file, 256).partition(b"mnt_id:")[2].partition(b"\n")[0]
+        finally:
+            os.close(file)
+    return os.fstat(folder).st_dev, number
 
 
 def kind_of(mode: int) -> str:
@@ -128,11 +163,13 @@ def sync_folders(root: Path, path: Segments) -> None:
                 raise FileNotFoundError(errno.ENOENT, "another program has moved the folder")
 
 
-def remove_made_folders(root: Path, path: Segments) -> None:
-    """Remove a folder and its parents in the bucket, as far as they are empty and the server made them."""
-    with contextlib.suppress(OSError):
-        for depth in range(len(path) - 1, 0, -1):
-            with opened(root, path[:depth], exact=False) as parent, opened(root, path[: depth + 1]) as walk:
-                if parent is None or walk is None or not attributes.is_made(walk.folder):
-                    return
-                os.rmdir(path[depth], dir_fd=parent.folder)
+def remove_unused_folder(root: Path, path: Segments) -> None:
+    """Remove a folder that the server made, if it has at most a chain of such folders. A kill leaves them."""
+    with opened(root, path) as walk:
+        while walk is not None and attributes.is_made(walk.folder):
+            with os.scandir(walk.folder) as entries:
+                names = [entry.name for entry in islice(entries, 2)]
+            if not names:
+                walk.remove_made_folders(len(path) - 1)
+            if len(names) != 1 or not walk.enter(names):
+                return

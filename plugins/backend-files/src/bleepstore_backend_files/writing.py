@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
+import stat
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Protocol
 
 from bleepstore.storage import Blob, BlobMissing, Buffer, Target, TokenMismatch, Unavailable
@@ -18,14 +21,16 @@ from bleepstore_backend_files.faults import after_change
 from bleepstore_backend_files.folder import Folder
 from bleepstore_backend_files.names import Segments, path_of
 from bleepstore_backend_files.states import fingerprint_of, token_of
-from bleepstore_backend_files.tree import Walk, remove_made_folders, sync_folders
+from bleepstore_backend_files.tree import Walk, mount_of, remove_unused_folder, sync_folders
 
-TICKS = (0, 100, 1_000, 10_000_000, 1_000_000_000, 2_000_000_000)
+TICKS = (1, 100, 1_000, 10_000_000, 1_000_000_000, 2_000_000_000)
 """The steps of the clocks of file systems in nanoseconds. FAT has the largest."""
+FUTURE = 60_000_000_000
+"""Nanoseconds. A file gets no date that is further ahead, even if the file that it replaces has one."""
 NO_LINKS = frozenset({errno.EPERM, errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENOSYS, errno.EMLINK})
 """The errors of link(2) where there are no hard links, or none to a file of another owner."""
-ATTEMPTS = 3
-"""How often the folders of a key are created, if deletes of other keys remove them at the same time."""
+ATTEMPTS = 10
+"""How often a rename is tried, if other requests and programs remove its folders or change the old file."""
 
 
 class Backend(ThreadedBackend, Protocol):
@@ -68,9 +73,8 @@ class DraftWrite(ThreadedStaged[Backend]):
         return self
 
     def _create(self) -> None:
-        place, name = self.place(), os.urandom(16).hex()
-        self._draft = Draft(self.folder.root, place, name)
-        self.backend.drafts.add(name)
+        self._draft = Draft(self.folder.root, self.place())
+        self.backend.drafts.add(self._draft.name)
 
     async def write(self, data: Buffer) -> None:
         """Append."""
@@ -87,9 +91,8 @@ class DraftWrite(ThreadedStaged[Backend]):
         return self._draft is not None
 
     def remove_blocking(self) -> None:
-        """Remove the draft, and the published file."""
+        """Remove the draft."""
         self.draft.remove()
-        super().remove_blocking()
 
     def release(self) -> None:
         """Close the draft."""
@@ -107,28 +110,31 @@ class ObjectWrite(DraftWrite):
         super().__init__(backend, name, f"{target.bucket}/{target.key}", source)
         self._target = target
         *self._folders, self._last = path_of(self.blob_name)
+        self._modified = 0
         self._prepared_for = ""
         """The token of the file whose rights the draft has. It is empty for a new file."""
 
     def place(self) -> Segments:
-        """The bucket, or the deepest mount in it: a rename cannot leave a file system."""
+        """The bucket, or the deepest mount in it: a rename cannot leave a mount."""
         self.folder.allow_change(self._folders)
-        with Walk(self.folder.root) as walk:
-            place, device = self._folders[:1], None
+        place = self._folders[:1]
+        with Walk(self.folder.root) as walk, contextlib.suppress(FileNotFoundError):
+            mount = mount_of(walk.folder)
             for name in self._folders:
-                if not walk.enter((name,)):
-                    if walk.look(name) is not None and not walk.enter((name,)):
-                        raise walk.obstacle(name)
-                    return place
-                if (found := os.fstat(walk.folder).st_dev) != device:
-                    place, device = list(walk.path), found
+                if not walk.enter((name,)) and (walk.look(name) is None or not walk.enter((name,))):
+                    raise walk.obstacle(name)
+                if mount != (mount := mount_of(walk.folder)):
+                    place = list(walk.path)
+                    self.folder.mounts.observe(walk)  # it may be unmounted before the next scan
             self._old_file(walk)
         return place
 
     def _old_file(self, walk: Walk) -> os.stat_result | None:
         """The file that the write replaces. Raises Unsupported if something else has the name."""
-        if walk.look(self._last) is None:
+        if (found := walk.look(self._last)) is None:
             return None
+        if stat.S_ISDIR(found.st_mode):
+            remove_unused_folder(self.folder.root, (*self._folders, self._last))
         old = walk.file(self._last)
         if old is None and walk.look(self._last) is not None:
             raise walk.obstacle(self._last)
@@ -138,41 +144,37 @@ class ObjectWrite(DraftWrite):
         """Complete the draft and sync it."""
         self.fill()
         attributes.describe(self.draft.file, self._target)
+        self._modified = time.time_ns()
         with Walk(self.folder.root) as walk:
             return self._prepare(walk, walk.file(self._last) if walk.enter(self._folders) else None)
 
     def _prepare(self, walk: Walk, old: os.stat_result | None) -> str:
-        """Give the draft its rights and a later time than the old file, so that no token comes back."""
-        file, now = self.draft.file, time.time_ns()
-        for tick in TICKS:
-            modified = now if old is None else max(now, old.st_mtime_ns + max(tick, 1))
-            try:
-                os.utime(file, ns=(now, modified))
-            except PermissionError:  # some mounts give all files to one user
-                break
-            if old is None or os.fstat(file).st_mtime_ns > old.st_mtime_ns:
-                break
+        """Give the draft its date and its rights, and return its fingerprint."""
+        file = self.draft.file
+        _set_date(file, self._modified, 0 if old is None else old.st_mtime_ns)
         if old is None:
             rights.as_new_file(file, walk.folder, self.folder.umask)
         else:
             rights.as_replaced_file(file, walk.folder, self._last, old)
         sync_file(file, attributes=True)
-        self._prepared_for = "" if old is None else token_of(old)
+        self._prepared_for = _token(old)
         return fingerprint_of(os.fstat(file))
 
     def publish_blocking(self, expect: str | None) -> str:
         """Replace the file, and make that durable."""
-        self.folder.allow_change(self._folders)
         for _ in range(ATTEMPTS):
+            self.folder.allow_change(self._folders)
             with Walk(self.folder.root) as walk:
-                with self.folder.changing[self._folders[0]]:
+                with self.folder.changing(self._folders[0]):
                     try:
                         written = self._rename(walk, expect)
-                    except FileNotFoundError:
+                    except OSError as error:
+                        walk.remove_made_folders()
+                        if error.errno != errno.ENOENT:
+                            raise
                         continue
-                    except BaseException:
-                        remove_made_folders(self.folder.root, walk.path)
-                        raise
+                    if written is None:
+                        continue
                     with after_change(self.blob_name):
                         self.draft.remove()  # after a link, it still has its name
                         found = walk.look(self._last)
@@ -182,29 +184,40 @@ class ObjectWrite(DraftWrite):
             # If another program has already changed the file, the token must not fit it.
             is_ours = found and (found.st_size, found.st_mtime_ns) == (written.st_size, written.st_mtime_ns)
             return token_of(found) if found and is_ours else f"{fingerprint_of(written)}-0"
-        raise Unavailable(f"{self.blob_name}: another program has removed the draft or the folder")
+        raise Unavailable(f"{self.blob_name}: another program keeps changing the file, or removed the draft")
 
-    def _rename(self, walk: Walk, expect: str | None) -> os.stat_result:
-        """Returns the state of the draft before the rename."""
-        walk.make(self._folders)
-        old = self._old_file(walk)
-        token = "" if old is None else token_of(old)
-        if expect not in (None, token):
-            raise TokenMismatch(f"{self.blob_name}: another program has changed the file")
-        if token != self._prepared_for:
+    def _rename(self, walk: Walk, expect: str | None) -> os.stat_result | None:
+        """Returns the state of the draft before the rename. ``None``: call it again."""
+        has_folders = walk.enter(self._folders)
+        old = self._old_file(walk) if has_folders else None
+        self.compare(_token(old), expect)
+        if _token(old) != self._prepared_for:
             self._prepare(walk, old)
-            return self._rename(walk, expect)  # the file may have changed during the sync
+            return None  # the file may have changed during the sync
+        walk.make(self._folders[len(walk.path) :])
+        if not has_folders and self._old_file(walk) is not None:
+            return None
         draft = self.draft
         draft.close()
         written = os.stat(draft.name, dir_fd=draft.folder, follow_symlinks=False)
+        if not stat.S_ISREG(written.st_mode) or written.st_size != self.size:
+            raise Unavailable(f"{self.blob_name}: another program has changed the draft")
         if old is not None or not self._link(walk):
             os.rename(draft.name, self._last, src_dir_fd=draft.folder, dst_dir_fd=walk.folder)
         return written
 
+    def compare(self, token: str, expect: str | None) -> None:
+        """Raises a StorageFault if the file with this token must not be replaced."""
+        if expect not in (None, token):
+            raise TokenMismatch(f"{self.blob_name}: another program has changed the file")
+
     def _link(self, walk: Walk) -> bool:
         """Give the draft its name, unless a file has just got it. ``False``: there are no hard links."""
+        draft = self.draft
         try:
-            os.link(self.draft.name, self._last, src_dir_fd=self.draft.folder, dst_dir_fd=walk.folder)
+            os.link(
+                draft.name, self._last, src_dir_fd=draft.folder, dst_dir_fd=walk.folder, follow_symlinks=False
+            )
         except FileExistsError:
             raise TokenMismatch(f"{self.blob_name}: another program has created the file") from None
         except OSError as error:
@@ -212,6 +225,42 @@ class ObjectWrite(DraftWrite):
                 raise
             return False
         return True
+
+    def remove_blocking(self) -> None:
+        """Remove the draft, and a new file. If it has replaced a file, the key must not lose both."""
+        self.draft.remove()
+        if self.published is not None and not self._prepared_for:
+            with contextlib.suppress(TokenMismatch):
+                self.folder.delete(self.blob_name, self.published)
+
+
+class Copy(ObjectWrite):
+    """The file of an object is copied."""
+
+    def __init__(self, backend: Backend, name: str, target: Target, original: Blob) -> None:
+        super().__init__(backend, name, target, partial(pieces_of, backend.folder, original))
+        self._original = original
+
+    def compare(self, token: str, expect: str | None) -> None:
+        """A copy onto itself must not bring back the bytes from before a change."""
+        if self._original.name == self.blob_name and token != self._original.token:
+            raise BlobMissing(f"{self.blob_name}: the file has changed during the copy")
+        super().compare(token, expect)
+
+
+def _token(found: os.stat_result | None) -> str:
+    return "" if found is None else token_of(found)
+
+
+def _set_date(draft: int, now: int, replaced: int) -> None:
+    """Make the mtime of a draft later than ``replaced``, so that no token comes back with a reused inode."""
+    if replaced > now + FUTURE:
+        replaced = 0
+    with contextlib.suppress(OSError):  # some mounts give all files to one user, or have no dates
+        for tick in TICKS:
+            os.utime(draft, ns=(now, max(now, replaced + tick)))
+            if os.fstat(draft).st_mtime_ns > replaced:
+                return
 
 
 def pieces_of(folder: Folder, source: Blob, start: int = 0, length: int | None = None) -> Iterator[bytes]:

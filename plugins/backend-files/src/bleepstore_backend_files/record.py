@@ -1,0 +1,97 @@
+"""The file in the data directory that has what the store knows about the served folder.
+
+It also has the path and the mode, from which the core configures commands such as ``rescan``.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import json
+import threading
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from bleepstore.storage import StoreMismatch
+from bleepstore.storage.disk_files import open_locked, write_file
+
+RECORD = "served-folders.json"
+
+
+class Known(NamedTuple):
+    """A mount, or a bucket with files."""
+
+    inode: int
+    is_mount: bool
+
+
+class Record:
+    """All methods block. Each process has an instance, and they share the file."""
+
+    def __init__(self, directory: Path | None) -> None:
+        self._file = None if directory is None else directory / RECORD
+        self._lock = threading.RLock()
+        self._loaded: tuple[int, ...] | None = None
+        self._fields: dict[str, Any] = {}
+        self._folders: Mapping[str, Known] = {}
+        self._new_fields: dict[str, Any] = {}
+        self._new_folders: dict[str, Known | None] = {}
+        """Changes that the file does not have yet, because its disk is full."""
+
+    def folders(self) -> Mapping[str, Known]:
+        """The known folders by their paths."""
+        self._load()
+        return self._folders
+
+    def was_marked(self) -> bool | None:
+        """Whether the folder had the mark at the last start. ``None``: no start is recorded."""
+        self._load()
+        return self._fields.get("marked")
+
+    def update(self, folders: Mapping[str, Known | None], **fields: Any) -> None:
+        """``None`` forgets a folder. If the disk is full, each later call tries again to write the file."""
+        with self._lock:
+            self._load()
+            self._new_folders |= {
+                name: new for name, new in folders.items() if self._folders.get(name) != new
+            }
+            self._new_fields |= {name: new for name, new in fields.items() if self._fields.get(name) != new}
+            if not (self._new_folders or self._new_fields):
+                return
+            self._merge(self._fields, self._folders)
+            try:
+                self._save()
+            except OSError as error:
+                if error.errno not in (errno.ENOSPC, errno.EDQUOT):
+                    raise
+            else:
+                self._new_folders, self._new_fields = {}, {}
+
+    def _save(self) -> None:
+        if self._file is not None:
+            with open_locked(self._file.with_suffix(".lock")):
+                self._loaded = None
+                self._load()
+                write_file(self._file, json.dumps({**self._fields, "folders": self._folders}).encode())
+
+    def _load(self) -> None:
+        """Read the file again if another process has changed it."""
+        if self._file is None:
+            return
+        with self._lock, contextlib.suppress(FileNotFoundError):
+            found = self._file.stat()
+            if (state := (found.st_ino, found.st_size, found.st_mtime_ns)) == self._loaded:
+                return
+            try:
+                fields = json.loads(self._file.read_bytes())
+                folders = {name: Known(*known) for name, known in fields.pop("folders", {}).items()}
+            except (ValueError, TypeError, AttributeError) as error:
+                text = "check that all folders are mounted, and then replace its content with {}"
+                raise StoreMismatch(f"{self._file} is damaged: {text}") from error
+            self._merge(fields, folders)
+            self._loaded = state
+
+    def _merge(self, fields: Mapping[str, Any], folders: Mapping[str, Known]) -> None:
+        self._fields = {**fields, **self._new_fields}
+        self._folders = {name: known for name, known in {**folders, **self._new_folders}.items() if known}

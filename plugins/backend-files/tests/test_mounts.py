@@ -1,0 +1,141 @@
+"""Folders that are not mounted. A mount is simulated here; ``tests/faults/file_systems`` has real ones."""
+
+import errno
+import json
+import os
+import shutil
+import threading
+
+import pytest
+from bleepstore.storage import NotMounted, StoreMismatch
+from bleepstore_backend_files import record, tree, writing
+from bleepstore_backend_files.record import RECORD, Known, Record
+
+pytestmark = pytest.mark.anyio
+
+
+@pytest.fixture
+def mount(share, monkeypatch):
+    """``mount(path)`` makes a folder a mount. Its result swaps the folder with an empty one, and back."""
+    inodes = set()
+
+    def mount_of(folder):
+        for depth in range(5):
+            if (inode := os.stat("./" + "../" * depth, dir_fd=folder).st_ino) in inodes:
+                return inode, b""
+        return 0, b""
+
+    def start(path):
+        inodes.add(path.stat().st_ino)
+        away, between = share.state.with_name("away"), share.state.with_name("between")
+        away.mkdir()
+        return lambda: (path.rename(between), away.rename(path), between.rename(away))
+
+    for module in (tree, writing):
+        monkeypatch.setattr(module, "mount_of", mount_of)
+    return start
+
+
+@pytest.mark.parametrize("name", ["", "b", "b/m"])
+async def test_unmounted_folder_refuses_all_calls_until_it_is_back(share, mount, name):
+    (share.bucket / "m").mkdir()
+    swap = mount(share.root / name)
+    blob = await share.put("m/k")
+    async with share.sealed("m/late") as staged:
+        swap()
+        backend = share.backend
+        calls = (backend.stat(blob.name), share.read(blob), backend.delete(blob.name, token=blob.token))
+        for call in (*calls, share.put("m/new"), staged.publish()):
+            with pytest.raises(NotMounted):
+                await call
+        swap()
+        await staged.discard()
+    assert not list(share.state.with_name("away").iterdir())
+    assert await share.read(blob) == b"ours"
+
+
+async def test_mount_that_is_gone_at_the_start_is_reported_until_the_loss_is_accepted(share, mount):
+    swap = mount(share.write("m/k").parent)
+    await share.scan()
+    swap()
+    await share.start()
+    assert [(entry.kind, entry.path) for entry in await share.scan()] == [("unmounted", "b/m/")]
+    await share.backend.accept_losses()
+    assert await share.scan() == []
+
+
+async def test_start_needs_the_mark_of_this_store(share, mount):
+    with pytest.raises(StoreMismatch, match="is served by the store store"):
+        await share.start("another", fresh=True)
+    mount(share.root)()
+    with pytest.raises(StoreMismatch, match="has no mark of this store"):
+        await share.start()
+    assert not list(share.root.iterdir())
+
+
+@pytest.mark.parametrize("change", ["empty", "remove", "replace"])
+async def test_bucket_that_loses_its_files_is_unmounted_only_if_it_is_read_only(share, change):
+    path = share.write("k")
+    await share.scan()
+    path.unlink()
+    if change != "empty":
+        share.bucket.rename(share.state / "old")  # so that a new folder gets another inode
+    if change == "replace":
+        share.bucket.mkdir()
+    shutil.copy(share.state / RECORD, share.state / "copy")
+    assert await share.scan() == []
+    (share.state / "copy").rename(share.state / RECORD)
+    shutil.rmtree(share.root / ".bleepstore")
+    await share.start(read_only=True, fresh=True)
+    with pytest.raises(NotMounted):
+        await share.scan()
+
+
+async def test_folder_without_a_mark_that_is_unmounted_gets_no_new_bucket(share, mount, monkeypatch):
+    def refuse(*_):
+        raise OSError(errno.EACCES, "the top is not writable")
+
+    share.write("k")
+    shutil.rmtree(share.root / ".bleepstore")
+    with monkeypatch.context() as patch:
+        patch.setattr("bleepstore_backend_files.mounts.Mounts._write_mark", refuse)
+        await share.start(fresh=True)
+    await share.scan()
+    mount(share.root)()
+    for _ in range(2):
+        with pytest.raises(NotMounted):
+            await share.backend.create_bucket("new")
+        await share.start()
+    assert not list(share.root.iterdir())
+
+
+async def test_scan_continues_with_a_full_data_directory_and_records_later(share, monkeypatch):
+    def refuse(*_):
+        raise OSError(errno.ENOSPC, "full")
+
+    share.write("k")
+    with monkeypatch.context() as patch:
+        patch.setattr(record, "write_file", refuse)
+        assert await share.scan() == ["k"]
+    await share.scan()
+    assert list(Record(share.state).folders()) == ["b"]
+
+
+async def test_damaged_record_is_not_taken_for_an_empty_one(share):
+    (share.state / RECORD).write_text(json.dumps({"folders": []}))
+    with pytest.raises(StoreMismatch, match="is damaged"):
+        await share.start()
+
+
+def test_workers_do_not_lose_each_others_records(tmp_path):
+    def work(worker):
+        own = Record(tmp_path)
+        for number in range(4):
+            own.update({f"{worker}-{number}": Known(number, is_mount=True)})
+
+    threads = [threading.Thread(target=work, args=(worker,)) for worker in range(3)]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    assert len(Record(tmp_path).folders()) == 12
