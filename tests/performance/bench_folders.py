@@ -216,6 +216,7 @@ def measure(bench: Bench, tree: Tree) -> None:
         bench.figure(Figure(tree.case("peak memory, requests"), server.name, peak / 1e6, "MB"))
         server.stop()
         remove(server.directory)
+        server.directory.mkdir()
 
 
 # --- report ---------------------------------------------------------------------------------------------

@@ -42,7 +42,7 @@ class Server:
     """Replaces the HTTP server of the first process."""
 
     draining = False
-    connections = 0
+    connections = 1
     drained = False
     surplus = 0
 
@@ -244,9 +244,23 @@ async def test_idle_process_starts_no_worker(autoscaler: Autoscaler, monkeypatch
     assert autoscaler.workers == []
 
 
+async def test_busy_process_without_connections_starts_no_worker(autoscaler: Autoscaler) -> None:
+    started = []
+    autoscaler._start_worker = lambda: started.append(True)  # type: ignore[method-assign]
+    server = Server()
+    server.connections = 0
+    beside = asyncio.create_task(autoscaler.run(server))
+    for _ in range(4 * autoscaling.BUSY_POLLS):
+        await asyncio.sleep(autoscaling.POLL_INTERVAL)
+    server.draining = True
+    await asyncio.wait_for(beside, PATIENCE)
+    assert not started
+
+
 async def test_worker_exits_without_connections(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(worker, "IDLE_TIMEOUT", 0.05)
     server = Server()
+    server.connections = 0
     await asyncio.wait_for(exit_when_idle(server), PATIENCE)
     assert server.drained
 

@@ -59,7 +59,8 @@ class Autoscaler:
             while not server.draining:
                 await asyncio.sleep(POLL_INTERVAL)
                 now_used, now = time.process_time(), time.monotonic()
-                busy = busy + 1 if now_used - used > BUSY * (now - at) else 0
+                # A worker cannot take over background work, such as the first scan of a folder.
+                busy = busy + 1 if server.connections and now_used - used > BUSY * (now - at) else 0
                 used, at = now_used, now
                 self._reap()
                 if self.workers:
