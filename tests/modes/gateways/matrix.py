@@ -20,6 +20,7 @@ from tests.modes.gateways.moving import moving
 from tests.modes.gateways.pins import PINS
 from tests.modes.gateways.runs import conformance, smoke
 from tests.modes.gateways.verdict import Verdict, judge, reasons, side_by_side
+from tests.support.accounts import FIRST, SECOND
 from tests.support.emulators.upstreams import UPSTREAMS, gateway
 from tests.support.repository import ROOT
 
@@ -32,7 +33,8 @@ def run(name: str, output: Path, expression: str | None) -> Verdict:
     directory = Path(tempfile.mkdtemp(prefix="bleepstore-gateways-"))
     try:
         with gateway(name, directory) as server:
-            report = conformance(server.url, expression)
+            # In a folder, only the first account creates buckets.
+            report = conformance(server.url, expression, first=FIRST if name == "files" else SECOND)
             results += report.results
             trouble = report.stopped
             if report.left_behind:

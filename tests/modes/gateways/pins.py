@@ -50,13 +50,31 @@ _SEAWEEDFS = {
 
 _NO_VERSIONS = {
     "versioning::*": "upstream keeps one object under each name: PutBucketVersioning answers 501",
-    "locks::*": "without versions there is no object lock",
+    "object_locks::*": "without versions there is no object lock",
     "lifecycle::test_rule_that_expires_objects_before_they_move_is_refused*": "upstream has its own classes",
+}
+
+# A served folder has the limits of each gateway, which are above, and these.
+_ONE_NAME = "a file `a` cannot exist next to a folder `a`, so the key `a` excludes `a/` and `a/b`"
+_CREATES = "the second account needs its own bucket, but in a folder only the first account creates buckets"
+_OWNER = "the owner of the bucket must be denied, but in a folder it is the administrator of the server"
+_FILES = {
+    "objects::test_key_its_marker_and_keys_below_it_are_separate_objects": _ONE_NAME,
+    "listing::test_key_is_listed_next_to_the_folder_of_its_name*": _ONE_NAME,
+    "listing::test_keys_are_listed_in_the_order_of_their_utf8_bytes*": _ONE_NAME,
+    "listing::test_a_common_prefix_counts_once_and_is_on_one_page_only*": _ONE_NAME,
+    "buckets::test_accounts_see_their_own_buckets_alone": _CREATES,
+    "copies::test_the_source_of_a_copy_is_authorized_too": _CREATES,
+    "acls::TestAnotherAccount::test_permission_to_read_an_object_excludes_its_tags": _CREATES,
+    "acls::TestAnotherAccount::test_write_on_the_bucket_allows_puts_owned_by_the_writer": _OWNER,
+    "controls::test_the_bucket_owner_owns_and_reads_everything_where_that_is_enforced": _OWNER,
+    "controls::test_restrict_public_buckets_gives_the_owner_no_foreign_object": _OWNER,
 }
 
 PINS: Mapping[str, Mapping[str, str]] = {
     "local": {},
     "memory-native": _NO_VERSIONS,
+    "files": {**_FILES, **_NO_VERSIONS},
     "aws(minio)": {**_OF_1024_BYTES, **_MINIO, **_NO_VERSIONS},
     "aws(moto)": {**_OF_1024_BYTES, **_NO_VERSIONS},
     "aws(seaweedfs)": {**_OF_1024_BYTES, **_SEAWEEDFS, **_NO_VERSIONS},

@@ -13,7 +13,7 @@ from pathlib import Path
 from bleepstore.testing.s3.report import FAILED, PASSED, Report, Result
 
 from tests.smoke.test_smoke import SCRIPT, aws_cli
-from tests.support.accounts import SECOND, THIRD
+from tests.support.accounts import SECOND, THIRD, Account
 from tests.support.commands import command
 
 LONGEST = 1800
@@ -29,13 +29,13 @@ def environment() -> dict[str, str]:
     return {name: value for name, value in os.environ.items() if not name.startswith(own)}
 
 
-def conformance(url: str, expression: str | None = None) -> Report:
-    """What ``bleepstore conformance`` finds, with two accounts."""
+def conformance(url: str, expression: str | None = None, *, first: Account = SECOND) -> Report:
+    """What ``bleepstore conformance`` finds. By default, neither account administers the server."""
     with tempfile.TemporaryDirectory() as directory:
         file = Path(directory, "report.json")
         options = [
             *("--endpoint", url, "--json", str(file)),
-            *("--access-key", SECOND.access_key, "--secret-key", SECOND.secret_key),
+            *("--access-key", first.access_key, "--secret-key", first.secret_key),
             *("--alt-access-key", THIRD.access_key, "--alt-secret-key", THIRD.secret_key),
             *(["-k", expression] if expression else []),
         ]

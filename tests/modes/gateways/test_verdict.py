@@ -67,6 +67,7 @@ def test_every_gateway_has_its_pins_and_every_pin_its_reason() -> None:
     assert all(reason for pins in PINS.values() for reason in pins.values())
 
 
+@pytest.mark.full
 def test_the_kit_runs_through_a_gateway(tmp_path: Path) -> None:
     verdict = run("local", tmp_path, "ranges and not large")
     assert not verdict.red, list(reasons(verdict))

@@ -50,6 +50,12 @@ def memory(directory: Path) -> Iterator[Upstream]:
     yield Upstream({"backend": "memory-native"}, {"PYTHONPATH": os.pathsep.join(map(str, MEMORY))})
 
 
+@contextmanager
+def folder(directory: Path) -> Iterator[Upstream]:
+    directory.mkdir(parents=True)
+    yield Upstream({"backend": "files", "files": {"path": str(directory)}})
+
+
 def _aws(name: str) -> Callable[[Path], AbstractContextManager[Upstream]]:
     @contextmanager
     def start(directory: Path) -> Iterator[Upstream]:
@@ -111,6 +117,7 @@ def _blobs(text: str) -> Iterator[Cloud]:
 UPSTREAMS: dict[str, Callable[[Path], AbstractContextManager[Upstream]]] = {
     "local": local,
     "memory-native": memory,
+    "files": folder,
     "aws(moto)": _aws("moto"),
     "aws(minio)": _aws("minio"),
     "aws(seaweedfs)": _aws("seaweedfs"),

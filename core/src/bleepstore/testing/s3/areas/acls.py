@@ -300,16 +300,21 @@ class TestAnotherAccount:
         expect_denied(other.get_object, **names)
         expect_denied(other.put_object, Bucket=names["Bucket"], Key="new", Body=b"")
 
-    def test_another_account_copies_a_source_that_it_may_read(self, other, put, make_acl_bucket):
+    @pytest.fixture
+    def theirs(self, s3, make_acl_bucket, stranger):
+        """A bucket into which the second account may write. Some servers let it create none."""
+        name = make_acl_bucket()
+        s3.put_bucket_acl(Bucket=name, GrantWrite=f'id="{stranger}"')
+        return name
+
+    def test_another_account_copies_a_source_that_it_may_read(self, other, put, theirs):
         names = put("authenticated-read")
-        theirs = make_acl_bucket(other)
         other.copy_object(Bucket=theirs, Key="copy", CopySource=names)
         assert other.get_object(Bucket=theirs, Key="copy")["Body"].read() == b"content"
 
-    def test_another_account_copies_no_part_of_an_unreadable_source(self, other, put, make_bucket):
+    def test_another_account_copies_no_part_of_an_unreadable_source(self, other, put, theirs):
         """Wire trap 34"""
         names = put()
-        theirs = make_bucket(other)
         upload = other.create_multipart_upload(Bucket=theirs, Key="k")["UploadId"]
         with refused("AccessDenied", 403):
             other.upload_part_copy(Bucket=theirs, Key="k", UploadId=upload, PartNumber=1, CopySource=names)

@@ -12,7 +12,8 @@ import pytest
 from bleepstore.testing.s3.common_requests import pages_of
 from bleepstore.testing.s3.expectations import refused
 
-TREE = ["a", "a/b", "a/b/c", "a/d", "ab", "b/", "b/x", "c"]
+TREE = ["a-", "a/b-", "a/b/c", "a/d", "ab", "b/", "b/x", "c"]
+"""No key is also the folder of another one, which servers of ordinary files cannot store."""
 
 
 @pytest.fixture
@@ -64,18 +65,26 @@ def test_an_entry_has_etag_size_class_and_time(s3, listing, fill):
 
 
 def test_prefix_selects_the_keys_that_begin_with_it(listing, fill):
-    assert keys(listing(Bucket=fill(TREE), Prefix="a/")) == ["a/b", "a/b/c", "a/d"]
+    assert keys(listing(Bucket=fill(TREE), Prefix="a/")) == ["a/b-", "a/b/c", "a/d"]
 
 
 def test_a_prefix_need_not_end_at_a_delimiter(listing, fill):
     """Wire trap 22"""
     reply = listing(Bucket=fill(TREE), Prefix="a", Delimiter="/")
+    assert (keys(reply), prefixes(reply)) == (["a-", "ab"], ["a/"])
+
+
+def test_key_is_listed_next_to_the_folder_of_its_name(listing, fill):
+    """Wire trap 22"""
+    bucket = fill(["a", "a/b", "a/b/c", "a/d", "ab"])
+    assert keys(listing(Bucket=bucket, Prefix="a/")) == ["a/b", "a/b/c", "a/d"]
+    reply = listing(Bucket=bucket, Prefix="a", Delimiter="/")
     assert (keys(reply), prefixes(reply)) == (["a", "ab"], ["a/"])
 
 
 def test_delimiter_rolls_keys_up_into_common_prefixes(listing, fill):
     reply = listing(Bucket=fill(TREE), Delimiter="/")
-    assert (keys(reply), prefixes(reply)) == (["a", "ab", "c"], ["a/", "b/"])
+    assert (keys(reply), prefixes(reply)) == (["a-", "ab", "c"], ["a/", "b/"])
     assert reply["Delimiter"] == "/"
 
 
