@@ -56,6 +56,11 @@ PROPERTY_CHANGES = tuple(
     for action in actions
 )
 """Of existing objects. Policies often allow them only for certain tags, ACLs or periods."""
+OF_FOLDERS = frozenset(
+    f"s3:{action}"
+    for action in ("CreateBucket", "DeleteBucket", "PutObject", "DeleteObject", "DeleteObjectVersion")
+)
+"""The actions that change a served folder."""
 IAM_CHANGES = tuple(
     f"iam:{action}"
     for actions in (
@@ -84,6 +89,15 @@ async def list_bucket_rights(call: Call) -> Json:
     ]
     if not call.services.objects.keeps_versions:  # a gateway
         allowed = [action for action in allowed if action != "s3:PutBucketVersioning"]
+    if call.services.objects.is_read_only:
+        allowed = [action for action in allowed if action not in OF_FOLDERS]
+    account = call.identity.account
+    if (
+        call.services.objects.is_watched
+        and account is not None
+        and account.id != call.services.accounts.first.id
+    ):
+        allowed = [action for action in allowed if action != "s3:CreateBucket"]
     refused = [one.action for one in (*CHANGES, *PROPERTY_CHANGES) if one.action not in allowed]
     reply: dict[str, Any] = {"actions": allowed, "refused": refused}
     if "s3:DeleteObject" in allowed:  # the reply to a deletion shows this state anyway

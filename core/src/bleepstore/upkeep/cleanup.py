@@ -14,7 +14,7 @@ from bleepstore.metadata.commands import AbortUpload, ForgetGarbage
 from bleepstore.metadata.document_names import LIFECYCLE
 from bleepstore.metadata.object_annotations import PurgeAnnotations
 from bleepstore.metadata.watch_commands import ExpireWatches
-from bleepstore.storage import DiskUnavailable, StorageFault, TokenMismatch
+from bleepstore.storage import DiskUnavailable, ReadOnly, StorageFault, TokenMismatch
 from bleepstore.upkeep.due_work import exclusive
 from bleepstore.upkeep.store_listing import all_buckets
 from bleepstore.upkeep.waiting_garbage import WaitingGarbage
@@ -84,6 +84,8 @@ async def _remove(services: Services, garbage: Garbage, waiting: WaitingGarbage)
         log.info("kept blob %s in the cloud, as another program replaced it", garbage.blob)
     except DiskUnavailable as fault:
         waiting.add(fault)
+        return False
+    except ReadOnly:  # the parts of an upload stay until the folder is served writable again
         return False
     except StorageFault as fault:
         log.warning("cannot remove blob %s, will try again: %s", garbage.blob, fault)

@@ -15,6 +15,7 @@ from bleepstore.objects.encryption.customer_keys import CustomerKey
 from bleepstore.objects.gateway.upstream_encryption import for_upstream
 from bleepstore.storage import Blob, BlobMissing, Target
 from bleepstore.storage.native import NativeBackend
+from bleepstore.storage.watched import WatchedBackend
 
 LEASE = 120_000
 """After this many milliseconds an intent is resolved even if its process still runs: the write has failed."""
@@ -30,6 +31,11 @@ class Engines:
     new_id: Callable[[], str]
     active: set[str] = field(default_factory=set)
     """Reservations of the writes in progress in this process."""
+
+    @property
+    def upstream(self) -> str:
+        """What messages call the place of the objects."""
+        return "the folder" if isinstance(self.storage, WatchedBackend) else "the cloud"
 
     async def apply(self, kind: type[Command], **values: Any) -> Any:
         """Apply a command with a new id and the current time."""

@@ -349,8 +349,9 @@ class GatewayObjects(ObjectStore):
                     ended += await resolve_if_interrupted(self.gateway.engines, intent)
                 except (StorageFault, Refused) as fault:
                     log.warning(
-                        "cannot tell whether a write of %s succeeded, will ask the cloud again: %s",
+                        "cannot tell whether a write of %s succeeded, will ask %s again: %s",
                         intent.key,
+                        self.gateway.engines.upstream,
                         fault,
                     )
             if len(page) < BATCH:

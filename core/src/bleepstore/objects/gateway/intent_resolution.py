@@ -54,7 +54,7 @@ async def resolve(engines: Engines, intent: Intent) -> Committed | Deleted | Non
         committed: Committed = await engines.record(
             replace(command, content=content, reservation=reservation)
         )
-        log.info("an interrupted write of %s had reached the cloud, and is now recorded", name)
+        log.info("an interrupted write of %s had reached %s, and is now recorded", name, engines.upstream)
         return result_of(command, committed)
     if intent.seq and (found.token if found is not None else "") != intent.token:
         await adopt(

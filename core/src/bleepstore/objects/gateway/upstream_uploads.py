@@ -136,9 +136,8 @@ async def abort(gateway: Gateway, bucket: BucketRecord, upload: UploadRecord, co
     try:
         await gateway.storage.abort_upload(native_upload(bucket.name, upload))
     except StorageFault as fault:
-        log.info(
-            "cannot abort the upload %s of %s in the cloud, will try again: %s", upload.id, upload.key, fault
-        )
+        text = "cannot abort the upload %s of %s in %s, will try again: %s"
+        log.info(text, upload.id, upload.key, gateway.engines.upstream, fault)
         return
     with contextlib.suppress(MetadataBusy, MetadataFull, MetadataUnavailable):
         await gateway.engines.apply(ForgetGarbage, blobs=(upload.id,))

@@ -118,8 +118,9 @@ class Gateway:
                     await asyncio.wait(self._tasks)
         if self._tasks:
             log.warning(
-                "interrupting %d writes to the cloud: the next start finds out which of them succeeded",
+                "interrupting %d writes to %s: the next start finds out which of them succeeded",
                 len(self._tasks),
+                self.engines.upstream,
             )
             for task in self._tasks:
                 task.cancel()
@@ -167,7 +168,7 @@ class Gateway:
                     else:
                         if committed is not None:
                             return committed
-            raise Unavailable(f"{command.key}: other programs keep changing this object in the cloud")
+            raise self._keeps_changing(command.key)
         except Exception:
             # Keep published data even if its row failed: it has already replaced the old object.
             if not write.ended:
@@ -241,7 +242,10 @@ class Gateway:
                         deleted: Deleted = await self._record(replace(command, reservation=reservation))
                         return deleted
                 await self._adopt(bucket, command.key, expected)
-        raise Unavailable(f"{command.key}: other programs keep changing this object in the cloud")
+        raise self._keeps_changing(command.key)
+
+    def _keeps_changing(self, key: str) -> Unavailable:
+        return Unavailable(f"{key}: other programs keep changing this object in {self.engines.upstream}")
 
     # --- intents ----------------------------------------------------------------------------------------
 
@@ -312,8 +316,9 @@ class Gateway:
                     return await resolve(self.engines, intent)
         except (*FAULTS, TimeoutError) as fault:
             log.warning(
-                "cannot tell whether a write of %s succeeded, will ask the cloud again: %s",
+                "cannot tell whether a write of %s succeeded, will ask %s again: %s",
                 command.key,
+                self.engines.upstream,
                 str(fault) or "no answer",
             )
             self._check_later(command.bucket, command.key)

@@ -18,7 +18,7 @@ from bleepstore.metadata import (
     Refused,
 )
 from bleepstore.objects.name_rules import stored_key
-from bleepstore.storage import StorageFault
+from bleepstore.storage import AccessRefused, StorageFault, Unsupported
 
 FAULTS = (MetadataBusy, MetadataFull, MetadataUnavailable, Refused, S3Error, StorageFault, OSError)
 """The errors that the writing of a report expects."""
@@ -60,14 +60,26 @@ async def put_report(
     acl: bytes | None = None,
     encryption: Encryption | None = None,
 ) -> Committed:
-    """Raises the errors of :func:`authorize_report` and of ``ObjectStore.put``."""
+    """Raises the errors of :func:`authorize_report` and of ``ObjectStore.put``.
+
+    If a served folder refuses the file, that is an AccessDenied: it is no outage of other destinations.
+    """
     key = stored_key(services.dialect, key)
-    return await services.objects.put(
-        await authorize_report(services, caller, destination, key, acl=acl, encryption=encryption),
-        key,
-        content,
-        **services.stamp(),
-        content_type=content_type,
-        acl=acl,
-        encryption=encryption,
-    )
+    bucket = await authorize_report(services, caller, destination, key, acl=acl, encryption=encryption)
+    try:
+        return await services.objects.put(
+            bucket,
+            key,
+            content,
+            **services.stamp(),
+            content_type=content_type,
+            acl=acl,
+            encryption=encryption,
+        )
+    except (AccessRefused, Unsupported) as fault:
+        if not services.objects.is_watched:
+            raise
+        cause = next(iter(getattr(fault, "__notes__", ())), str(fault))  # without the key, which changes
+        raise S3Error(
+            "AccessDenied", f"the destination bucket {bucket.name} refuses the write: {cause}"
+        ) from fault

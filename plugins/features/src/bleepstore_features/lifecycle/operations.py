@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from bleepstore import xml
 from bleepstore.auth.refusal_reasons import refuse_session
-from bleepstore.errors import invalid_argument
+from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.metadata.document_names import LIFECYCLE
 from bleepstore.s3.bucket.configuration import Configuration
@@ -70,6 +70,10 @@ async def _check(x: Exchange, requested: tuple[LifecycleConfiguration, bytes]) -
         classes=storage.capabilities.layout is Layout.OPAQUE,
         archives=settings.cold_classes != "refuse",
     )
+    if x.services.objects.is_read_only and any(
+        rule.status == "Enabled" and rule.expiration is not None for rule in configuration.rules
+    ):
+        raise S3Error("AccessDenied", "No rule can expire objects, because the folder is served read-only.")
     if not all(rule.id for rule in configuration.rules):
         for rule in configuration.rules:
             rule.id = rule.id or x.services.new_id()

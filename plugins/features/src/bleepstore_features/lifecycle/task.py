@@ -23,9 +23,11 @@ from bleepstore.metadata import AgedVersion, BucketRecord, MetadataFull, Refused
 from bleepstore.metadata.commands import AbortUpload, DeleteObject, PutObjectDocument
 from bleepstore.metadata.lifecycle_rules import Action, Due, Rules
 from bleepstore.metadata.replication import REPLICATION
+from bleepstore.monitoring.failing_work import FailingWork, by_account
 from bleepstore.pacer import Pacer
+from bleepstore.problems import Problem
 from bleepstore.shares import ACCOUNT, Slots
-from bleepstore.storage import StorageFault
+from bleepstore.storage import AccessRefused, ReadOnly, StorageFault
 from bleepstore.terminal import counted
 from bleepstore.turns import cancel_all, next_turn
 from bleepstore.upkeep.due_work import DueWorkFailed, exclusive
@@ -47,6 +49,7 @@ RETRY_INTERVAL = 60.0
 """Seconds until the next attempt after an error."""
 MAX_WALKS = 10
 """Maximum of walks after a bucket was aged. One action can make another one due."""
+REFUSED = "lifecycle-refused"
 
 log = logging.getLogger("bleepstore.upkeep")
 
@@ -93,6 +96,8 @@ class Walk:
         self.without_room = 0
         """Number of due actions that failed because the disk is full. The walk continues, because removing
         older versions frees space."""
+        self.refusal = ""
+        """The last cause for which a served folder refused a removal. The walk continues."""
 
     async def run(self) -> None:
         """Raises RulesChanged and the errors of the engines."""
@@ -167,6 +172,8 @@ class Walk:
                 self.left += 1
             elif isinstance(result, MetadataFull):
                 self.without_room += 1
+            elif isinstance(result, AccessRefused | ReadOnly) and self._services.objects.is_watched:
+                self.refusal = str(result)
             elif isinstance(result, BaseException):
                 raise result
             else:
@@ -202,6 +209,8 @@ class Lifecycle:
         self._walked: dict[int, tuple[int, int]] = {}
         """The last complete check of each bucket, by its id: the day, and the hash of the rules."""
         self._turns = Slots(1)
+        self._refusals: dict[int, tuple[str, str]] = {}
+        """The owner and the cause for each bucket whose expired files cannot be deleted, by its id."""
 
     async def run(self, services: Services) -> None:
         """Check buckets whenever the day or a configuration changes. Each account has its own task."""
@@ -250,6 +259,7 @@ class Lifecycle:
                 due.setdefault(bucket.owner, []).append(bucket)
         for deleted in self._walked.keys() - found:
             del self._walked[deleted]
+            await self._set_refusal(services, deleted, None)
         return total, due
 
     async def _check_and_rest(self, services: Services, buckets: list[BucketRecord]) -> None:
@@ -268,24 +278,49 @@ class Lifecycle:
             if self._walked.get(bucket.id) == state:
                 continue
             async with exclusive(services, bucket.id):
-                if await _walk(services, bucket, stored, self._turns):
+                walk = Walk(services, bucket, stored, self._turns)
+                if await _walk(services, bucket, walk):
                     self._walked[bucket.id] = state
+                    refusal = (
+                        (bucket.owner, f"bucket {bucket.name} ({walk.refusal})") if walk.refusal else None
+                    )
+                    await self._set_refusal(services, bucket.id, refusal)
                 else:
                     whole = False
         return whole
+
+    async def _set_refusal(self, services: Services, bucket: int, refusal: tuple[str, str] | None) -> None:
+        if self._refusals.pop(bucket, None) is None and refusal is None:
+            return
+        if refusal is not None:
+            self._refusals[bucket] = refusal
+        problems = by_account(services, self._refusals.values(), _refused)
+        await FailingWork.of(services).set_all(REFUSED, problems, at_once=True, is_of_store=False)
+
+
+def _refused(account: str, cases: str) -> Problem:
+    return Problem(
+        kind=REFUSED,
+        subject=account,
+        severity="warning",
+        text=f"Lifecycle rules cannot delete expired files: {cases}.",
+        remedy="Delete the rules, or let the server write to the folder. It tries again each day, and at "
+        "each start.",
+    )
 
 
 def _state(services: Services, stored: StoredRules) -> tuple[int, int]:
     return services.clock() // services.settings.lifecycle.day, hash(stored)
 
 
-async def _walk(services: Services, bucket: BucketRecord, stored: StoredRules, turns: Slots) -> bool:
+async def _walk(services: Services, bucket: BucketRecord, walk: Walk) -> bool:
     """Check one bucket. Returns ``False`` if that must be repeated."""
-    walk = Walk(services, bucket, stored, turns)
     services.report("lifecycle", f"checking {bucket.name}")
     problem, whole = "", True
     try:
         await walk.run()
+        if walk.refusal:
+            problem = f"; expired files were not deleted: {walk.refusal}"
         if walk.without_room:
             problem = f"; {walk.without_room:,} failed because the disk is full, will try again"
             whole = False

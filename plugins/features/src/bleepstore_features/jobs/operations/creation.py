@@ -126,6 +126,8 @@ async def _check(x: Exchange, request: CreateJobRequest, job_id: str) -> None:
             raise bad_request("ReportScope must be AllTasks or FailedTasksOnly.")
         folders.append(report_folder(report, job_id))
     for folder in filter(None, folders):
+        if x.services.objects.is_read_only:
+            raise bad_request("The job cannot write a report or a manifest: the folder is served read-only.")
         key = stored_key(x.services.dialect, f"{folder.prefix}manifest.json")
         bucket = await x.services.metadata.bucket(folder.bucket)
         check_key(key + "-" * 64)
