@@ -42,7 +42,7 @@ class Server:
     """Replaces the HTTP server of the first process."""
 
     draining = False
-    connections = 1
+    connections = 2
     drained = False
     surplus = 0
 
@@ -244,11 +244,11 @@ async def test_idle_process_starts_no_worker(autoscaler: Autoscaler, monkeypatch
     assert autoscaler.workers == []
 
 
-async def test_busy_process_without_connections_starts_no_worker(autoscaler: Autoscaler) -> None:
+async def test_busy_process_with_one_connection_starts_no_worker(autoscaler: Autoscaler) -> None:
     started = []
     autoscaler._start_worker = lambda: started.append(True)  # type: ignore[method-assign]
     server = Server()
-    server.connections = 0
+    server.connections = 1
     beside = asyncio.create_task(autoscaler.run(server))
     for _ in range(4 * autoscaling.BUSY_POLLS):
         await asyncio.sleep(autoscaling.POLL_INTERVAL)

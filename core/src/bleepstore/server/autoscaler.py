@@ -59,8 +59,8 @@ class Autoscaler:
             while not server.draining:
                 await asyncio.sleep(POLL_INTERVAL)
                 now_used, now = time.process_time(), time.monotonic()
-                # A worker cannot take over background work, such as the first scan of a folder.
-                busy = busy + 1 if server.connections and now_used - used > BUSY * (now - at) else 0
+                # A worker can only take over connections, and no background work such as a scan.
+                busy = busy + 1 if server.connections > 1 and now_used - used > BUSY * (now - at) else 0
                 used, at = now_used, now
                 self._reap()
                 if self.workers:
