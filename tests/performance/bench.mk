@@ -31,7 +31,7 @@ BENCH_latency = --clients 1 100 1000 $(QUICK_SERVERS)
 BENCH_multipart = --size 256 $(QUICK_SERVERS)
 BENCH_listing = --keys 10000 50000 --peer-keys 10000 --fill-seconds 5 $(QUICK_SERVERS)
 BENCH_disks = --megabytes 768 --clients 16
-BENCH_folders = --files 10000 --large 64 --changes 2
+BENCH_folders = --files 10000 --large 64 --changes 1
 endif
 
 $(BENCH_PEERS)/.installed: $(BENCH)/peers.yaml

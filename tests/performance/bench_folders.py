@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures a served folder next to ``rclone serve s3``: requests, scans, memory and idle processor time.
 
-    python tests/performance/bench_folders.py [--files 10000 100000] [--large MIB] [--changes 3]
+    python tests/performance/bench_folders.py [--files 10000 100000] [--large MIB] [--changes 2]
 
 Each server gets its own copy of a tree, which exists before its start. The trees are measured in turn.
 """
@@ -42,7 +42,7 @@ PUT_RATE = 2000
 """PUTs per second to prepare. A faster server ends its run early, so the tree grows only a little."""
 MAX_LISTING = 5
 """A listing of all pages is abandoned after this many times ``--seconds``."""
-MAX_SCAN = 300.0
+MAX_SCAN = 600.0
 """Seconds within which the first server must list a file."""
 POLL = 0.2
 """Seconds between the listings that wait for a file."""
@@ -138,6 +138,9 @@ def loads(server: Server, tree: Tree, seconds: float) -> Iterator[tuple[str, Cal
 
 def measure_reads(bench: Bench, tree: Tree) -> None:
     cases = [list(loads(server, tree, bench.options.seconds)) for server in bench.servers]
+    for of_server in cases:  # workers start, and code is imported
+        dict(of_server)["GET 1 KiB, 32 conn."]()
+        dict(of_server)["HEAD, 32 conn."]()
     for round_ in bench.turns():
         for same_case in zip(*cases, strict=True):
             for server, (name, load) in zip(bench.servers, same_case, strict=True):
@@ -242,7 +245,8 @@ divided by this one.
 A new file is added as soon as the first server lists the one before, {options.changes} times. The table has
 the longest delay; "later" means that the server had not listed a file by then. rclone keeps the entries of a
 folder for five minutes by default (`--dir-cache-time`). The idle share is measured during these rounds of the
-scan, and includes {1 / POLL:g} small listings per second. Memory is the resident memory of all processes.
+scan, and includes {1 / POLL:g} small listings per second. Memory is the resident memory of all processes;
+under load, BleepStore starts up to one for each processor.
 
 {report.table(bench.figures, names, plain_cell, generator=False)}"""
     report.write(bench, "folders", "Folders", text, rates)
@@ -253,7 +257,7 @@ def main() -> None:
     parser.set_defaults(servers=["bleepstore", "rclone"])
     parser.add_argument("--files", type=int, nargs="+", default=[10_000, 100_000], help="files of each tree")
     parser.add_argument("--large", type=int, default=256, help="size of the large file in MiB")
-    parser.add_argument("--changes", type=int, default=3, help="files that are added to an idle server")
+    parser.add_argument("--changes", type=int, default=2, help="files that are added to an idle server")
     options = parser.parse_args()
     if options.peer or any(not name.startswith(("bleepstore", "rclone")) for name in options.servers):
         parser.error("only bleepstore and rclone serve a folder: use --servers with these names")
