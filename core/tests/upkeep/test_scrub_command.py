@@ -104,7 +104,7 @@ def test_backend_that_cannot_be_scrubbed_is_code_2(scrub):
         2,
         "",
         "bleepstore: this storage backend cannot be scrubbed: "
-        "check a gateway with `bleepstore rescan --verify`\n",
+        "check its objects with `bleepstore rescan --verify`\n",
     )
 
 

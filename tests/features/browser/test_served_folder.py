@@ -59,5 +59,6 @@ def test_read_only_folder_offers_no_change(browser: Browser, served: ServerProce
     assert not browser.run("return document.querySelector('input[type=file], [data-action=delete]')")
     assert browser.run(POST, "/buckets/photos/delete", {"key": "cat.txt"}) == 403
     assert (tmp_path / "share/photos/cat.txt").exists()
-    browser.go(f"{served.console}/server")
-    assert f"{tmp_path}/share, read-only" in browser.run("return document.body.innerText")
+    for page in ("server", "overview"):
+        browser.go(f"{served.console}/{page}")
+        assert f"{tmp_path}/share, read-only" in browser.run("return document.body.innerText")

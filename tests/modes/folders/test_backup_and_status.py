@@ -57,6 +57,10 @@ def test_commands_write_nothing_into_served_folder(own_server: OwnServer, tmp_pa
     for command in ("backup", "export"):
         assert "inside the served folder" in run(command, server.data, share / "photos/new", status=2)
     assert "inside the served folder" in run("restore", share / "new", tmp_path / "backup", status=2)
+    for command in ("scrub", "rekey", "disks"):
+        output = run(command, server.data, status=2)
+        assert "cloud" not in output
+        assert "gateway" not in output
     run("export", server.data, tmp_path / "copy")
     assert (tmp_path / "copy/photos/cat.jpg").read_bytes() == b"content"
     assert sorted(share.rglob("*")) == before

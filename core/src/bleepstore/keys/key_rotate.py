@@ -98,6 +98,8 @@ async def _rotate(keyring: Keyring, *, force: bool) -> tuple[int, Sequence[tuple
 
 def keyring_of(services: Services) -> Keyring:
     """Raises CommandFailed if the store has none, or cannot be changed."""
+    if services.objects.is_watched:
+        raise CommandFailed("this store has no keys: it serves a folder of plain files")
     if services.objects.keyring is None:
         raise CommandFailed("this store has no keys of its own: a gateway leaves encryption to its cloud")
     if services.metadata.read_only:

@@ -116,7 +116,9 @@ async def protect_keys(services: Services) -> None:
     """Wait until the root key is usable, and wrap the data keys that are stored unwrapped."""
     keyring = services.objects.keyring
     if keyring is None:
-        if services.settings.encryption.has_root_key:
+        if services.settings.encryption.has_root_key and services.objects.is_watched:
+            log.warning("the root key is not used: the files of a served folder are not encrypted")
+        elif services.settings.encryption.has_root_key:
             log.warning("the root key is not used: a gateway leaves encryption to its cloud")
         return None
     if any(not key.provider for key in await services.metadata.data_keys()) and keyring.settings.has_root_key:

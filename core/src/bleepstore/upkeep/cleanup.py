@@ -81,7 +81,7 @@ async def _remove(services: Services, garbage: Garbage, waiting: WaitingGarbage)
     try:
         await services.objects.drop(garbage)
     except TokenMismatch:
-        log.info("kept blob %s in the cloud, as another program replaced it", garbage.blob)
+        log.info("kept blob %s, as another program replaced it", garbage.blob)
     except DiskUnavailable as fault:
         waiting.add(fault)
         return False

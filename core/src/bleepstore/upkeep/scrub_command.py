@@ -34,7 +34,7 @@ async def _run(options: Namespace) -> int:
         if not services.storage.capabilities.scrub:
             remedy = "its plugin does not declare the capability scrub"
             if services.storage.capabilities.layout is Layout.NATIVE:
-                remedy = "check a gateway with `bleepstore rescan --verify`"
+                remedy = "check its objects with `bleepstore rescan --verify`"
             raise CommandFailed(f"this storage backend cannot be scrubbed: {remedy}")
         return await _scrub(options, services)
 

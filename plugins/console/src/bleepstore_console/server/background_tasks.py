@@ -31,6 +31,7 @@ PURPOSES = {
     "repair": "Copy missing files from other nodes",
     "replication": "Copy buckets to their targets",
     "request-history": "Count requests for the charts",
+    "scan": "Find the changes of other programs in the folder",
     "scrub": "Check all stored data",
     "transit token": "Renew the token for Vault or OpenBao",
     "uploads": "Remove expired uploads",

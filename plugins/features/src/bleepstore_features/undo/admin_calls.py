@@ -97,6 +97,10 @@ async def undo(call: Call) -> Json:
 async def _versioned_bucket(call: Call) -> BucketRecord:
     """The bucket in the path. Raises AdminError unless it has versioning."""
     bucket, services = await call.bucket(), call.services
+    if services.objects.is_watched:
+        raise AdminError(
+            "NotImplemented", "A served folder has no older versions, so no change can be undone."
+        )
     if not services.objects.keeps_versions:
         message = "This server is a gateway. Gateways keep no older versions, so no change can be undone."
         raise AdminError("NotImplemented", message)
