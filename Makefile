@@ -10,8 +10,7 @@ PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3; do \
 	command -v $$p >/dev/null && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done)
 CLOUDS := plugins/backend-aws plugins/backend-gcp plugins/backend-azure
 PLUGINS := $(CLOUDS) plugins/metadata-raft plugins/select
-DEFAULT_PLUGINS := plugins/backend-local plugins/backend-files plugins/features plugins/console plugins/minio-compat \
-	plugins/transfer
+DEFAULT_PLUGINS := plugins/backend-local plugins/backend-files plugins/features plugins/console plugins/minio-compat plugins/transfer
 PROJECTS := pyproject.toml core/pyproject.toml core/src/bleepstore/__init__.py $(DEFAULT_PLUGINS:=/pyproject.toml) \
 	constraints.txt
 SOURCES := conftest.py packaging core $(DEFAULT_PLUGINS) $(PLUGINS) tests tools examples
