@@ -1,0 +1,162 @@
+"""The features of a gateway work on the files of other programs, with several workers."""
+
+import os
+from concurrent.futures import ThreadPoolExecutor
+
+import httpx
+import pytest
+from botocore.exceptions import ClientError
+
+from tests.modes.folders.folder_server import folder_server, share_of, write
+from tests.modes.folders.unscanned import started
+from tests.support.accounts import SECOND
+from tests.support.iam_policies import allow, policy
+from tests.support.jobs import REPORTS, deleting
+from tests.support.notifications import follow, set_webhook, waiting_events, webhook  # noqa: F401 - a fixture
+from tests.support.status_client import call, wait_for_problem
+from tests.support.waiting import PATIENCE, wait_for
+from tests.support.wire.signed_wire import Wire
+
+pytestmark = pytest.mark.full
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory):
+    settings = {"bucket_logging": {"interval": "100ms"}}
+    shared = folder_server(
+        tmp_path_factory.mktemp("features"), workers=2, buckets=[REPORTS], settings=settings
+    )
+    yield started(shared)
+    shared.kill()
+    assert "Traceback" not in shared.log.read_text()
+    assert shared.log_lines("cloud") == []
+
+
+@pytest.fixture
+def http():
+    with httpx.Client(timeout=PATIENCE, trust_env=False) as client:
+        yield client
+
+
+def test_workers_agree_about_changing_files(server, folder):
+    def change(number):
+        wire, path, target = Wire(server), folder / f"{number}", f"/{folder.name}/{number}"
+        for size in range(1, 6):
+            write(path, b"x" * size)
+            assert wire.ask("HEAD", target).headers["content-length"] == str(size)
+            assert wire.ask("PUT", target, b"ours", If_None_Match="*").status == 412
+            write(path, b"y" * (size + 10))
+            assert wire.read(target) == b"y" * (size + 10)
+            assert (wire.ask("DELETE", target).status, path.exists()) == (204, False)
+
+    with ThreadPoolExecutor(6) as pool:
+        list(pool.map(change, range(6)))
+
+
+def test_select_reads_new_and_changed_file(server, folder):
+    query = {"Expression": "SELECT count(*) FROM s3object", "ExpressionType": "SQL"}
+    query |= {"InputSerialization": {"CSV": {}}, "OutputSerialization": {"CSV": {}}}
+    for lines in (1, 2):
+        write(folder / "a.csv", b"a,b\n" * lines)
+        events = server.s3.select_object_content(Bucket=folder.name, Key="a.csv", **query)["Payload"]
+        assert [int(event["Records"]["Payload"]) for event in events if "Records" in event] == [lines]
+
+
+def test_presigned_put_and_form_replace_files(server, folder, http):
+    url = server.s3.generate_presigned_url(
+        "put_object", {"Bucket": folder.name, "Key": write(folder / "a").name}
+    )
+    assert http.put(url, content=b"put").status_code == 200
+    form = server.s3.generate_presigned_post(folder.name, write(folder / "b").name)
+    assert http.post(form["url"], data=form["fields"], files={"file": b"form"}).status_code == 204
+    assert [(folder / name).read_bytes() for name in "ab"] == [b"put", b"form"]
+
+
+def test_second_account_uses_files_as_policy_allows(server, folder):
+    shared = {**allow("s3:*", f"{folder.name}/shared/*"), "Principal": "*"}
+    server.s3.put_bucket_policy(Bucket=folder.name, Policy=policy(shared))
+    wire = Wire(server, SECOND)
+    for name, expected in (("shared/a", [200, 200, 204]), ("private/a", [403] * 3)):
+        write(folder / name)
+        requests = (("GET", None), ("PUT", b"new"), ("DELETE", None))
+        assert [
+            wire.ask(method, f"/{folder.name}/{name}", body).status for method, body in requests
+        ] == expected
+    assert (folder / "private/a").read_bytes() == b"content"
+
+
+def test_website_serves_new_file_with_guessed_type(server, folder, http):
+    website = {"IndexDocument": {"Suffix": "index.html"}}
+    server.s3.put_bucket_website(Bucket=folder.name, WebsiteConfiguration=website)
+    public = {**allow("s3:GetObject", f"{folder.name}/*"), "Principal": "*"}
+    server.s3.put_bucket_policy(Bucket=folder.name, Policy=policy(public))
+    write(folder / "docs/index.html", b"<p>")
+    host = {"host": f"{folder.name}.s3-website.localhost"}
+    assert http.get(f"{server.url}/docs", headers=host).status_code == 302
+    page = http.get(f"{server.url}/docs/", headers=host)
+    assert (page.content, page.headers["content-type"].partition(";")[0]) == (b"<p>", "text/html")
+
+
+def test_files_count_for_quota_and_are_never_refused(server, folder):
+    call(server, "PUT", "buckets", folder.name, "quota", content={"max_bytes": 10, "max_objects": None})
+    assert server.read(folder.name, write(folder / "large", b"x" * 20).name) == b"x" * 20
+    with pytest.raises(ClientError, match="QuotaExceeded"):
+        server.s3.put_object(Bucket=folder.name, Key="more", Body=b"x")
+    assert not (folder / "more").exists()
+
+
+def test_lifecycle_rule_deletes_only_old_files(server, folder):
+    for name in ("old", "rewritten"):
+        os.utime(write(folder / name), (0, 0))
+        server.s3.head_object(Bucket=folder.name, Key=name)
+    write(folder / "rewritten", b"new")
+    rules = {"Rules": [{"Status": "Enabled", "Filter": {}, "Expiration": {"Days": 1}}]}
+    server.s3.put_bucket_lifecycle_configuration(Bucket=folder.name, LifecycleConfiguration=rules)
+    wait_for(lambda: server.log_lines(f"lifecycle of {folder.name}"), "the walk")
+    assert [path.name for path in folder.glob("[!.]*")] == ["rewritten"]
+
+
+def test_job_deletes_files(server, folder):
+    rows = [(folder.name, write(folder / name).name) for name in "ab"]
+    control = server.jobs.control_client()
+    outcomes = server.jobs.outcomes(
+        {"S3DeleteObjectTagging": {}}, server.jobs.manifest(rows), control=deleting(control)
+    )
+    assert (outcomes, list(folder.glob("[!.]*"))) == ({"a": "", "b": ""}, [])
+
+
+def test_access_log_that_cannot_be_file_waits_and_stops_no_other_log(server, folder):
+    blocked = server.bucket()
+    write(folder / "blocked")
+    for bucket, prefix in ((blocked, "blocked/"), (folder.name, "logs/")):
+        target = {"LoggingEnabled": {"TargetBucket": folder.name, "TargetPrefix": prefix}}
+        server.s3.put_bucket_logging(Bucket=bucket, BucketLoggingStatus=target)
+        server.keys(bucket)
+    assert "blocked is a file" in wait_for_problem(server, "access-log-refused")["text"]
+    wait_for(lambda: list(folder.glob("logs/*")), "the other log")
+
+
+def test_features_that_need_versions_or_renames_are_refused(server, folder):
+    s3, bucket = server.s3, folder.name
+    write(folder / "a")
+    for request in (
+        lambda: s3.rename_object(Bucket=bucket, Key="b", RenameSource="a"),
+        lambda: s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"}),
+        lambda: s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True),
+    ):
+        with pytest.raises(ClientError, match="NotImplemented"):
+            request()
+    assert (folder / "a").exists()
+    assert not (share_of(server) / "locked").exists()
+
+
+def test_only_requests_send_events(own_server, webhook):  # noqa: F811 - the fixture
+    server = own_server()
+    set_webhook(server, webhook)
+    follow(started(server).s3, "photos")
+    path = write(share_of(server) / "photos/a")
+    assert server.read("photos", "a") == b"content"
+    path.unlink()
+    server.s3.delete_object(Bucket="photos", Key=write(path.with_name("b")).name)
+    wait_for(lambda: webhook.keys("photos") and not waiting_events(server), "the event")
+    assert webhook.keys("photos") == ["b"]
