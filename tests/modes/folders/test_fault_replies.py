@@ -66,6 +66,7 @@ def test_folder_that_is_not_mounted_gets_503_and_one_log_line(server, folder):
             for method, body in (("GET", None), ("PUT", b"new"), ("DELETE", None)):
                 status, _, text = refusal(server, method, f"/{bucket}/{key}", body)
                 assert (status, "not to be mounted" in text) == (503, True)
+        assert Wire(server).ask("HEAD", f"/{bucket}").status == 503
         for method, name in (("DELETE", bucket), ("PUT", "new-bucket")):
             assert refusal(server, method, f"/{name}")[0] == 503
         with pytest.raises(ClientError, match="not to be mounted"):

@@ -55,6 +55,9 @@ async def load_current(x: Exchange) -> None:
         if not _is_first_account(x):
             raise S3Error("AccessDenied", ONLY_FIRST_ACCOUNT)
         await _discover_bucket(x, x.bucket_name or "")
+    elif operation.name == "HeadBucket":
+        await authorize(x)
+        await cast("FolderObjects", x.services.objects).folder.has_bucket(x.loaded_bucket.name)  # NotMounted
     elif x.services.objects.is_read_only and operation.name in CHANGES:
         await authorize(x)
         raise ReadOnly(READ_ONLY)
