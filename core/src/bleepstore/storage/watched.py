@@ -13,7 +13,7 @@ If a place looks empty only because it is not mounted, each call for it raises
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from typing import Literal, NamedTuple
 
 from bleepstore.storage.backend import Blob
@@ -28,6 +28,8 @@ class Seen(NamedTuple):
     token: str
     changed: int
     """When the token last changed, in milliseconds since 1970 by the clock of upstream."""
+    is_readable: bool = True
+    """If not, it is listed, and reported as a problem."""
 
 
 class Skipped(NamedTuple):
@@ -61,6 +63,13 @@ class WatchedBackend(NativeBackend, ABC):
     def scan(self, bucket: str) -> AsyncIterator[Sequence[Seen | Skipped]]:
         """Yield the objects of a bucket in short pages, in the order of the UTF-8 bytes of their keys."""
 
+    async def stat_many(self, names: Sequence[str], *, hashed: int) -> Mapping[str, UpstreamObject | None]:
+        """The results of :meth:`stat` by name, with the MD5 as ETag for objects of up to ``hashed`` bytes.
+
+        It makes scans faster. It may leave out any name, for which the core then calls :meth:`stat`.
+        """
+        return {}
+
     async def is_current(self, blob: Blob) -> bool:
         """Whether an object still has the state ``blob``. Override it if this needs less than a ``stat``."""
         found = await self.stat(blob.name)
@@ -82,6 +91,9 @@ class WatchedBackend(NativeBackend, ABC):
     async def delete_bucket(self, bucket: str) -> None:
         """Remove the place of a bucket, if it exists. Raises Unsupported, and names what is still in it."""
 
-    async def accept_losses(self) -> None:
-        """Take places that look as if they were not mounted for empty. ``rescan --fix`` calls this."""
+    async def accept_losses(self, buckets: Collection[str] = ()) -> None:
+        """Take places that look as if they were not mounted for empty, in these buckets or else in all.
+
+        ``rescan --fix`` calls this.
+        """
         return

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import AsyncIterator, Iterable, Sequence
+from collections.abc import AsyncIterator, Collection, Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -24,6 +24,7 @@ from bleepstore.storage.watched import Seen, Skipped, WatchedBackend
 
 from bleepstore_backend_files import buckets, uploads
 from bleepstore_backend_files.cached_files import CachedFiles
+from bleepstore_backend_files.batches import stat_many
 from bleepstore_backend_files.drafts import remove_abandoned
 from bleepstore_backend_files.faults import faults
 from bleepstore_backend_files.folder import Folder
@@ -65,8 +66,8 @@ class FilesBackend(WatchedBackend):
     async def check(self) -> None:
         await self.calls.run(self.place, self.folder.mounts.require)
 
-    async def accept_losses(self) -> None:
-        await self.calls.run(self.place, self.folder.mounts.forget_losses)
+    async def accept_losses(self, buckets: Collection[str] = ()) -> None:
+        await self.calls.run(self.place, self.folder.mounts.forget_losses, buckets)
 
     async def measures(self) -> Sequence[Measure]:
         return await self.calls.run(self.place, disk_measures, self.folder.root)
@@ -102,6 +103,9 @@ class FilesBackend(WatchedBackend):
 
     async def stat(self, name: str) -> UpstreamObject | None:
         return await self.calls.run(name, self.folder.stat, name)
+
+    async def stat_many(self, names: Sequence[str], *, hashed: int) -> Mapping[str, UpstreamObject | None]:
+        return await self.calls.run_long(self.place, stat_many, self.folder, names, hashed)
 
     async def is_current(self, blob: Blob) -> bool:
         return self.cached.is_current(blob) or await self.calls.run(blob.name, self.folder.is_current, blob)

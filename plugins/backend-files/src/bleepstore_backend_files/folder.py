@@ -22,7 +22,7 @@ from bleepstore_backend_files.rights import current_umask
 from bleepstore_backend_files.states import fingerprint_of, token_of
 from bleepstore_backend_files.tree import NOT_THERE, Walk, opened
 
-_READING = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY
+READING = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY
 """Without O_NONBLOCK, a pipe that has taken the name of a file would block the thread."""
 
 
@@ -56,21 +56,7 @@ class Folder:
             found = None if walk is None else walk.file(last)
             headers, metadata = _description(walk, last) if walk and found else ({}, {})
         self.mounts.require(folders)  # after the lookup, because the folder may be unmounted at any time
-        if found is None:
-            return None
-        bucket, _, key = name.partition("/")
-        return UpstreamObject(
-            name=name,
-            bucket=bucket,
-            key=key,
-            size=found.st_size,
-            token=token_of(found),
-            fingerprint=fingerprint_of(found),
-            etag=None,
-            modified=found.st_mtime_ns // 1_000_000,
-            headers=headers,
-            metadata=metadata,
-        )
+        return None if found is None else upstream_object(name, found, headers, metadata)
 
     def is_current(self, blob: Blob) -> bool:
         """Whether the file of a blob still has its token."""
@@ -85,7 +71,7 @@ class Folder:
         with opened(self.root, folders, exact=False) as walk:
             found = None if walk is None else walk.look(last)
             if walk is not None and found is not None and token_of(found) == blob.token:
-                file = OpenFile(os.open(last, _READING, dir_fd=walk.folder), blob, start, length)
+                file = OpenFile(os.open(last, READING, dir_fd=walk.folder), blob, start, length)
                 return file, file.read(first=True)
         self.mounts.require(folders)
         if found is None or not stat.S_ISREG(found.st_mode):
@@ -111,10 +97,33 @@ class Folder:
                 walk.remove_made_folders()
 
 
+def upstream_object(
+    name: str,
+    status: os.stat_result,
+    headers: attributes.Texts,
+    metadata: attributes.Texts,
+    etag: str | None = None,
+) -> UpstreamObject:
+    """The object that a file is."""
+    bucket, _, key = name.partition("/")
+    return UpstreamObject(
+        name=name,
+        bucket=bucket,
+        key=key,
+        size=status.st_size,
+        token=token_of(status),
+        fingerprint=fingerprint_of(status),
+        etag=etag,
+        modified=status.st_mtime_ns // 1_000_000,
+        headers=headers,
+        metadata=metadata,
+    )
+
+
 def _description(walk: Walk, name: str) -> tuple[attributes.Texts, attributes.Texts]:
     """A file that the server may not read has no description, and can still be listed and replaced."""
     try:
-        file = os.open(name, _READING, dir_fd=walk.folder)
+        file = os.open(name, READING, dir_fd=walk.folder)
     except OSError as error:
         if isinstance(error, PermissionError) or error.errno in NOT_THERE:
             return {}, {}

@@ -11,7 +11,7 @@ import asyncio
 import hashlib
 import logging
 import math
-from dataclasses import replace
+from collections.abc import Sequence
 
 from bleepstore.metadata import Attributes, Checksum, ObjectRecord
 from bleepstore.metadata.commands import AdoptObject, Content
@@ -30,6 +30,8 @@ MAX_COMPARED = 128 * 1024**2
 """Bytes of the largest file that is read to find out whether only its token has changed."""
 MAX_READS = 3
 """A file that changes during so many reads gets no MD5."""
+MAX_BATCHED = 256 * 1024
+"""Bytes of the largest file that the backend hashes together with others."""
 READERS = 4
 """Files that one scan reads at the same time. Each takes a thread and the memory of a piece."""
 LATEST = 253_370_764_800_000
@@ -39,12 +41,27 @@ log = logging.getLogger("bleepstore.scan")
 
 
 class Reading:
-    """Limits the reads of the adoptions that share it."""
+    """Asks the backend for the adoptions that share it, and limits their reads."""
 
-    def __init__(self, budget: float = math.inf) -> None:
+    def __init__(self, storage: WatchedBackend, budget: float = math.inf) -> None:
+        self._storage = storage
         self.budget = budget
         """Bytes that may still be read."""
         self.turn = asyncio.Semaphore(READERS)
+        self._states: dict[str, UpstreamObject | None] = {}
+
+    async def prepare(self, names: Sequence[str]) -> None:
+        """Ask for many files at once. Call it after the seqs of their rows were read. Raises StorageFault."""
+        hashed = int(min(MAX_BATCHED, self.budget))
+        self._states = dict(await self._storage.stat_many(names, hashed=hashed))
+        size = sum(state.size for state in self._states.values() if state is not None and state.etag)
+        self.budget = max(self.budget - size, 0)
+
+    async def stat(self, name: str) -> UpstreamObject | None:
+        if name in self._states:
+            return self._states.pop(name)
+        async with self.turn:
+            return await self._storage.stat(name)
 
 
 async def adopt_file(
@@ -57,27 +74,34 @@ async def adopt_file(
     owner: str = "",
     reservation: str | None = None,
     reading: Reading | None = None,
+    is_distrusted: bool = False,
 ) -> bool:
-    """As ``adopt``. A row that is current stays as it is, and causes no event."""
-    storage, reading = engines.storage, reading or Reading()
+    """As ``adopt``. A row that is current stays as it is, and causes no event.
+
+    ``is_distrusted``: the bytes did not match the row, so its token proves nothing.
+    """
+    storage = engines.storage
     assert isinstance(storage, WatchedBackend)
-    etag, attributes = "", Attributes()
-    async with reading.turn:
-        for remaining in reversed(range(MAX_READS + 1)):
-            if (found := await storage.stat(name)) is None:
-                break
-            row = (await engines.metadata.object(found.bucket, key))[1] if seq else None
-            if seq and (row is None or row.seq != seq):
-                return False
-            if row is not None and reservation is None and storage.is_at(blob_of(row), found):
+    reading, etag, attributes = reading or Reading(storage), "", Attributes()
+    for remaining in reversed(range(MAX_READS + 1)):
+        if (found := await reading.stat(name)) is None:
+            break
+        row = (await engines.metadata.object(found.bucket, key))[1] if seq else None
+        if seq and (row is None or row.seq != seq):
+            return False
+        earlier = row if row is not None and storage.may_be_same(blob_of(row), found) else None
+        if earlier is not None and earlier.token == found.token and not is_distrusted:
+            if reservation is None:
                 return True
-            earlier = row if row is not None and storage.may_be_same(blob_of(row), found) else None
+            etag, checksum = earlier.etag, await _checksum(engines, earlier)
+        else:
             try:
-                etag, checksum = await _digests(engines, found, earlier, reading if remaining else Reading(0))
+                allowed = reading if remaining else Reading(storage, 0)
+                etag, checksum = await _digests(engines, found, earlier, allowed)
             except (BlobMissing, TokenMismatch):
                 continue
-            attributes = replace(_description(found, earlier), checksum=checksum)
-            break
+        attributes = _attributes(found, earlier, checksum)
+        break
     log.debug("another program %s %s", "removed" if found is None else "wrote", name)
     done: bool = await engines.apply(
         AdoptObject,
@@ -94,28 +118,31 @@ async def adopt_file(
     return done
 
 
-def _description(found: UpstreamObject, earlier: ObjectRecord | None) -> Attributes:
-    """Headers and user metadata. ``earlier``: the row, if only the token may have changed."""
-    if found.headers:
-        return Attributes(headers=dict(found.headers), metadata=dict(found.metadata))
-    if earlier is not None:
-        known = earlier.properties.attributes
-        return Attributes(headers=known.headers, metadata=known.metadata)
-    content_type = guess_content_type(found.key) or DEFAULT_TYPE
-    return Attributes(headers={"content-type": content_type}, metadata=dict(found.metadata))
+def _attributes(found: UpstreamObject, earlier: ObjectRecord | None, checksum: Checksum | None) -> Attributes:
+    """``earlier``: the row, if only the token may have changed."""
+    headers, metadata = found.headers, found.metadata
+    if not headers and earlier is not None:
+        headers, metadata = earlier.properties.attributes.headers, earlier.properties.attributes.metadata
+    elif not headers:
+        headers = {"content-type": guess_content_type(found.key) or DEFAULT_TYPE}
+    return Attributes(headers=dict(headers), metadata=dict(metadata), checksum=checksum)
 
 
 async def _digests(
     engines: Engines, found: UpstreamObject, earlier: ObjectRecord | None, reading: Reading
 ) -> tuple[str, Checksum | None]:
     """ETag and checksum: those of ``earlier`` if the bytes match them. Raises BlobMissing, TokenMismatch."""
-    if earlier is not None and earlier.token == found.token:
-        return earlier.etag, await _checksum(engines, earlier)
     checksum = None if earlier is None else await _checksum(engines, earlier)
+    if earlier is not None and found.etag == earlier.etag:
+        return earlier.etag, checksum
+    if found.etag and checksum is None:
+        return found.etag, None
     is_comparable = earlier is not None and (checksum is not None or MD5.fullmatch(earlier.etag) is not None)
     if found.size <= min(MAX_COMPARED if is_comparable else MAX_HASHED, reading.budget):
         reading.budget -= found.size
-        if (digests := await _read(engines, found, checksum)) is not None:
+        async with reading.turn:
+            digests = await _read(engines, found, checksum)
+        if digests is not None:
             if earlier and is_comparable and not digests.mismatch(found.size, earlier.etag, checksum):
                 return earlier.etag, checksum
             if found.size <= MAX_HASHED:

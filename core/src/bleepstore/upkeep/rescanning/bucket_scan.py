@@ -11,11 +11,11 @@ from collections.abc import AsyncIterator
 
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, MetadataBusy, Reason, Refused
-from bleepstore.objects.gateway.foreign_files import adopt_file
+from bleepstore.objects.gateway.foreign_files import Reading, adopt_file
 from bleepstore.pacer import Pacer
 from bleepstore.storage import NotMounted, StorageFault, Unavailable
 from bleepstore.storage.watched import Seen, Skipped, WatchedBackend
-from bleepstore.upkeep.rescanning.findings import UNREACHABLE, is_key
+from bleepstore.upkeep.rescanning.findings import NO_RIGHT, UNREACHABLE, is_key
 from bleepstore.upkeep.rescanning.scan_round import Round
 from bleepstore.upkeep.rescanning.upstream_listing import gateway_of
 
@@ -33,6 +33,7 @@ class BucketScan:
         assert isinstance(gateway.storage, WatchedBackend)
         self._services, self._engines, self._storage = services, gateway.engines, gateway.storage
         self._bucket, self._round, self._is_first = bucket, current, is_first
+        self._reading = Reading(self._storage, current.budget)
         self._pacer = Pacer.of(services)
         self._differences: list[tuple[str, int]] = []
         """Keys, each with the seq of its row or 0."""
@@ -79,11 +80,14 @@ class BucketScan:
     async def _files(self) -> AsyncIterator[list[Seen] | list[None]]:
         """Yield pages of files, and at the end ``None``, which sorts after all keys."""
         async for page in self._storage.scan(self._bucket.name):
-            files = [entry for entry in page if isinstance(entry, Seen)]
-            if len(files) < len(page):
-                for entry in page:
-                    if isinstance(entry, Skipped):
-                        self._round.skip(entry)
+            files = []
+            for entry in page:
+                if isinstance(entry, Skipped):
+                    self._round.skip(entry)
+                    continue
+                files.append(entry)
+                if not entry.is_readable:
+                    self._round.skip(Skipped("unreadable", f"{self._bucket.name}/{entry.key}", NO_RIGHT))
             self._round.files += len(files)
             yield files
             await self._pace()
@@ -117,9 +121,11 @@ class BucketScan:
             size = max(int(BATCH * self._pacer.scale**2), 1)
             batch, differences = differences[:size], differences[size:]
             with self._round.not_comparing():
+                await self._reading.prepare([self._storage.name_of(self._bucket.name, key) for key, _ in batch])
                 results = await asyncio.gather(
                     *(self._adopt(*pair) for pair in batch), return_exceptions=True
                 )
+            self._round.budget = self._reading.budget
             for result in results:
                 if isinstance(result, BaseException):
                     raise result
@@ -136,7 +142,7 @@ class BucketScan:
                 key=key,
                 seq=seq,
                 owner=bucket.owner,
-                reading=current.reading,
+                reading=self._reading,
             )
             current.adopted += is_adopted
         except NotMounted:

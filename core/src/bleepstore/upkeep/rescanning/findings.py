@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from bleepstore.dialects import Dialect
 
 UNREACHABLE = "skipped, as no request can name this key in the dialect of the store: rename the object"
+NO_RIGHT = "the user of the server may not read this file"
 NO_BUCKET_NAME = "a bucket name has 3 to 63 lower-case letters, digits, dots and hyphens, and is not reserved"
 
 

@@ -7,7 +7,6 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator
 from time import monotonic, process_time
 
-from bleepstore.objects.gateway.foreign_files import Reading
 from bleepstore.storage.watched import Seen, Skipped
 
 MIN_PAUSE = 2.0
@@ -30,7 +29,8 @@ MAX_HIDDEN = 1000
 class Round:
     def __init__(self, previous: Round | None = None) -> None:
         self.files = self.adopted = self.failures = 0
-        self.reading = Reading(MAX_READ)
+        self.budget: float = MAX_READ
+        """Bytes that may still be read."""
         self.skipped: defaultdict[str, list[Skipped]] = defaultdict(list)
         """The first findings of each kind."""
         self.counts = Counter[str]()
@@ -75,9 +75,9 @@ class Round:
         finally:
             self._not_comparing += process_time() - began
 
-    def pause(self, *, had_requests: bool) -> float:
-        """Seconds until the next round. The processor time of requests cannot be told from that of scans."""
+    def pause(self, *, was_idle: bool) -> float:
+        """Seconds until the next round. If the process had other work, the time of comparing is estimated."""
         comparing = process_time() - self._processor_began - self._not_comparing
-        if had_requests:
+        if self.adopted or not was_idle:
             comparing = min(comparing, (self.files + self.counts.total()) * FILE_COST)
         return max(MIN_PAUSE, PAUSE_FACTOR * (comparing + self.failures * FAILURE_COST))

@@ -39,6 +39,7 @@ class Scanner:
         self._services, self._storage, self._state = services, services.storage, state
         self.guard = ListingGuard(services, state)
         self._current, self._ended = Round(), Round()
+        self._has_ended_round = False
 
     async def run(self, _: Services) -> None:
         while True:
@@ -55,12 +56,12 @@ class Scanner:
             scanned = await self._scan_buckets()
         finally:
             progress.cancel()
-        pause = current.pause(had_requests=request_time[0] != requests_before)
+        pause = current.pause(was_idle=request_time[0] == requests_before and self._has_ended_round)
         examples = scan_problems.cases(current, "unusable")
         for case in examples:
             if case not in self._state.scanned.examples:
                 log.info("not served: %s", case)
-        self._ended = current
+        self._ended, self._has_ended_round = current, True
         await self._state.save(replace(scanned, unserved=current.counts["unusable"], examples=examples))
         summary = f"{current.files:,} files in {monotonic() - current.began:.1f} s"
         if is_first and scanned.holder:
