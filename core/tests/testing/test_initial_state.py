@@ -247,9 +247,7 @@ WITHOUT_RESET = {
         "DailySchedule OrphanedRules ReplicationCounts Witnesses _UsedDocuments"
     ),
     "it belongs to running requests": "Pacer _Listeners _Pending _Turns",
-    "it is computed again in each round": (
-        "FirstScan KeyCheck ProblemMonitor Scanner WaitingGarbage _WatchHolder"
-    ),
+    "it is computed again in each round": ("KeyCheck ProblemMonitor Scans WaitingGarbage _WatchHolder"),
     "it is a metric or limits log lines": "FilterCounts ReplyBatches RequestCounters _Logged",
     "only clusters have it": "RepairSchedule",
 }

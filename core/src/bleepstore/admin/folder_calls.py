@@ -7,6 +7,7 @@ has columns, because writing and parsing a JSON object for each entry takes seve
 from __future__ import annotations
 
 from bleepstore.admin.bucket_rights import LIST_BUCKET
+from bleepstore.admin.readiness import Scans
 from bleepstore.admin_calls import Call, CallSpec, Json
 from bleepstore.metadata.columns import ObjectColumns
 
@@ -17,6 +18,8 @@ async def list_folder(call: Call) -> Json:
     """ListFolder: all objects and folders that are directly in a folder, or none if there are too many."""
     bucket, prefix = await call.bucket(), call.query.get("prefix", "")
     limit = call.number("limit", MAX_ENTRIES, maximum=MAX_ENTRIES)
+    if scans := Scans.of(call.services.shared):
+        await scans.require_complete(bucket)
     # An object with the key of the prefix, such as the marker of the folder, does not count.
     page = await call.services.metadata.list_objects(
         bucket.id, prefix=prefix, delimiter=call.query.get("delimiter", ""), after="", limit=limit + 1

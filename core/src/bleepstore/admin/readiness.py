@@ -15,8 +15,8 @@ from collections.abc import Sequence
 from time import monotonic
 
 from bleepstore.auth.users.stored_users import StoredUsers
-from bleepstore.exchange import Services
-from bleepstore.metadata import MetadataUnavailable
+from bleepstore.exchange import Services, SharedState
+from bleepstore.metadata import BucketRecord, MetadataUnavailable
 from bleepstore.monitoring.problem_monitor import ProblemMonitor
 from bleepstore.storage import (
     AccessRefused,
@@ -51,12 +51,24 @@ REASONS: Sequence[tuple[type[StorageFault], str]] = (
 log = logging.getLogger("bleepstore.admin")
 
 
-class FirstScan(ABC):
-    """``Services.shared`` has one under this key if the storage backend is watched."""
+class Scans(ABC):
+    """What the scans of a watched backend tell the admin API. Other stores lack it, and import nothing."""
+
+    @staticmethod
+    def of(shared: SharedState) -> Scans | None:
+        return shared.get(Scans)  # type: ignore[type-abstract]
 
     @abstractmethod
-    async def has_ended(self, seconds: float) -> bool:
-        """Whether all objects have got their metadata, after waiting up to ``seconds`` for it."""
+    async def has_first_ended(self, seconds: float) -> bool:
+        """Whether the first scan of the store has ended, after waiting up to ``seconds`` for it."""
+
+    @abstractmethod
+    async def require_complete(self, bucket: BucketRecord) -> None:
+        """Wait until a bucket can be listed. Raises S3Error ServiceUnavailable, StorageFault."""
+
+    @abstractmethod
+    def unserved(self) -> tuple[int, Sequence[str]]:
+        """How many names cannot be buckets or keys, and the first of them with their causes."""
 
 
 class Readiness:
@@ -65,7 +77,7 @@ class Readiness:
     def __init__(self, services: Services, monitor: ProblemMonitor | None = None) -> None:
         self._metadata = services.metadata
         self._monitor = monitor
-        self._first_scan = services.shared.get(FirstScan)  # type: ignore[type-abstract]
+        self._scans = Scans.of(services.shared)
         self._storage = StorageProbe(services.storage)
         self._awaited_users = services.users if isinstance(services.users, StoredUsers) else None
         self._users_deadline: float | None = None
@@ -78,7 +90,7 @@ class Readiness:
             return str(error)
         if await self._waits_for_users():
             return "the users of the configuration are not created yet"
-        if self._first_scan is not None and not await self._first_scan.has_ended(PROBE_TIMEOUT):
+        if self._scans is not None and not await self._scans.has_first_ended(PROBE_TIMEOUT):
             return "the first scan of the files has not ended"
         fault, monitor = await self._storage.fault(), self._monitor
         if monitor is None:

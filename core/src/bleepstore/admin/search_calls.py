@@ -7,6 +7,7 @@ nothing was found yet. So a search ends when its client has left, or its user ty
 from __future__ import annotations
 
 from bleepstore.admin.bucket_rights import LIST_BUCKET
+from bleepstore.admin.readiness import Scans
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
 from bleepstore.metadata import Search
 from bleepstore.metadata.search import SearchOrder
@@ -49,6 +50,8 @@ async def _search(call: Call, order: SearchOrder) -> Json:
         order=order,
         limit=call.number("limit", LIMIT, maximum=MAX_LIMIT),
     )
+    if scans := Scans.of(call.services.shared):
+        await scans.require_complete(bucket)
     metadata, after = call.services.metadata, call.query.get("after", "")
     if words:
         found = await metadata.search_words(bucket.id, search, words, after=after)

@@ -8,6 +8,7 @@ import logging
 from collections.abc import Sequence
 
 from bleepstore.admin.disk_documents import disk_document
+from bleepstore.admin.readiness import Scans
 from bleepstore.admin.usage_calls import configured_accounts
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
 from bleepstore.metadata import MetadataBusy, MetadataUnavailable
@@ -30,7 +31,11 @@ async def get_status(call: Call) -> Json:
     monitor = call.services.shared[ProblemMonitor]
     nodes = monitor.last() if cached in ("true", "1") else await monitor.current()
     objects, size = await _size(call)
-    return status_document(nodes, objects, size, protection_of(call.services, nodes)) | await _folder(call)
+    document = status_document(nodes, objects, size, protection_of(call.services, nodes)) | await _folder(call)
+    if scans := Scans.of(call.services.shared):
+        count, examples = scans.unserved()
+        return {**document, "not_served": {"count": count, "examples": list(examples)}}
+    return document
 
 
 async def acknowledge_losses(call: Call) -> Json:

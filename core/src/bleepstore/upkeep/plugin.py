@@ -6,9 +6,9 @@ import asyncio
 import logging
 import math
 from collections.abc import Awaitable, Callable, Iterable
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING, Literal, cast
 
-from bleepstore.admin.readiness import FirstScan
+from bleepstore.admin.readiness import Scans
 from bleepstore.exchange import ExchangeWrapper, Services
 from bleepstore.monitoring.failing_work import FailingWork
 from bleepstore.plugin import API_VERSION, BackgroundTask, CommandSpec, Context, ProblemCheck, hookimpl
@@ -36,11 +36,9 @@ class UpkeepPlugin:
 
         add_due_work(services, "uploads", expire_uploads_now)
         if getattr(services.storage, "is_watched", False):
-            from bleepstore.upkeep.rescanning.scan_state import ScanState
             from bleepstore.upkeep.rescanning.scanner import Scanner
 
-            services.shared[FirstScan] = state = ScanState(services)
-            services.shared[Scanner] = Scanner(services, state)
+            services.shared[Scans] = Scanner(services)
 
     @hookimpl
     def bleepstore_exchange_wrappers(self, context: Context) -> Iterable[ExchangeWrapper]:
@@ -96,11 +94,7 @@ class UpkeepPlugin:
 
 def _scanner(context: Context) -> Scanner | None:
     """``None`` unless the storage backend is watched. Other stores import nothing for scans."""
-    if FirstScan not in context.shared:
-        return None
-    from bleepstore.upkeep.rescanning.scanner import Scanner
-
-    return context.shared[Scanner]
+    return cast("Scanner | None", Scans.of(context.shared))
 
 
 def _is_scrubbed(settings: Settings) -> bool:

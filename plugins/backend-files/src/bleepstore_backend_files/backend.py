@@ -23,8 +23,8 @@ from bleepstore.storage.threads import Calls
 from bleepstore.storage.watched import Seen, Skipped, WatchedBackend
 
 from bleepstore_backend_files import buckets, uploads
-from bleepstore_backend_files.cached_files import CachedFiles
 from bleepstore_backend_files.batches import stat_many
+from bleepstore_backend_files.cached_files import CachedFiles
 from bleepstore_backend_files.drafts import remove_abandoned
 from bleepstore_backend_files.faults import faults
 from bleepstore_backend_files.folder import Folder

@@ -27,7 +27,7 @@ from bleepstore.storage.native import UpstreamObject
 from bleepstore.terminal import NO_STORE, CommandFailed, Line, print_error
 from bleepstore.upkeep.missing_buckets import find_bucket
 from bleepstore.upkeep.rescanning.parallel_work import for_each
-from bleepstore.upkeep.rescanning.upstream_listing import Upstream, gateway_of, is_same
+from bleepstore.upkeep.rescanning.upstream_listing import Upstream, gateway_of, is_same, upstream_of
 
 from bleepstore_transfer import s3_endpoint
 from bleepstore_transfer.command_runner import add_options, counting, run_on_store
@@ -216,9 +216,10 @@ async def _import(options: Namespace, services: Services, report: Report) -> Non
     elif gateway is None:
         raise CommandFailed(NEEDS_SOURCE)
     elif options.into is not None:
-        raise CommandFailed("--into needs a SOURCE: objects in the cloud behind a gateway keep their buckets")
+        place = "a served folder" if gateway.storage.is_watched else "the cloud behind a gateway"
+        raise CommandFailed(f"--into needs a SOURCE: objects in {place} keep their buckets")
     else:
-        await _adopt_all(options, Upstream(services, gateway, report, options.bucket), report)
+        await _adopt_all(options, upstream_of(services, gateway, report, options.bucket), report)
 
 
 async def _preview(options: Namespace, _: None, report: Report) -> None:
@@ -250,7 +251,7 @@ async def _adopt_all(options: Namespace, upstream: Upstream, report: Report) -> 
     services = upstream.services
 
     async def sizes(silent: Report) -> AsyncIterator[int]:
-        listing = Upstream(services, upstream.gateway, silent, options.bucket)
+        listing = upstream_of(services, upstream.gateway, silent, options.bucket)
         async for name in listing.buckets():
             async for found in listing.objects(name, options.prefix):
                 yield found.size if options.verify else 0
@@ -318,8 +319,8 @@ async def _adopt(
     if row is not None and is_same(row, found):
         report.count("here already")
     elif row is not None and not options.overwrite:
-        text = "the cloud has another object: update the store with --overwrite or `bleepstore rescan --fix`"
-        report.add_finding("changed", found.bucket, key, text)
+        remedy = "update the store with --overwrite or `bleepstore rescan --fix`"
+        report.add_finding("changed", found.bucket, key, f"{upstream.place} has another object: {remedy}")
         return
     elif options.dry_run or bucket is None:
         report.count("to import")

@@ -32,7 +32,7 @@ class TransferPlugin:
             ),
             CommandSpec(
                 name="rescan",
-                help="compare the metadata of a gateway with the cloud, while no server runs",
+                help="compare the metadata with a served folder, or with the cloud of a stopped gateway",
                 module="bleepstore_transfer.rescan_command",
                 store=True,
                 group="Backup and repair",

@@ -1,6 +1,7 @@
 """``bleepstore rescan``: compares the metadata of a gateway with the cloud. ``--fix`` updates the metadata.
 
-The comparison is in the core: ``bleepstore.upkeep.rescanning``.
+The store of a served folder can also be rescanned while its server runs. The comparison is in
+the core: ``bleepstore.upkeep.rescanning``.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from functools import partial
 from bleepstore.exchange import Services
 from bleepstore.terminal import CommandFailed
 from bleepstore.upkeep.rescanning.rescan import Rescan
-from bleepstore.upkeep.rescanning.upstream_listing import Upstream, gateway_of
+from bleepstore.upkeep.rescanning.upstream_listing import gateway_of, upstream_of
 from bleepstore.upkeep.store_listing import all_buckets, all_rows
 
 from bleepstore_transfer.command_runner import add_options, counting, run_on_store
@@ -22,14 +23,15 @@ from bleepstore_transfer.verifying import verify_stored
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("--fix", action="store_true", help="update the metadata to match the cloud")
+    parser.add_argument("--fix", action="store_true", help="update the metadata to match the cloud or folder")
     text = "also compare headers and metadata, read all data, and compare digests"
     parser.add_argument("--verify", action="store_true", help=text)
     add_options(parser, copies=False)
 
 
 def run(options: Namespace) -> int:
-    return asyncio.run(run_on_store(options, options.open_store, partial(_rescan, options)))
+    store = partial(options.open_store, shared=options.settings.storage.backend == "files")
+    return asyncio.run(run_on_store(options, store, partial(_rescan, options)))
 
 
 async def _rescan(options: Namespace, services: Services, report: Report) -> None:
@@ -43,6 +45,6 @@ async def _rescan(options: Namespace, services: Services, report: Report) -> Non
                 yield entry.size if options.verify else 0
 
     verify = partial(verify_stored, services, report=report) if options.verify else None
-    rescan = Rescan(Upstream(services, gateway, report, options.bucket), fix=options.fix, verify=verify)
+    rescan = Rescan(upstream_of(services, gateway, report, options.bucket), fix=options.fix, verify=verify)
     async with counting(report, sizes):
         await rescan.run()

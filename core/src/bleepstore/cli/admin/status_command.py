@@ -54,6 +54,7 @@ def run(options: Namespace) -> int:
     else:
         print_shown(*_show(status))
         complete = partial(completed_by_options, options=options)
+        print_shown(*_not_served(status, complete, shows_all=options.all), wrap=False)
         print_shown(*_problems(status["problems"], complete, shows_all=options.all), wrap=False)
     return DONE if status["safe"] else FOUND
 
@@ -143,6 +144,17 @@ def _node(node: Json) -> tuple[str, ...]:
     state = (_free(node), ago(node["last_scrub"])) if node["answers"] else ("does not answer", "")
     share = "-" if node.get("share") is None else f"{node['share']:.1%}"
     return node["name"], *state, str(node.get("weight") or "-"), node.get("zone") or "-", share
+
+
+def _not_served(status: Json, complete: Callable[[str], str], *, shows_all: bool) -> Iterator[Shown]:
+    """The names in a served folder that cannot be buckets or keys. They are no problem."""
+    if count := status.get("not_served", {}).get("count"):
+        shown = status["not_served"]["examples"][: None if shows_all else SHOWN]
+        yield ""
+        yield f"Not served: {counted(count, 'name')} in the folder."
+        yield from (f"  {case}" for case in shown)
+        if count > len(shown):
+            yield complete("  `bleepstore rescan` lists all.")
 
 
 def _problems(problems: list[Json], complete: Callable[[str], str], *, shows_all: bool) -> Iterator[Shown]:

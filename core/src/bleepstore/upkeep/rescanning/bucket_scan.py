@@ -121,7 +121,9 @@ class BucketScan:
             size = max(int(BATCH * self._pacer.scale**2), 1)
             batch, differences = differences[:size], differences[size:]
             with self._round.not_comparing():
-                await self._reading.prepare([self._storage.name_of(self._bucket.name, key) for key, _ in batch])
+                await self._reading.prepare(
+                    [self._storage.name_of(self._bucket.name, key) for key, _ in batch]
+                )
                 results = await asyncio.gather(
                     *(self._adopt(*pair) for pair in batch), return_exceptions=True
                 )

@@ -6,6 +6,8 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from bleepstore.errors import S3Error
 from bleepstore.objects.name_rules import check_key, is_bucket_name
+from bleepstore.storage import NotMounted, StorageFault
+from bleepstore.storage.watched import Skipped
 
 if TYPE_CHECKING:
     from bleepstore.dialects import Dialect
@@ -58,3 +60,9 @@ def is_selected(name: str, only: list[str], report: Findings) -> bool:
         return True
     report.add_finding("unusable", name, "", "skipped, as this is not a valid bucket name")
     return False
+
+
+def skipped_folder(path: str, fault: StorageFault) -> Skipped:
+    """The finding for a folder of a watched backend whose scan has failed."""
+    cause = str(fault).removeprefix(f"{path.removesuffix('/')}: ")
+    return Skipped("unmounted" if isinstance(fault, NotMounted) else "unreadable", path, cause)

@@ -44,6 +44,7 @@ class Rescan:
         self._services = upstream.services
         self._report = upstream.report
         self._only = upstream.only
+        self._place = upstream.place
         self._fix = fix
         self._verify = verify
         self._pending: set[tuple[int, str]] = set()
@@ -53,6 +54,8 @@ class Rescan:
 
     async def run(self) -> None:
         """Raises MetadataUnavailable, and StorageFault if the storage backend is down."""
+        if self._fix:
+            await self._upstream.accept_losses()
         await self._resolve()
         looked = set()
         async for name in self._upstream.buckets():
@@ -113,25 +116,29 @@ class Rescan:
         """How an object in the cloud differs from its row. ``None``: not at all."""
         if not is_same(row, found):
             cloud, store = (f"{one.size} bytes with token {one.token}" for one in (found, row))
-            return f"the cloud has {cloud}, the store {store}"
+            return f"{self._place} has {cloud}, the store {store}"
         if not self._upstream.gateway.storage.is_at(blob_of(row), found):
-            return f"written again in the cloud at {iso_time(found.modified)}, with the same data"
+            return f"written again in {self._place} at {iso_time(found.modified)}, with the same data"
         if self._verify is None:
             return None
         whole = await self._upstream.gateway.storage.stat(found.name)
         if whole is None or not is_same(row, whole):
-            return "changed in the cloud during the rescan"
+            return f"changed in {self._place} during the rescan"
         if is_sse_c(whole.encryption):
             return None  # without the key, the cloud shows neither metadata nor headers
+        if self._upstream.gateway.storage.is_watched and not whole.headers:
+            return None  # only the row has them
         if dict(whole.metadata) != dict(row.properties.attributes.metadata):
-            return "the cloud has other metadata"
+            return f"{self._place} has other metadata"
         if dict(whole.headers) != dict(row.properties.attributes.headers):
-            return "the cloud has other headers"
+            return f"{self._place} has other headers"
         return None
 
     async def _check_row(self, bucket: BucketRecord, entry: ObjectEntry) -> None:
         """Check whether the object of a row is missing in the cloud."""
         if hash(entry.key) in self._seen or (bucket.id, entry.key) in self._pending:
+            return
+        if self._upstream.is_hidden(bucket.name, entry.key):
             return
         row = await self._upstream.row(bucket, entry.key)
         if row is None:
@@ -144,7 +151,7 @@ class Rescan:
             return
         self._report.count_object()
         if found is None:
-            detail = "missing in the cloud"
+            detail = f"missing in {self._place}"
             await self._report_difference(
                 "removed", bucket, bucket.name, entry.key, row, detail, "removed from the metadata"
             )

@@ -12,7 +12,6 @@ import logging
 from dataclasses import asdict, dataclass, field
 from time import monotonic
 
-from bleepstore.admin.readiness import FirstScan
 from bleepstore.exchange import Services
 from bleepstore.interprocess.status_files import write_status_file
 from bleepstore.metadata import BucketRecord
@@ -44,7 +43,7 @@ class Scanned:
         return bucket.id > self.newest or bucket.id in self.unfinished
 
 
-class ScanState(FirstScan):
+class ScanState:
     """The process that scans writes it, and all processes read it."""
 
     def __init__(self, services: Services) -> None:

@@ -8,7 +8,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from time import monotonic
 
+from bleepstore.admin.readiness import Scans
 from bleepstore.exchange import Services
+from bleepstore.metadata import BucketRecord
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.pacer import Pacer
 from bleepstore.problems import Problem
@@ -17,7 +19,7 @@ from bleepstore.storage.watched import Skipped, WatchedBackend
 from bleepstore.upkeep.missing_buckets import find_bucket
 from bleepstore.upkeep.rescanning import scan_problems
 from bleepstore.upkeep.rescanning.bucket_scan import BucketScan
-from bleepstore.upkeep.rescanning.findings import NO_BUCKET_NAME
+from bleepstore.upkeep.rescanning.findings import NO_BUCKET_NAME, skipped_folder
 from bleepstore.upkeep.rescanning.listing_guard import ListingGuard
 from bleepstore.upkeep.rescanning.scan_round import Round
 from bleepstore.upkeep.rescanning.scan_state import Scanned, ScanState
@@ -33,11 +35,13 @@ UNREADABLE = "The server cannot read the folder of this bucket."
 log = logging.getLogger("bleepstore.scan")
 
 
-class Scanner:
-    def __init__(self, services: Services, state: ScanState) -> None:
+class Scanner(Scans):
+    """Each process has one, and the process with the background tasks runs it."""
+
+    def __init__(self, services: Services) -> None:
         assert isinstance(services.storage, WatchedBackend)
-        self._services, self._storage, self._state = services, services.storage, state
-        self.guard = ListingGuard(services, state)
+        self._services, self._storage, self._state = services, services.storage, ScanState(services)
+        self.guard = ListingGuard(services, self._state)
         self._current, self._ended = Round(), Round()
         self._has_ended_round = False
 
@@ -116,10 +120,7 @@ class Scanner:
 
     def _skip(self, path: str, fault: StorageFault) -> str:
         """Record that a folder cannot be scanned. Returns the cause for clients, which has no path."""
-        cause = str(fault).removeprefix(f"{path.removesuffix('/')}: ")
-        self._current.skip(
-            Skipped("unmounted" if isinstance(fault, NotMounted) else "unreadable", path, cause)
-        )
+        self._current.skip(skipped_folder(path, fault))
         return NOT_MOUNTED if isinstance(fault, NotMounted) else UNREADABLE
 
     def _progress(self) -> str:
@@ -140,3 +141,12 @@ class Scanner:
         if not has_ended:
             problems.append(scan_problems.first_scan(self._storage.place, self._progress()))
         return problems
+
+    async def has_first_ended(self, seconds: float) -> bool:
+        return await self._state.has_ended(seconds)
+
+    async def require_complete(self, bucket: BucketRecord) -> None:
+        await self.guard.require_complete(bucket)
+
+    def unserved(self) -> tuple[int, Sequence[str]]:
+        return self._state.scanned.unserved, self._state.scanned.examples

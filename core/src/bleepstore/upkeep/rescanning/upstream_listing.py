@@ -2,16 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Collection
 
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, ObjectRecord
 from bleepstore.objects.gateway.gateway import GatewayObjects
 from bleepstore.objects.gateway.upstream_changes import adopt
 from bleepstore.objects.gateway.writes import Gateway
+from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.storage import StorageFault
 from bleepstore.storage.native import UpstreamObject
-from bleepstore.upkeep.rescanning.findings import Findings, is_reachable, is_selected, is_usable
+from bleepstore.storage.watched import Seen, Skipped, WatchedBackend
+from bleepstore.terminal import counted
+from bleepstore.upkeep.rescanning.findings import (
+    NO_BUCKET_NAME,
+    NO_RIGHT,
+    Findings,
+    is_reachable,
+    is_selected,
+    is_usable,
+    skipped_folder,
+)
+from bleepstore.upkeep.store_listing import all_buckets, all_rows
 
 
 def gateway_of(services: Services) -> Gateway | None:
@@ -20,9 +32,16 @@ def gateway_of(services: Services) -> Gateway | None:
     return objects.gateway if isinstance(objects, GatewayObjects) else None
 
 
+def upstream_of(services: Services, gateway: Gateway, report: Findings, only: list[str]) -> Upstream:
+    """``only``: names of buckets, or empty for all."""
+    return (WatchedUpstream if gateway.storage.is_watched else Upstream)(services, gateway, report, only)
+
+
 class Upstream:
+    place = "the cloud"
+    """How findings name the storage."""
+
     def __init__(self, services: Services, gateway: Gateway, report: Findings, only: list[str]) -> None:
-        """``only``: names of buckets, or empty for all."""
         self.services = services
         self.gateway = gateway
         self.report = report
@@ -39,10 +58,13 @@ class Upstream:
                     self.report.add_finding("unusable", "/", "", text)
             elif is_selected(name, self.only, self.report):
                 yield name
+        await self._report_missing(found)
+
+    async def _report_missing(self, found: Collection[str]) -> None:
         for name in self.only:
             if name not in found and await self.services.metadata.bucket(name) is None:
                 self.report.add_finding(
-                    "missing", name, "", "neither the store nor the cloud has this bucket"
+                    "missing", name, "", f"neither the store nor {self.place} has this bucket"
                 )
 
     async def objects(self, bucket: str, prefix: str) -> AsyncIterator[UpstreamObject]:
@@ -52,6 +74,13 @@ class Upstream:
             key, report = found.key, self.report
             if is_usable(bucket, key, report) and is_reachable(self.services.dialect, bucket, key, report):
                 yield found
+
+    async def accept_losses(self) -> None:
+        """Take folders that look as if they were not mounted for empty, and report each."""
+
+    def is_hidden(self, bucket: str, key: str) -> bool:
+        """Whether the listing has reported that the folder of a key cannot be read."""
+        return False
 
     async def row(self, bucket: BucketRecord | None, key: str) -> ObjectRecord | None:
         if bucket is None:
@@ -68,9 +97,96 @@ class Upstream:
         except StorageFault as fault:
             self.report.add_finding("unreadable", bucket.name, key, str(fault) or type(fault).__name__)
             return False
+        if not done and self.gateway.storage.is_watched:  # the scan of a running server may have been first
+            now = await self.row(bucket, key)
+            done = seq != (0 if now is None else now.seq)
         if not done:
             self.report.add_finding("pending", bucket.name, key, "a write of this object has not ended yet")
         return done
+
+
+class WatchedUpstream(Upstream):
+    """Reports everything that a scan skips. A folder that cannot be read does not end the listing."""
+
+    place = "the folder"
+
+    def __init__(self, services: Services, gateway: Gateway, report: Findings, only: list[str]) -> None:
+        super().__init__(services, gateway, report, only)
+        assert isinstance(gateway.storage, WatchedBackend)
+        self._storage = gateway.storage
+        self._hidden: tuple[str, ...] = ()
+
+    async def buckets(self) -> AsyncIterator[str]:
+        """Also yields the buckets whose folders are missing."""
+        names = {bucket.name async for bucket in all_buckets(self.services)}
+        for entry in await self._storage.scan_buckets():
+            if isinstance(entry, str) and is_bucket_name(entry):
+                names.add(entry)
+            elif not self.only or entry in self.only:
+                self._skip(Skipped("unusable", entry, NO_BUCKET_NAME) if isinstance(entry, str) else entry)
+                if isinstance(entry, str) and self.only:
+                    names.add(entry)
+        for name in sorted(filter(is_bucket_name, names)):
+            if not self.only or name in self.only:
+                yield name
+        await self._report_missing(names)
+
+    async def objects(self, bucket: str, prefix: str) -> AsyncIterator[UpstreamObject]:
+        async for entry in self._entries(bucket):
+            if isinstance(entry, Skipped):
+                if entry.path.startswith(f"{bucket}/{prefix}") or f"{bucket}/{prefix}".startswith(entry.path):
+                    self._skip(entry)
+                continue
+            key, report = entry.key, self.report
+            if not key.startswith(prefix):
+                continue
+            report.count_object()
+            if not entry.is_readable:
+                report.add_finding("unreadable", bucket, key, NO_RIGHT)
+            if is_usable(bucket, key, report) and is_reachable(self.services.dialect, bucket, key, report):
+                yield UpstreamObject(
+                    name=self._storage.name_of(bucket, key),
+                    bucket=bucket,
+                    key=key,
+                    size=entry.size,
+                    token=entry.token,
+                    fingerprint="",
+                    etag=None,
+                    modified=entry.changed,
+                )
+
+    async def _entries(self, bucket: str) -> AsyncIterator[Seen | Skipped]:
+        try:
+            async for page in self._storage.scan(bucket):
+                for entry in page:
+                    yield entry
+        except StorageFault as fault:
+            yield skipped_folder(f"{bucket}/", fault)
+
+    def _skip(self, skipped: Skipped) -> None:
+        bucket, _, key = skipped.path.partition("/")
+        remedy = "; the metadata of its objects is kept: mount it, or use --fix if they were removed"
+        detail = skipped.cause + (remedy if skipped.kind == "unmounted" else "")
+        self.report.add_finding(skipped.kind, bucket, key, detail)
+        if skipped.kind != "unusable":
+            self._hidden += (skipped.path,)
+
+    def is_hidden(self, bucket: str, key: str) -> bool:
+        return f"{bucket}/{key}".startswith(self._hidden)
+
+    async def accept_losses(self) -> None:
+        await self._storage.check()
+        async for bucket in all_buckets(self.services, self.only):
+            entries = self._entries(bucket.name)
+            losses = [one async for one in entries if isinstance(one, Skipped) and one.kind == "unmounted"]
+            for loss in losses:  # before the backend forgets them: then a running server deletes the rows
+                prefix, count = loss.path.partition("/")[2], 0
+                async for _ in all_rows(self.services, bucket, prefix=prefix):
+                    count += 1
+                detail = f"{loss.cause}; taken for empty, so {counted(count, 'object')} will be removed"
+                self.report.add_finding("unmounted", bucket.name, prefix, detail, fixed=True)
+            if losses:
+                await self._storage.accept_losses((bucket.name,))
 
 
 def is_same(row: ObjectRecord, found: UpstreamObject) -> bool:
