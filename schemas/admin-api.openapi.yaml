@@ -2055,6 +2055,14 @@ components:
       additionalProperties: false
       properties:
         safe: {type: boolean, description: No problem is known.}
+        not_served:
+          type: object
+          description: Only for a served folder. The names in it that cannot be buckets or keys.
+          required: [count, examples]
+          additionalProperties: false
+          properties:
+            count: {type: integer}
+            examples: {type: array, items: {type: string}, description: "The first 20, each with its cause."}
         protected:
           type: boolean
           description: The store has checked copies on several nodes, or a recent backup on another disk.

@@ -258,7 +258,7 @@ def test_rescan_checks_rows_that_the_listing_omits(filled, upstream, monkeypatch
 
 
 def test_key_that_the_dialect_would_change_is_reported_and_not_added(filled, upstream, monkeypatch):
-    monkeypatch.setattr(rescan_command, "Upstream", with_dialect)
+    monkeypatch.setattr(rescan_command, "upstream_of", with_dialect)
     upstream.put("photos", "/a", b"other")
     assert "no request can name this key" in filled.run("rescan", "--fix").out
     assert filled.keys("photos") == ["a", "b", "c"]

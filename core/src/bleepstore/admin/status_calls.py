@@ -31,7 +31,9 @@ async def get_status(call: Call) -> Json:
     monitor = call.services.shared[ProblemMonitor]
     nodes = monitor.last() if cached in ("true", "1") else await monitor.current()
     objects, size = await _size(call)
-    document = status_document(nodes, objects, size, protection_of(call.services, nodes)) | await _folder(call)
+    document = status_document(nodes, objects, size, protection_of(call.services, nodes)) | await _folder(
+        call
+    )
     if scans := Scans.of(call.services.shared):
         count, examples = scans.unserved()
         return {**document, "not_served": {"count": count, "examples": list(examples)}}

@@ -128,8 +128,6 @@ class NativeStaged(StagedBlob, ABC):
 class NativeBackend(StorageBackend, ABC):
     """A backend of native layout. The name of a blob consists of bucket and key."""
 
-    is_watched = False
-    """Whether it is a :class:`~bleepstore.storage.watched.WatchedBackend`. Since API 2.6."""
     repeats_tokens = False
     """Whether an object has the same token after the same bytes were written again, as with ETags of S3.
 

@@ -49,7 +49,6 @@ class WatchedBackend(NativeBackend, ABC):
     guesses the content type of a new object.
     """
 
-    is_watched = True
     place: str
     """Where the objects are, as messages name it: ``/srv/share``."""
     read_only = False

@@ -35,7 +35,7 @@ class UpkeepPlugin:
         from bleepstore.upkeep.due_work import add_due_work
 
         add_due_work(services, "uploads", expire_uploads_now)
-        if getattr(services.storage, "is_watched", False):
+        if services.objects is not None and services.objects.is_watched:
             from bleepstore.upkeep.rescanning.scanner import Scanner
 
             services.shared[Scans] = Scanner(services)

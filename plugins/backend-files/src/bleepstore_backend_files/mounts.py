@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+from collections.abc import Collection
 from pathlib import Path
 
 from bleepstore.storage import NotMounted, StoreMismatch
@@ -152,6 +153,7 @@ class Mounts:
         """Record that a folder is gone or empty."""
         self._record.update({"/".join(path): None})
 
-    def forget_losses(self) -> None:
-        """Forget all folders that look as if they were not mounted."""
-        self._record.update(dict.fromkeys(self._losses()))
+    def forget_losses(self, buckets: Collection[str] = ()) -> None:
+        """Forget the folders that look as if they were not mounted, in these buckets or else in all."""
+        losses = [name for name in self._losses() if not buckets or name.partition("/")[0] in buckets]
+        self._record.update(dict.fromkeys(losses))

@@ -24,6 +24,7 @@ PAGE = 500
 MAX_KEY = 1024
 """Bytes of the longest key of S3."""
 MAX_ESCAPED = 4 * MAX_KEY
+READ_BY_ALL = 0o444
 
 
 def top_entries(root: Path) -> list[str | Skipped]:
@@ -137,10 +138,16 @@ class Scan:
             return None
         if not stat.S_ISREG(found.st_mode):
             return self._unusable(key, f"it is {kind_of(found.st_mode)}")
-        return Seen(key, found.st_size, token_of(found), found.st_ctime_ns // 1_000_000)
+        is_readable = found.st_mode & READ_BY_ALL == READ_BY_ALL or _may_read(walk, name or FOLDER_OBJECT)
+        return Seen(key, found.st_size, token_of(found), found.st_ctime_ns // 1_000_000, is_readable)
 
     def _unusable(self, key: str, cause: str) -> Skipped:
         return Skipped("unusable", readable(f"{self._bucket}/{key}"), cause)
+
+
+def _may_read(walk: Walk, name: str) -> bool:
+    """A file that was just removed does not count as unreadable."""
+    return os.access(name, os.R_OK, dir_fd=walk.folder, effective_ids=True) or walk.look(name) is None
 
 
 def _sorted_as(entry: os.DirEntry[str]) -> str:

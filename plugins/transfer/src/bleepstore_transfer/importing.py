@@ -216,7 +216,7 @@ async def _import(options: Namespace, services: Services, report: Report) -> Non
     elif gateway is None:
         raise CommandFailed(NEEDS_SOURCE)
     elif options.into is not None:
-        place = "a served folder" if gateway.storage.is_watched else "the cloud behind a gateway"
+        place = "a served folder" if services.objects.is_watched else "the cloud behind a gateway"
         raise CommandFailed(f"--into needs a SOURCE: objects in {place} keep their buckets")
     else:
         await _adopt_all(options, upstream_of(services, gateway, report, options.bucket), report)

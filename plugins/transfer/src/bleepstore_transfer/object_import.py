@@ -150,9 +150,9 @@ class Importer:
 
     def _refused(self, item: Item, refused: Refused) -> None:
         if refused.reason is Reason.IF_NONE_MATCH:  # it is in the cloud, and had no row yet
-            self._add_finding(
-                "changed", item, "the cloud already has an object with this key: --overwrite replaces it"
-            )
+            place = "the folder" if self._services.objects.is_watched else "the cloud"
+            text = f"{place} already has an object with this key: --overwrite replaces it"
+            self._add_finding("changed", item, text)
         elif refused.reason is Reason.REPLICA_EXISTS:  # another import was faster
             self._report.count("here already")
         else:

@@ -34,7 +34,7 @@ _shtab_bleepstore_commands() {
     presign:'Create a presigned URL.'
     rekey:'Encrypt existing objects with the newest keys, also while the server runs.'
     replication:'Copy buckets to other buckets and servers.'
-    rescan:'Compare the metadata of a gateway with the cloud, while no server runs.'
+    rescan:'Compare the metadata with a served folder, or with the cloud of a stopped gateway.'
     restore:'Create a store from a backup, or bring back its lost files.'
     salvage:'Build a new store from one whose database is damaged.'
     scrub:'Read and check all stored data, also while the server runs.'
@@ -1228,7 +1228,7 @@ _shtab_bleepstore_replication_status_defaults_added=0
 _shtab_bleepstore_rescan_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--fix[update the metadata to match the cloud]"
+  "--fix[update the metadata to match the cloud or folder]"
   "--verify[also compare headers and metadata, read all data, and compare digests]"
   "*--bucket[only this bucket (repeatable)]:BUCKET:"
   "--json[print a JSON object for each finding, and a summary]"

@@ -18,11 +18,14 @@ from bleepstore.metadata.commands import (
     DeleteObject,
 )
 from bleepstore.metadata.encryption import SSE_S3
+from bleepstore.objects.body import BodyStream
+from bleepstore.objects.encryption.customer_keys import CustomerKey
 from bleepstore.objects.gateway.engines import Engines, attempts, blob_of
 from bleepstore.objects.gateway.gateway import BATCH, GatewayObjects
+from bleepstore.objects.gateway.unnoticed_changes import FileBody, as_change
 from bleepstore.objects.gateway.upstream_changes import adopt
 from bleepstore.objects.gateway.writes import Gateway
-from bleepstore.storage import ReadOnly, StorageFault, Unavailable, Unsupported
+from bleepstore.storage import Damaged, ReadOnly, StorageFault, Unavailable, Unsupported
 from bleepstore.storage.native import NativeStaged
 from bleepstore.storage.watched import WatchedBackend
 
@@ -65,6 +68,8 @@ class FolderGateway(Gateway):
 class FolderObjects(GatewayObjects):
     is_watched = True
     gateway: FolderGateway
+    reports_damage = True
+    """Commands report bytes that do not match their row. A server takes them for a change of the file."""
 
     def __init__(self, engines: Engines, *, encrypted_at_rest: bool = False) -> None:
         super().__init__(engines, encrypted_at_rest=encrypted_at_rest)
@@ -77,6 +82,17 @@ class FolderObjects(GatewayObjects):
 
     async def is_stale(self, found: ObjectRecord) -> bool:
         return not await self.folder.is_current(blob_of(found))
+
+    async def open(
+        self, found: ObjectRecord, start: int, length: int, customer_key: CustomerKey | None = None
+    ) -> bytes | BodyStream:
+        if self.reports_damage:
+            return await super().open(found, start, length, customer_key)
+        try:
+            body = await super().open(found, start, length, customer_key)
+        except Damaged as fault:
+            raise await as_change(self.gateway.engines, found, fault) from fault
+        return body if isinstance(body, bytes) else FileBody(self.gateway.engines, found, body)
 
     async def refresh(self, bucket: BucketRecord, key: str, row: ObjectRecord | None) -> bool:
         """Create, update or delete the row of a key if its file differs. Returns whether it did."""

@@ -5,6 +5,7 @@ from the cloud, and so is the ETag. If the cloud has no ETag of S3's form, the M
 If the token shows that the bytes are the same as before, the row also keeps its ETag and checksum.
 A row with an encryption gets the encryption that the cloud reports now. Other rows get none, unless
 the object has SSE-C: it cannot be read without a key, so its token becomes the ETag.
+``foreign_files`` has the rules for a watched backend.
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ from bleepstore.objects.gateway.upstream_body import known_checksum
 from bleepstore.objects.gateway.upstream_encryption import for_row, is_sse_c
 from bleepstore.storage import Blob, BlobMissing, TokenMismatch, Unavailable, Unsupported
 from bleepstore.storage.native import UpstreamObject
+from bleepstore.storage.watched import WatchedBackend
 
 MAX_ATTEMPTS = 5
 """The object may change this often while it is read to compute its MD5."""
@@ -42,7 +44,7 @@ async def adopt(
 
     Returns whether it had. Raises StorageFault, Refused.
     """
-    if engines.storage.is_watched:
+    if isinstance(engines.storage, WatchedBackend):
         from bleepstore.objects.gateway.foreign_files import adopt_file
 
         return await adopt_file(

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 import pytest
@@ -14,6 +15,7 @@ from bleepstore.metadata import (
     BucketRecord,
     Committed,
     EndedUpload,
+    MetadataEngine,
     ObjectProperties,
     ObjectRecord,
     Reason,
@@ -314,6 +316,15 @@ class NativeTests(KitBase):
         assert (found.size, found.blob, found.token, found.inline) == (0, "bucket/k", "t-1", False)
 
     # --- adopting ---------------------------------------------------------------------------------------
+
+    async def test_upstream_states_have_size_token_and_seq_of_later_keys(self, store: Store) -> None:
+        """The default implementation, which reads each object, has the same result."""
+        bucket, engine = await store.make_bucket(), store.engine
+        await put(store, bucket)
+        row = await store.object(bucket, "k")
+        for read in (engine.upstream_states, partial(MetadataEngine.upstream_states, engine)):
+            assert list(await read(bucket, after="", limit=1)) == [("k", row.size, row.token, row.seq)]
+            assert not await read(bucket, after="k", limit=1)
 
     async def test_adopted_object_is_upstreams_with_our_acl_and_tags(self, store: Store) -> None:
         """Owner and storage class also stay."""

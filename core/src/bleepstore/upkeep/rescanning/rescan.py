@@ -126,7 +126,7 @@ class Rescan:
             return f"changed in {self._place} during the rescan"
         if is_sse_c(whole.encryption):
             return None  # without the key, the cloud shows neither metadata nor headers
-        if self._upstream.gateway.storage.is_watched and not whole.headers:
+        if self._services.objects.is_watched and not whole.headers:
             return None  # only the row has them
         if dict(whole.metadata) != dict(row.properties.attributes.metadata):
             return f"{self._place} has other metadata"

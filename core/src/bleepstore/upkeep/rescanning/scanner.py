@@ -11,11 +11,13 @@ from time import monotonic
 from bleepstore.admin.readiness import Scans
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
+from bleepstore.objects.gateway.folder_objects import FolderObjects
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.pacer import Pacer
 from bleepstore.problems import Problem
 from bleepstore.storage import NotMounted, StorageFault
-from bleepstore.storage.watched import Skipped, WatchedBackend
+from bleepstore.storage.watched import Skipped
+from bleepstore.terminal import counted
 from bleepstore.upkeep.missing_buckets import find_bucket
 from bleepstore.upkeep.rescanning import scan_problems
 from bleepstore.upkeep.rescanning.bucket_scan import BucketScan
@@ -39,8 +41,9 @@ class Scanner(Scans):
     """Each process has one, and the process with the background tasks runs it."""
 
     def __init__(self, services: Services) -> None:
-        assert isinstance(services.storage, WatchedBackend)
-        self._services, self._storage, self._state = services, services.storage, ScanState(services)
+        assert isinstance(services.objects, FolderObjects)
+        services.objects.reports_damage = False
+        self._services, self._storage, self._state = services, services.objects.folder, ScanState(services)
         self.guard = ListingGuard(services, self._state)
         self._current, self._ended = Round(), Round()
         self._has_ended_round = False
@@ -67,7 +70,7 @@ class Scanner(Scans):
                 log.info("not served: %s", case)
         self._ended, self._has_ended_round = current, True
         await self._state.save(replace(scanned, unserved=current.counts["unusable"], examples=examples))
-        summary = f"{current.files:,} files in {monotonic() - current.began:.1f} s"
+        summary = f"{counted(current.files, 'file')} in {monotonic() - current.began:.1f} s"
         if is_first and scanned.holder:
             log.info("the first scan of %s has ended: %s", self._storage.place, summary)
         self._services.report("scan", f"{summary}, {current.adopted:,} changed; next round in {pause:.0f} s")
@@ -124,7 +127,7 @@ class Scanner(Scans):
         return NOT_MOUNTED if isinstance(fault, NotMounted) else UNREADABLE
 
     def _progress(self) -> str:
-        return f"{self._current.files:,} files in {monotonic() - self._current.began:.0f} s"
+        return f"{counted(self._current.files, 'file')} in {monotonic() - self._current.began:.0f} s"
 
     async def _show_progress(self) -> None:
         while True:

@@ -34,7 +34,7 @@ def gateway_of(services: Services) -> Gateway | None:
 
 def upstream_of(services: Services, gateway: Gateway, report: Findings, only: list[str]) -> Upstream:
     """``only``: names of buckets, or empty for all."""
-    return (WatchedUpstream if gateway.storage.is_watched else Upstream)(services, gateway, report, only)
+    return (WatchedUpstream if services.objects.is_watched else Upstream)(services, gateway, report, only)
 
 
 class Upstream:
@@ -97,7 +97,7 @@ class Upstream:
         except StorageFault as fault:
             self.report.add_finding("unreadable", bucket.name, key, str(fault) or type(fault).__name__)
             return False
-        if not done and self.gateway.storage.is_watched:  # the scan of a running server may have been first
+        if not done and self.services.objects.is_watched:  # the scan of a running server may have been first
             now = await self.row(bucket, key)
             done = seq != (0 if now is None else now.seq)
         if not done:

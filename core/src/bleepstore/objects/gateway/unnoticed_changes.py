@@ -1,0 +1,44 @@
+"""Updates the row of a file whose bytes have changed while its token has not.
+
+A file keeps its token if it is written twice within one tick of the file system's clock, or through a memory
+mapping. No scan notices that, and each download would fail for ever. Damage on the disk looks the same, so
+the change is logged.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import AsyncIterator
+
+from bleepstore.metadata import ObjectRecord
+from bleepstore.objects.body import BodyStream
+from bleepstore.objects.gateway.engines import Engines, blob_of
+from bleepstore.objects.gateway.foreign_files import adopt_file
+from bleepstore.storage import Damaged, TokenMismatch
+
+log = logging.getLogger("bleepstore.scan")
+
+
+async def as_change(engines: Engines, row: ObjectRecord, fault: Damaged) -> TokenMismatch:
+    """Update a row that the bytes did not match. Returns the fault that makes a reader try again."""
+    log.warning("%s, although its size and times are the same: the file gets a new ETag", fault)
+    name = blob_of(row).name
+    await adopt_file(engines, name, bucket=row.bucket, key=row.key, seq=row.seq, is_distrusted=True)
+    return TokenMismatch(f"{name}: another program has changed the file")
+
+
+class FileBody:
+    """A :class:`~bleepstore.objects.body.BodyStream` that treats damage with :func:`as_change`."""
+
+    def __init__(self, engines: Engines, row: ObjectRecord, body: BodyStream) -> None:
+        self._engines, self._row, self._body = engines, row, body
+
+    async def __aiter__(self) -> AsyncIterator[bytes]:
+        try:
+            async for piece in self._body:
+                yield piece
+        except Damaged as fault:
+            raise await as_change(self._engines, self._row, fault) from fault
+
+    async def aclose(self) -> None:
+        await self._body.aclose()
