@@ -56,13 +56,14 @@ _NO_VERSIONS = {
 
 # A served folder has the limits of each gateway, which are above, and these.
 _ONE_NAME = "a file `a` cannot exist next to a folder `a`, so the key `a` excludes `a/` and `a/b`"
-_CREATES = "the second account needs its own bucket, but in a folder only the first account creates buckets"
+_CREATES = "the second account calls CreateBucket, which in a folder is denied to all except the first one"
 _OWNER = "the owner of the bucket must be denied, but in a folder it is the administrator of the server"
 _FILES = {
     "objects::test_key_its_marker_and_keys_below_it_are_separate_objects": _ONE_NAME,
     "listing::test_key_is_listed_next_to_the_folder_of_its_name*": _ONE_NAME,
     "listing::test_keys_are_listed_in_the_order_of_their_utf8_bytes*": _ONE_NAME,
     "listing::test_a_common_prefix_counts_once_and_is_on_one_page_only*": _ONE_NAME,
+    "buckets::test_bucket_name_of_another_account_is_taken": _CREATES,
     "buckets::test_accounts_see_their_own_buckets_alone": _CREATES,
     "copies::test_the_source_of_a_copy_is_authorized_too": _CREATES,
     "acls::TestAnotherAccount::test_permission_to_read_an_object_excludes_its_tags": _CREATES,
