@@ -86,9 +86,8 @@ async def provision(services: Services) -> None:
         except NotMounted as fault:  # the other buckets can be served
             log.warning("bucket %s: %s", named.name, fault)
             bucket = await services.metadata.bucket(named.name)
-        except (S3Error, StorageFault) as error:
-            cause = error.message if isinstance(error, S3Error) else error
-            raise ConfigError(f"bucket {named.name!r} cannot be created: {cause}") from error
+        except StorageFault as fault:
+            raise ConfigError(f"bucket {named.name!r} cannot be created: {fault}") from fault
         if bucket is not None and is_named(services, "buckets", (configured.name,), bucket):
             await _apply(services, bucket, replace(configured, name=bucket.name))
     await _apply_quotas(services)

@@ -94,7 +94,8 @@ def s3_error(fault: Exception, x: Exchange) -> S3Error:
     if isinstance(fault, EncryptionRefused):
         return _encryption_refused(fault)
     if isinstance(fault, Unsupported):
-        return S3Error("InvalidRequest", f"The storage backend cannot store this object: {fault}")
+        what = "create this bucket" if x.operation.name == "CreateBucket" else "store this object"
+        return S3Error("InvalidRequest", f"The storage backend cannot {what}: {fault}")
     text = f"{type(fault).__name__}: {fault}"  # a traceback would only show this server's code
     log.error("%s %s failed, request %s: %s", x.method, x.operation.name, x.request_id, text)
     return S3Error("InternalError")

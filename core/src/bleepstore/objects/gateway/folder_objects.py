@@ -116,9 +116,8 @@ class FolderObjects(GatewayObjects):
         if algorithm != SSE_S3 or not self._encrypted_at_rest:
             raise S3Error(
                 "NotImplemented",
-                f"This server keeps objects as ordinary files, and cannot encrypt them with {algorithm}. "
-                f"It accepts only {SSE_S3}, and only if storage.encrypted_at_rest says that the disk is "
-                "encrypted.",
+                "This server keeps objects as ordinary files, and cannot encrypt them. It accepts only "
+                f"{SSE_S3}, and only if storage.encrypted_at_rest says that the disk is encrypted.",
                 Header="x-amz-server-side-encryption",
             )
 
@@ -136,11 +135,9 @@ class FolderObjects(GatewayObjects):
         bucket = await super().create_bucket(command)
         try:
             await self.folder.create_bucket(bucket.name)
-        except StorageFault as fault:
+        except StorageFault:
             with contextlib.suppress(Refused):
                 await self.gateway.engines.apply(DeleteBucket, bucket=bucket.id)
-            if type(fault) is Unsupported:
-                raise S3Error("InvalidRequest", f"The bucket cannot get its folder: {fault}.") from fault
             raise
         return bucket
 
