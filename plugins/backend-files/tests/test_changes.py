@@ -2,6 +2,7 @@
 
 import errno
 import os
+import shutil
 import time
 
 import pytest
@@ -53,6 +54,26 @@ async def test_file_that_appears_just_before_the_link_is_not_replaced(share, mon
     with pytest.raises(TokenMismatch):
         await share.put("k")
     assert (share.names(), (share.bucket / "k").read_bytes()) == (["k"], b"theirs")
+
+
+async def test_name_that_the_file_system_does_not_accept_is_refused_for_good(share, monkeypatch):
+    """exfat-fuse 1.3 answers ENOENT if a name has a question mark."""
+
+    def refuse(*_, **__):
+        raise OSError(errno.ENOENT, "invalid name")
+
+    monkeypatch.setattr(os, "link", refuse)
+    with pytest.raises(Unsupported, match="does not accept this name"):
+        await share.put("k?")
+    assert share.names() == []
+
+
+async def test_file_with_another_inode_may_be_the_same_but_not_with_another_date(share):
+    blob, path = await share.put("k"), share.bucket / "k"
+    shutil.copy2(path, share.bucket / "copy").rename(path)
+    assert share.backend.may_be_same(blob, await share.backend.stat("b/k"))
+    os.utime(path, (1, 1))
+    assert not share.backend.may_be_same(blob, await share.backend.stat("b/k"))
 
 
 async def test_discard_after_publish_does_not_delete_a_file_that_replaced_one(share):

@@ -32,7 +32,7 @@ from bleepstore_backend_files.names import bucket_folder
 from bleepstore_backend_files.reading import FileReader
 from bleepstore_backend_files.scanning import Scan, top_entries
 from bleepstore_backend_files.settings import FilesSettings
-from bleepstore_backend_files.states import fingerprint_in
+from bleepstore_backend_files.states import fingerprint_in, size_and_date_in
 from bleepstore_backend_files.writing import Copy, ObjectWrite, pieces_of
 
 THREADS, THREADS_FOR_COPIES = 16, 8
@@ -111,7 +111,7 @@ class FilesBackend(WatchedBackend):
         return self.cached.is_current(blob) or await self.calls.run(blob.name, self.folder.is_current, blob)
 
     def may_be_same(self, blob: Blob, found: UpstreamObject) -> bool:
-        return fingerprint_in(blob.token or "") == found.fingerprint
+        return size_and_date_in(blob.token or "") == size_and_date_in(found.token)
 
     async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> BlobReader:
         if (data := self.cached.read(blob, start, length)) is not None:

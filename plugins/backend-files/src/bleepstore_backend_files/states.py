@@ -18,3 +18,8 @@ def token_of(found: os.stat_result) -> str:
 def fingerprint_in(token: str) -> str:
     """The fingerprint of the file that has this token."""
     return token.rpartition("-")[0]
+
+
+def size_and_date_in(token: str) -> str:
+    """The part of a token that stays if the inode changes, as it does with each mount of FAT."""
+    return fingerprint_in(token).partition("-")[2]

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Protocol
 
-from bleepstore.storage import Blob, BlobMissing, Buffer, Target, TokenMismatch, Unavailable
+from bleepstore.storage import Blob, BlobMissing, Buffer, Target, TokenMismatch, Unavailable, Unsupported
 from bleepstore.storage.disk_files import sync_file, sync_open_folder, write_all
 from bleepstore.storage.staging import ThreadedBackend, ThreadedStaged
 
@@ -162,6 +162,7 @@ class ObjectWrite(DraftWrite):
 
     def publish_blocking(self, expect: str | None) -> str:
         """Replace the file, and make that durable."""
+        misses = 0
         for _ in range(ATTEMPTS):
             self.folder.allow_change(self._folders)
             with Walk(self.folder.root) as walk:
@@ -172,6 +173,7 @@ class ObjectWrite(DraftWrite):
                         walk.remove_made_folders()
                         if error.errno != errno.ENOENT:
                             raise
+                        misses += 1
                         continue
                     if written is None:
                         continue
@@ -184,6 +186,8 @@ class ObjectWrite(DraftWrite):
             # If another program has already changed the file, the token must not fit it.
             is_ours = found and (found.st_size, found.st_mtime_ns) == (written.st_size, written.st_mtime_ns)
             return token_of(found) if found and is_ours else f"{fingerprint_of(written)}-0"
+        if misses == ATTEMPTS and os.access(self.draft.name, os.F_OK, dir_fd=self.draft.folder):
+            raise Unsupported(f"{self.blob_name}: the file system does not accept this name")  # exFAT: "?"
         raise Unavailable(f"{self.blob_name}: another program keeps changing the file, or removed the draft")
 
     def _rename(self, walk: Walk, expect: str | None) -> os.stat_result | None:
