@@ -135,3 +135,27 @@ async def forget(engines, intent):
 intent_resolution.resolve = writes.resolve = forget
 """
 """What was cut off is taken for what has not happened."""
+
+# --- folders ----------------------------------------------------------------------------------------
+
+
+def _unsynced(module: str, function: str) -> str:
+    return f"""
+import bleepstore_backend_files.{module} as module
+assert module.{function}
+module.{function} = lambda *arguments, **options: None
+"""
+
+
+FOLDER_UNSYNCED = {
+    "the bytes of a file": _unsynced("writing", "sync_file"),
+    "the name of a file": _unsynced("writing", "sync_open_folder"),
+    "the names of its folders": _unsynced("writing", "sync_folders"),
+    "the bytes of a part": _unsynced("uploads", "sync_file"),
+    "the name of a part": _unsynced("uploads", "sync_open_folder"),
+    "the name of an upload": _unsynced("uploads", "sync_folders"),
+    "a delete": _unsynced("folder", "sync_open_folder"),
+    "a new bucket": _unsynced("buckets", "sync_folders"),
+    "a deleted bucket": _unsynced("buckets", "sync_open_folder"),
+}
+"""Each of these servers lacks one sync of the backend ``files``."""

@@ -1,7 +1,8 @@
 /* Makes the files below a folder fail, for as long as a test wants.
  *
- * Preloaded into a server (LD_PRELOAD). DISK_ROOT is the folder, DISK_FAULTS a file that is mapped: three
- * numbers, with which writes, the making of files and folders, and syncs fail; zero where they do not.
+ * Preloaded into a server (LD_PRELOAD). DISK_ROOT is the folder, DISK_FAULTS a file that is mapped: four
+ * numbers, with which writes, the making of files and folders, all syncs, and the syncs of folders fail; zero
+ * where they do not.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -18,7 +19,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { WRITES, MAKES, SYNCS };
+enum { WRITES, MAKES, SYNCS, FOLDER_SYNCS };
 
 static volatile int32_t *faults;
 static char root[PATH_MAX];
@@ -34,7 +35,7 @@ __attribute__((constructor)) static void begin(void) {
     if (!path || !folder)
         return;
     int fd = open(path, O_RDONLY | O_CLOEXEC);
-    void *found = mmap(NULL, 3 * sizeof *faults, PROT_READ, MAP_SHARED, fd, 0);
+    void *found = mmap(NULL, 4 * sizeof *faults, PROT_READ, MAP_SHARED, fd, 0);
     if (fd < 0 || found == MAP_FAILED)
         abort();
     close(fd);
@@ -54,34 +55,47 @@ static int fails(int what, const char *path) {
     return 1;
 }
 
-static int file_fails(int what, int fd) {
-    char name[64], path[PATH_MAX];
+/* For an open file, or for a name in an open folder. */
+static int fails_at(int what, int fd, const char *name) {
+    char link[64], path[PATH_MAX];
     if (!faults || !faults[what])
         return 0;
-    snprintf(name, sizeof name, "/proc/self/fd/%d", fd);
-    ssize_t length = readlink(name, path, sizeof path - 1);
+    if (name && (name[0] == '/' || fd == AT_FDCWD))
+        return fails(what, name);
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    ssize_t length = readlink(link, path, sizeof path - 1);
     if (length <= 0)
         return 0;
-    path[length] = 0;
+    snprintf(path + length, sizeof path - length, "%s%s", name ? "/" : "", name ? name : "");
     return fails(what, path);
 }
 
-#define OPEN(name)                                                                                          \
-    int name(const char *path, int flags, ...) {                                                            \
-        static int (*real)(const char *, int, ...);                                                         \
+static int file_fails(int what, int fd) {
+    struct stat found;
+    if (what == SYNCS && faults && faults[FOLDER_SYNCS] && !fstat(fd, &found) && S_ISDIR(found.st_mode))
+        what = FOLDER_SYNCS;
+    return fails_at(what, fd, NULL);
+}
+
+#define OPEN(name, folder, ...)                                                                             \
+    int name(__VA_ARGS__, int flags, ...) {                                                                 \
+        static int (*real)(int, const char *, int, ...);                                                    \
         if (!real)                                                                                          \
-            real = dlsym(RTLD_NEXT, #name);                                                                 \
+            real = dlsym(RTLD_NEXT, "openat64");                                                            \
         va_list rest;                                                                                       \
         va_start(rest, flags);                                                                              \
         mode_t mode = flags & (O_CREAT | O_TMPFILE) ? va_arg(rest, mode_t) : 0;                             \
         va_end(rest);                                                                                       \
         struct stat found;                                                                                  \
-        if ((flags & O_CREAT) && faults && faults[MAKES] && lstat(path, &found) && fails(MAKES, path))      \
+        if ((flags & O_CREAT) && faults && faults[MAKES] &&                                                 \
+            fstatat(folder, path, &found, AT_SYMLINK_NOFOLLOW) && fails_at(MAKES, folder, path))            \
             return -1;                                                                                      \
-        return real(path, flags, mode);                                                                     \
+        return real(folder, path, flags, mode);                                                             \
     }
-OPEN(open)
-OPEN(open64)
+OPEN(open, AT_FDCWD, const char *path)
+OPEN(open64, AT_FDCWD, const char *path)
+OPEN(openat, folder, int folder, const char *path)
+OPEN(openat64, folder, int folder, const char *path)
 
 #define FAILING(what, result, name, parameters, ...)                                                        \
     result name parameters {                                                                                \
@@ -106,12 +120,20 @@ int posix_fallocate64(int fd, off_t at, off_t size) {
     return file_fails(WRITES, fd) ? errno : real(fd, at, size);
 }
 
-int mkdir(const char *path, mode_t mode) {
-    NEXT(mkdir);
-    return fails(MAKES, path) ? -1 : real(path, mode);
+int mkdirat(int folder, const char *name, mode_t mode) {
+    NEXT(mkdirat);
+    return fails_at(MAKES, folder, name) ? -1 : real(folder, name, mode);
 }
 
-int rename(const char *from, const char *to) {
-    NEXT(rename);
-    return fails(MAKES, to) ? -1 : real(from, to);
+int renameat(int from_folder, const char *from, int to_folder, const char *to) {
+    NEXT(renameat);
+    return fails_at(MAKES, to_folder, to) ? -1 : real(from_folder, from, to_folder, to);
 }
+
+int linkat(int from_folder, const char *from, int to_folder, const char *to, int flags) {
+    NEXT(linkat);
+    return fails_at(MAKES, to_folder, to) ? -1 : real(from_folder, from, to_folder, to, flags);
+}
+
+int mkdir(const char *path, mode_t mode) { return mkdirat(AT_FDCWD, path, mode); }
+int rename(const char *from, const char *to) { return renameat(AT_FDCWD, from, AT_FDCWD, to); }

@@ -10,7 +10,7 @@ from pathlib import Path
 from tests.faults.durability.preloaded import compiled
 
 SOURCE = Path(__file__).with_name("disk_faults.c")
-_NUMBERS = struct.Struct("=iii")
+_NUMBERS = struct.Struct("=iiii")
 
 
 class DiskFaults:
@@ -19,7 +19,7 @@ class DiskFaults:
     def __init__(self, folder: Path, root: Path) -> None:
         self.root = root.resolve()
         self._path = folder / "disk.faults"
-        self._set(0, 0, 0)
+        self._set(0, 0, 0, 0)
         self.environment = {
             "LD_PRELOAD": str(compiled(SOURCE, folder)),
             "DISK_FAULTS": str(self._path),
@@ -31,10 +31,12 @@ class DiskFaults:
             file.write(_NUMBERS.pack(*numbers))
 
     @contextmanager
-    def failing(self, *, writes: int = 0, makes: int = 0, syncs: int = 0) -> Iterator[None]:
-        """Writes, the making of files, and syncs fail with these numbers of ``errno``."""
-        self._set(writes, makes, syncs)
+    def failing(
+        self, *, writes: int = 0, makes: int = 0, syncs: int = 0, folder_syncs: int = 0
+    ) -> Iterator[None]:
+        """Writes, the making of files, all syncs, and those of folders fail with these ``errno``."""
+        self._set(writes, makes, syncs, folder_syncs)
         try:
             yield
         finally:
-            self._set(0, 0, 0)
+            self._set(0, 0, 0, 0)

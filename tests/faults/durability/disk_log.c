@@ -26,7 +26,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { CREATE = 1, MAKE_FOLDER, WRITE, TRUNCATE, RENAME, UNLINK, SYNC_BEGINS, SYNC_ENDS, REPLY };
+enum { CREATE = 1, MAKE_FOLDER, WRITE, TRUNCATE, RENAME, UNLINK, SYNC_BEGINS, SYNC_ENDS, REPLY, LINK };
 
 enum { HEADER = 128 }; /* bytes before the first record */
 
@@ -157,17 +157,34 @@ static void replying(int fd, const struct iovec *pieces, int count) {
 
 /* --- files ------------------------------------------------------------------------------------------- */
 
-static int opened(const char *path, int flags, mode_t mode) {
-    static int (*real)(const char *, int, ...);
+/* The whole path of a name in an open folder. */
+static const char *path_at(int folder, const char *name, char *path) {
+    if (!mapped || !name || name[0] == '/' || folder == AT_FDCWD)
+        return name;
+    int kept = errno;
+    char link[64];
+    snprintf(link, sizeof link, "/proc/self/fd/%d", folder);
+    ssize_t length = readlink(link, path, PATH_MAX - 1);
+    errno = kept;
+    if (length <= 0)
+        return name;
+    snprintf(path + length, PATH_MAX - length, "/%s", name);
+    return path;
+}
+
+static int opened(int folder, const char *name, int flags, mode_t mode) {
+    static int (*real)(int, const char *, int, ...);
     if (!real)
-        real = dlsym(RTLD_NEXT, "open64");
-    if (!(flags & (O_CREAT | O_TRUNC)) || !below(path))
-        return real(path, flags, mode);
+        real = dlsym(RTLD_NEXT, "openat64");
+    char whole[PATH_MAX];
+    const char *path = flags & (O_CREAT | O_TRUNC) ? path_at(folder, name, whole) : NULL;
+    if (!below(path))
+        return real(folder, name, flags, mode);
     struct stat found;
     lock();
     int kept = errno, made = (flags & O_CREAT) && lstat(path, &found) < 0;
     errno = kept;
-    int fd = real(path, flags, mode);
+    int fd = real(folder, name, flags, mode);
     if (fd >= 0 && made && !fstat(fd, &found))
         note(CREATE, found.st_ino, 0, path, NULL, NULL, 0);
     if (fd >= 0 && (flags & O_TRUNC))
@@ -176,16 +193,18 @@ static int opened(const char *path, int flags, mode_t mode) {
     return fd;
 }
 
-#define OPEN(name)                                                                                          \
-    int name(const char *path, int flags, ...) {                                                            \
+#define OPEN(name, folder, ...)                                                                             \
+    int name(__VA_ARGS__, int flags, ...) {                                                                 \
         va_list rest;                                                                                       \
         va_start(rest, flags);                                                                              \
         mode_t mode = flags & (O_CREAT | O_TMPFILE) ? va_arg(rest, mode_t) : 0;                             \
         va_end(rest);                                                                                       \
-        return opened(path, flags, mode);                                                                   \
+        return opened(folder, path, flags, mode);                                                           \
     }
-OPEN(open)
-OPEN(open64)
+OPEN(open, AT_FDCWD, const char *path)
+OPEN(open64, AT_FDCWD, const char *path)
+OPEN(openat, folder, int folder, const char *path)
+OPEN(openat64, folder, int folder, const char *path)
 
 /* Where the last write ended, or the next one begins if it does not append; -1 for what has no places. */
 static off_t position(int fd) {
@@ -321,36 +340,60 @@ NEVER(ssize_t, copy_file_range, off_t *from, int to, off_t *at, size_t size, uns
 
 /* --- names ------------------------------------------------------------------------------------------- */
 
-int rename(const char *from, const char *to) {
-    NEXT(rename);
+static void named(uint32_t kind, int from_folder, const char *from, int to_folder, const char *to) {
+    char one[PATH_MAX], other[PATH_MAX];
+    if (below(from = path_at(from_folder, from, one)))
+        note(kind, 0, 0, from, path_at(to_folder, to, other), NULL, 0);
+}
+
+int renameat(int from_folder, const char *from, int to_folder, const char *to) {
+    NEXT(renameat);
     lock();
-    int failed = real(from, to);
-    if (!failed && below(from))
-        note(RENAME, 0, 0, from, to, NULL, 0);
+    int failed = real(from_folder, from, to_folder, to);
+    if (!failed)
+        named(RENAME, from_folder, from, to_folder, to);
     unlock();
     return failed;
 }
 
-int unlink(const char *path) {
-    NEXT(unlink);
+int linkat(int from_folder, const char *from, int to_folder, const char *to, int flags) {
+    NEXT(linkat);
     lock();
-    int failed = real(path);
-    if (!failed && below(path))
-        note(UNLINK, 0, 0, path, NULL, NULL, 0);
+    int failed = real(from_folder, from, to_folder, to, flags);
+    if (!failed)
+        named(LINK, from_folder, from, to_folder, to);
     unlock();
     return failed;
 }
 
-int mkdir(const char *path, mode_t mode) {
-    NEXT(mkdir);
+int unlinkat(int folder, const char *name, int flags) {
+    NEXT(unlinkat);
     lock();
-    int failed = real(path, mode);
+    int failed = real(folder, name, flags);
+    if (!failed)
+        named(UNLINK, folder, name, AT_FDCWD, NULL);
+    unlock();
+    return failed;
+}
+
+int mkdirat(int folder, const char *name, mode_t mode) {
+    NEXT(mkdirat);
+    lock();
+    int failed = real(folder, name, mode);
+    char whole[PATH_MAX];
+    const char *path = path_at(folder, name, whole);
     struct stat found;
     if (!failed && below(path) && !lstat(path, &found))
         note(MAKE_FOLDER, found.st_ino, 0, path, NULL, NULL, 0);
     unlock();
     return failed;
 }
+
+int rename(const char *from, const char *to) { return renameat(AT_FDCWD, from, AT_FDCWD, to); }
+int link(const char *from, const char *to) { return linkat(AT_FDCWD, from, AT_FDCWD, to, 0); }
+int unlink(const char *path) { return unlinkat(AT_FDCWD, path, 0); }
+int rmdir(const char *path) { return unlinkat(AT_FDCWD, path, AT_REMOVEDIR); }
+int mkdir(const char *path, mode_t mode) { return mkdirat(AT_FDCWD, path, mode); }
 
 /* --- replies ----------------------------------------------------------------------------------------- */
 

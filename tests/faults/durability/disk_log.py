@@ -32,6 +32,7 @@ class Kind(enum.IntEnum):
     SYNC_BEGINS = 7
     SYNC_ENDS = 8
     REPLY = 9
+    LINK = 10
 
 
 @dataclass(frozen=True)

@@ -95,7 +95,9 @@ class Disk:
         self._journal = journal
         self._folders = [self._root]
         self._files: dict[int, File] = {}
-        self._syncs: dict[tuple[int, str, int], int] = {}
+        self._folder_inodes: dict[int, Folder] = {}
+        """An open folder can be synced after it was removed."""
+        self._syncs: dict[tuple[int, int], int] = {}
         self._at = 0
         self.replied: set[str] = set()
         """The request ids of replies that were sent."""
@@ -113,6 +115,7 @@ class Disk:
             case Kind.MAKE_FOLDER:
                 self._folders.append(Folder())
                 self._files.pop(entry.inode, None)  # the number was a deleted file's
+                self._folder_inodes[entry.inode] = self._folders[-1]
                 self._name(entry.path, self._folders[-1])
             case Kind.WRITE | Kind.TRUNCATE:
                 file = self._files.get(entry.inode) or self._create(entry)
@@ -121,13 +124,16 @@ class Disk:
                 node = self._find(entry.path)
                 self._name(entry.other, node)
                 self._name(entry.path, None)
+            case Kind.LINK:
+                self._name(entry.other, self._find(entry.path))
             case Kind.UNLINK:
                 self._name(entry.path, None)
             case Kind.SYNC_BEGINS:
-                self._syncs[entry.thread, entry.path, entry.inode] = self._at
+                self._syncs[entry.thread, entry.inode] = self._at
             case Kind.SYNC_ENDS:
-                began = self._syncs.pop((entry.thread, entry.path, entry.inode))
-                node = self._files.get(entry.inode) or self._find(entry.path)
+                began = self._syncs.pop((entry.thread, entry.inode))
+                node = self._files.get(entry.inode) or self._folder_inodes.get(entry.inode)
+                node = node or self._find(entry.path)
                 node.sync(began)
                 for folder in self._folders if self._journal else ():
                     folder.sync(began)
