@@ -150,6 +150,7 @@ class BucketScan:
         except NotMounted:
             current.failures += 1  # the walk reports the folder
         except (MetadataBusy, Unavailable):
+            current.failures += 1
             self._is_complete = False
         except StorageFault as fault:
             current.failures += 1
