@@ -26,7 +26,9 @@ def services(fault: Exception | None = None) -> Any:
         if fault is not None:
             raise fault
 
-    return SimpleNamespace(metadata=SimpleNamespace(check=check), storage=MemoryBackend(), users=None)
+    return SimpleNamespace(
+        metadata=SimpleNamespace(check=check), storage=MemoryBackend(), users=None, shared={}
+    )
 
 
 async def get(path: str, given: Any) -> httpx.Response:

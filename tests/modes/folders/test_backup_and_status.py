@@ -16,6 +16,7 @@ from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
 OwnServer = Callable[..., ServerProcess]
+RECORD = "served-folders.json"
 TAGS = [{"Key": "kind", "Value": "cat"}]
 
 
@@ -24,7 +25,7 @@ def started_with_tags(own_server: OwnServer, tmp_path: Path, *, read_only: bool)
     write(tmp_path / "share/notes/a.txt")
     server = own_server(read_only=read_only).start()
     wait_for(lambda: len(keys_in(server.data)) == 2, "the first scan")
-    wait_for(lambda: len(json.loads((server.data / "served-folders.json").read_text())["folders"]) == 2, "it")
+    wait_for(lambda: len(json.loads((server.data / RECORD).read_text())["folders"]) == 2, "both buckets")
     server.s3.put_object_tagging(Bucket="photos", Key="cat.jpg", Tagging={"TagSet": TAGS})
     server.s3.put_object_acl(Bucket="photos", Key="cat.jpg", ACL="public-read")
     return server
@@ -73,6 +74,9 @@ def test_restore_keeps_rows_while_folders_are_not_mounted(
     server, share = started_with_tags(own_server, tmp_path, read_only=read_only), tmp_path / "share"
     server.iam.create_user(UserName="kim")
     server.stop()
+    record = json.loads((server.data / RECORD).read_text())
+    record["folders"]["photos"][1] = not read_only  # next to a mark, only a mount can be lost
+    (server.data / RECORD).write_text(json.dumps(record))
     run("backup", server.data, tmp_path / "backup")
     shutil.rmtree(server.data)
     command = f"bleepstore serve {server.data} --files {share}{' --read-only' * read_only}`"
