@@ -53,6 +53,7 @@ def test_other_account_cannot_create_bucket(server, unused):
     assert not unused.exists()
 
 
+@pytest.mark.full
 def test_create_bucket_with_name_of_file_or_link_is_refused(server, unused, tmp_path):
     for create in (unused.touch, lambda: unused.symlink_to(tmp_path)):
         create()
@@ -82,6 +83,7 @@ def test_delete_bucket_ignores_rows_of_removed_files(server, folder):
     assert Wire(server).ask("DELETE", f"/{folder.name}").status == 204
 
 
+@pytest.mark.full
 def test_configured_bucket_gets_folder(own_server):
     configured = own_server(settings={"buckets": ["photos"]}).start()
     assert (share_of(configured) / "photos").is_dir()

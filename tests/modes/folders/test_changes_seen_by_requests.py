@@ -60,12 +60,14 @@ def test_copy_sees_new_changed_and_removed_source(server, folder):
     assert copy() == 404
 
 
+@pytest.mark.full
 def test_presigned_url_reads_file_without_row(server, folder):
     write(folder / "a", b"new")
     url = server.s3.generate_presigned_url("get_object", {"Bucket": folder.name, "Key": "a"})
     assert fetch(url).body == b"new"
 
 
+@pytest.mark.full
 def test_concurrent_reads_of_new_file_all_succeed(server, folder):
     write(folder / "a", b"new")
     with ThreadPoolExecutor(8) as pool:

@@ -87,6 +87,7 @@ def test_link_in_place_of_bucket_is_not_followed(server, tmp_path):
     assert [path.read_bytes() for path in tmp_path.iterdir() if path.is_file()] == [SECRET]
 
 
+@pytest.mark.full
 def test_key_of_dialect_finds_file_without_row(server, folder):
     write(folder / "a/b", b"new")
     expected = b"new" if server.settings["server"]["dialect"] == "minio" else None

@@ -65,6 +65,7 @@ def test_create_bucket_succeeds_only_for_existing_folder(server):
     assert Wire(server).ask("HEAD", "/new").status == 404
 
 
+@pytest.mark.full
 def test_tags_and_acls_can_be_changed(server):
     server.s3.put_object_tagging(Bucket="data", Key="a", Tagging={"TagSet": [{"Key": "k", "Value": "v"}]})
     server.s3.put_object_acl(Bucket="data", Key="a", ACL="public-read")
@@ -72,12 +73,14 @@ def test_tags_and_acls_can_be_changed(server):
     assert Unsigned(server).read("/data/a") == b"content"
 
 
+@pytest.mark.full
 def test_console_is_told_that_files_cannot_be_changed(server):
     rights = call(server, "GET", "buckets", "data", "rights")
     assert {"s3:PutObject", "s3:DeleteObject", "s3:CreateBucket"} <= set(rights["refused"])
     assert "s3:PutBucketPolicy" in rights["actions"]
 
 
+@pytest.mark.full
 def test_configurations_that_would_write_or_delete_are_refused(server):
     s3, report = server.s3, {"Enabled": True, "Bucket": arn("data"), "Format": "Report_CSV_20180820"}
     for request in (
