@@ -11,7 +11,7 @@ from bleepstore.storage import NotMounted, StoreMismatch
 from bleepstore_backend_files import record, tree, writing
 from bleepstore_backend_files.record import RECORD, Known, Record
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 @pytest.fixture

@@ -9,6 +9,8 @@ from bleepstore_backend_files.names import FOLDER_OBJECT, escaped_key, path_of
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from tests.support.runs.chance import rounds
+
 pytestmark = pytest.mark.anyio
 
 PIECES = [
@@ -33,7 +35,7 @@ KEYS = st.lists(st.sampled_from(PIECES), min_size=1, max_size=6).map("".join)
 
 
 @pytest.mark.ci
-@settings(max_examples=150)
+@settings(max_examples=rounds(60, 2000))
 @given(KEYS)
 def test_key_is_restored_from_its_path(key):
     bucket, *segments = path_of(f"b/{key}")

@@ -50,11 +50,16 @@ def counted(call):
         return result
     return run
 
-for name in ("write", "fsync", "fdatasync", "mkdir", "link", "rename", "unlink", "rmdir"):
-    setattr(os, name, counted(getattr(os, name)))
+if "COUNTDOWN" in os.environ:
+    for name in ("write", "fsync", "fdatasync", "mkdir", "link", "rename", "unlink", "rmdir"):
+        setattr(os, name, counted(getattr(os, name)))
+else:
+    bleepstore_backend_files.drafts.GRACE = 0
 """
-"""While the file COUNTDOWN exists, each point before and after a change takes a byte. The last one kills."""
-NO_GRACE = "import bleepstore_backend_files.drafts as drafts\ndrafts.GRACE = 0\n"
+"""While the file COUNTDOWN exists, each point before and after a change takes a byte. The last one kills.
+
+Without this variable, upkeep removes abandoned drafts at once.
+"""
 
 
 def kill_at_each_step(
@@ -85,7 +90,7 @@ def kill_at_each_step(
             countdown.unlink()
             if is_acknowledged:
                 allowed = [step.result]
-                server.prelude, server.settings = NO_GRACE, {**server.settings, "upkeep": {"interval": 1}}
+                server.environ, server.settings = {}, {**server.settings, "upkeep": {"interval": 1}}
             check_files(share_of(server) / bucket, allowed)
             if is_acknowledged:
                 break

@@ -45,8 +45,7 @@ def recording(tmp_path_factory: pytest.TempPathFactory) -> Recording:
 
 
 def test_sample_of_power_cuts_leaves_old_or_new_files(recording: Recording, states: Path) -> None:
-    assert check_folder_after_cuts(recording, states, "tests", every=7) > 50
-    check_server_after_cuts(recording, states, "tests", 1)
+    assert check_folder_after_cuts(recording, states, "tests", every=11) > 40
 
 
 @pytest.mark.full

@@ -108,7 +108,7 @@ def upload(server: ServerProcess, key: str, body: bytes) -> None:
     server.s3.complete_multipart_upload(**place, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
 
 
-@pytest.mark.parametrize("read_only", [pytest.param(False, marks=pytest.mark.ci), True])
+@pytest.mark.parametrize("read_only", [False, True])
 def test_read_only_mount_is_served_and_refuses_writes(mounts, share, serve, read_only):
     _, folder = mounts.bound()
     write(folder / BUCKET / "a/k")
