@@ -186,11 +186,14 @@ def check_folder_after_cuts(
     return len(cuts)
 
 
-def check_server_after_cuts(recording: Recording, folder: Path, seed: str, number: int) -> None:
-    """Cut at random points, and start a server on each state. Raises Violation."""
+def random_cuts(recording: Recording, seed: str, number: int) -> list[tuple[int, Luck]]:
     chance = random.Random(seed)
     points = sorted(chance.randint(3, len(recording.entries)) for _ in range(number))
-    cuts = [(at, chance.choice(_lucks(f"{seed} {at}", 4))) for at in points]
+    return [(at, chance.choice(_lucks(f"{seed} {at}", 4))) for at in points]
+
+
+def check_server_after_cuts(recording: Recording, folder: Path, cuts: Iterable[tuple[int, Luck]]) -> None:
+    """Start a server on the state after each cut. Raises Violation."""
     for root, replied in _states(recording.entries, cuts, folder):
         server = folder_server(root)
         try:
@@ -214,7 +217,7 @@ def main() -> None:
     print(f"seed {options.seed}, in {folder}", flush=True)
     recording = record(folder / "recording")
     states = check_folder_after_cuts(recording, folder, options.seed, chances=8)
-    check_server_after_cuts(recording, folder, options.seed, options.cuts)
+    check_server_after_cuts(recording, folder, random_cuts(recording, options.seed, options.cuts))
     print(
         f"{states} states of the files and {options.cuts} starts after power cuts, nothing lost", flush=True
     )

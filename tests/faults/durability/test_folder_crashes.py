@@ -13,14 +13,17 @@ import pytest
 
 from tests.faults.durability.broken_servers import FOLDER_UNSYNCED
 from tests.faults.durability.disk_faults import DiskFaults
+from tests.faults.durability.disk_log import Kind
 from tests.faults.durability.folder_crashes import (
     Recording,
     check_folder_after_cuts,
     check_server_after_cuts,
     kill_at_each_step,
+    random_cuts,
     record,
 )
 from tests.faults.durability.folder_steps import DRAFTS, STORIES, State, ask, check_server, do, is_done
+from tests.faults.durability.power_cut import KeepAll
 from tests.faults.durability.store_model import Violation
 from tests.modes.folders.folder_server import folder_server, share_of
 from tests.support.forking import Warm
@@ -55,7 +58,21 @@ def test_power_cut_at_each_step_leaves_old_or_new_files(recording: Recording, st
 
 @pytest.mark.full
 def test_rows_and_files_agree_after_power_cuts(recording: Recording, states: Path) -> None:
-    check_server_after_cuts(recording, states, "tests", rounds(8, 40))
+    check_server_after_cuts(recording, states, random_cuts(recording, "tests", rounds(8, 40)))
+
+
+@pytest.mark.full
+def test_server_starts_after_a_kill_of_its_first_start(recording: Recording, states: Path) -> None:
+    """SQLite has a rollback journal at first, and the mark and the record come after the database."""
+    points = [
+        at
+        for at, entry in enumerate(recording.entries)
+        if (entry.path.endswith("-journal")
+        and entry.kind is Kind.UNLINK)
+        or entry.other.endswith(("/store", "/served-folders.json"))
+    ]
+    assert len(points) > 2
+    check_server_after_cuts(recording, states, [(at, KeepAll()) for at in points[:5]])
 
 
 @pytest.mark.full

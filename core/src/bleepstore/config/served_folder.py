@@ -32,6 +32,8 @@ from bleepstore.sqlite.backup_files import MAX_SMALL_FILE
 
 SQLITE = b"SQLite format 3\0"
 """The first bytes of a database file."""
+FIRST_PAGE = 4096
+"""Bytes. A database with only this page has no tables, and a shorter log has no page."""
 
 
 class ServedFolder(NamedTuple):
@@ -122,11 +124,21 @@ def _check_is_new(database: Path) -> None:
     if os.path.lexists(directory / OBJECTS / STORE_ID) or os.path.lexists(directory / STORE_ID):
         raise ConfigError(f"{directory}: holds a local store: to serve a folder, name a new data directory")
     was_served = os.path.lexists(directory / NOTE)
-    if os.path.lexists(database) and (was_served or not is_unused(database, None, ())):
+    if os.path.lexists(database) and (
+        was_served or not (_is_half_created(database) or is_unused(database, None, ()))
+    ):
         raise ConfigError(
             f"{directory}: holds a store that does not serve a folder: name a new data directory. If it did, "
             f"and its file {FOLDER_RECORD} is lost, create that file with the content {{}}"
         )
+
+
+def _is_half_created(database: Path) -> bool:
+    """A crash of the first start can leave a rollback journal, which a read-only connection cannot undo."""
+    log = Path(f"{database}-wal")
+    if not os.path.lexists(f"{database}-journal") or (log.exists() and log.stat().st_size >= FIRST_PAGE):
+        return False
+    return database.stat().st_size <= FIRST_PAGE
 
 
 def _check_has_plain_files(path: Path) -> None:
