@@ -44,7 +44,7 @@ MAX_LISTING = 5
 """A listing of all pages is abandoned after this many times ``--seconds``."""
 MAX_SCAN = 600.0
 """Seconds within which the first server must list a file."""
-POLL = 0.2
+POLL = 0.5
 """Seconds between the listings that wait for a file."""
 
 
