@@ -188,3 +188,4 @@ def test_served_export_has_the_objects_of_its_store(
     server = own_server(read_only=True).start()
     wait_for_keys(server, bucket, keys)
     assert [server.read(bucket, key).decode() for key in keys] == keys
+    wait_for(lambda: len(server.log_lines("not served: ")) == len(escaped), "the names that are not served")
