@@ -100,11 +100,16 @@ def _files(folder: Path) -> Iterator[Path]:
 
 def check_files(folder: Path, allowed: Sequence[State]) -> None:
     """The folder of a bucket has one of these states. Raises Violation."""
-    files, parts = files_of(folder), [path.read_bytes() for path in folder.glob(f"{DRAFTS}/*/*")]
-    if not any(files == state.files and (NEW in parts or not state.has_part) for state in allowed):
+    files = files_of(folder)
+    if not any(files == state.files and (not state.has_part or _has_part(folder)) for state in allowed):
         names = {OLD: "old", NEW: "new"}
         found = files and {key: names.get(body, f"{len(body)} other bytes") for key, body in files.items()}
-        raise Violation(f"{folder.name} has {found} and {len(parts)} parts")
+        raise Violation(f"{folder.name} has {found}, or has lost its part")
+
+
+def _has_part(folder: Path) -> bool:
+    """Ask only for an open upload: a server removes the parts of others in the background."""
+    return any(path.read_bytes() == NEW for path in folder.glob(f"{DRAFTS}/*/*"))
 
 
 def check_server(client: S3Client, folder: Path, allowed: Sequence[State], *, has_attributes: bool) -> None:
