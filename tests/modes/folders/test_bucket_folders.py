@@ -76,6 +76,13 @@ def test_refused_delete_bucket_names_cause_and_keeps_upload(server, folder):
     assert (folder / "large").read_bytes() == b"part"
 
 
+def test_refused_delete_bucket_names_no_file_to_user_who_may_not_list(server, folder):
+    write(folder / "secret")
+    reply = Wire(server, add_user(server, allow("s3:DeleteBucket"))[1]).ask("DELETE", f"/{folder.name}")
+    assert reply.error() == (409, "BucketNotEmpty")
+    assert b"secret" not in reply.body
+
+
 def test_delete_bucket_ignores_rows_of_removed_files(server, folder):
     server.s3.put_object(Bucket=folder.name, Key="a", Body=b"")
     assert Wire(server).ask("DELETE", f"/{folder.name}").error() == (409, "BucketNotEmpty")

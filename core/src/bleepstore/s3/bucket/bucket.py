@@ -7,8 +7,10 @@ from __future__ import annotations
 
 from bleepstore.auth.policy_terms import ARN
 from bleepstore.auth.regions import CLASSIC_REGION, location_of, region_of
+from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.metadata.commands import DeleteBucket
+from bleepstore.s3.authorization import may_list
 from bleepstore.s3.documents import XML_TYPE, document
 from bleepstore.xml.shapes import LocationConstraint
 
@@ -16,7 +18,12 @@ from bleepstore.xml.shapes import LocationConstraint
 async def delete_bucket(x: Exchange) -> Reply:
     """Fails if the bucket contains objects. Pending multipart uploads are deleted with the bucket."""
     command = DeleteBucket(id=x.services.new_id(), at=x.now, bucket=x.loaded_bucket.id)
-    await x.services.objects.delete_bucket(x.loaded_bucket, command)
+    try:
+        await x.services.objects.delete_bucket(x.loaded_bucket, command)
+    except S3Error as error:
+        if error.code == "BucketNotEmpty" and not await may_list(x, x.loaded_bucket, ""):
+            raise S3Error("BucketNotEmpty", BucketName=x.loaded_bucket.name) from None  # it names a file
+        raise
     return Reply(status=204)
 
 
