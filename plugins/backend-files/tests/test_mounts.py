@@ -139,3 +139,15 @@ def test_workers_do_not_lose_each_others_records(tmp_path):
     for thread in threads:
         thread.join()
     assert len(Record(tmp_path).folders()) == 12
+
+
+async def test_first_scan_of_many_buckets_writes_the_record_once(share, monkeypatch):
+    for number in range(5):
+        (share.root / f"bucket-{number}").mkdir()
+        (share.root / f"bucket-{number}/file").touch()
+    writes, write_file = [], record.write_file
+    monkeypatch.setattr(record, "write_file", lambda *given: writes.append(write_file(*given)))
+    for name in await share.backend.scan_buckets():
+        async for _ in share.backend.scan(name):
+            pass
+    assert (len(writes), len(Record(share.state).folders())) == (1, 5)

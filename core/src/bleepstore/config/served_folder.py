@@ -76,7 +76,9 @@ def settings_for_commands(settings: Settings, directory: Path) -> dict[str, Any]
         return values
     if settings.storage.backend != FILES:
         values |= {"storage.backend": FILES, "storage.files.path": recorded.path}
-    return values | ({"storage.files.read_only": True} if recorded.read_only else {})
+    # The record is that of a command if no server has run yet.
+    is_binding = settings.storage.backend != FILES or os.path.lexists(directory / NOTE)
+    return values | ({"storage.files.read_only": True} if recorded.read_only and is_binding else {})
 
 
 def check_store(settings: Settings, database: Path) -> None:

@@ -168,7 +168,10 @@ class FilesBackend(WatchedBackend):
 
     async def scan_buckets(self) -> Sequence[str | Skipped]:
         await self.check()
-        return await self.calls.run(self.place, top_entries, self.folder.root)
+        entries = await self.calls.run(self.place, top_entries, self.folder.root)
+        names = [entry for entry in entries if isinstance(entry, str)]
+        await self.calls.run(self.place, self.folder.mounts.observe_new, names)
+        return entries
 
     async def scan(self, bucket: str, prefix: str = "") -> AsyncIterator[Sequence[Seen | Skipped]]:
         bucket_folder(bucket)

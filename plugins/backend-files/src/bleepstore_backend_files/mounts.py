@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Collection
+import re
+from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
 
 from bleepstore.storage import NotMounted, StoreMismatch
@@ -21,6 +22,8 @@ from bleepstore_backend_files.tree import Walk, opened
 
 VERSION = "1"
 """Version of the layout. The mark has it after the store id."""
+BUCKET_NAME = re.compile(r"[a-z0-9][a-z0-9.-]{2,62}")
+"""Other folders are never buckets."""
 
 
 class Mounts:
@@ -54,7 +57,15 @@ class Mounts:
             with contextlib.suppress(OSError):  # maybe only the buckets are writable
                 self._write_mark(store_id)
         self._store = store_id if self._owner() == store_id else None
-        self._record.update({}, path=str(self._root), read_only=self._read_only, marked=bool(self._store))
+        first = self._settings() if self._record.was_marked() is None else {}
+        self._record.update({}, marked=bool(self._store), **first)
+
+    def record_server(self) -> None:
+        """Record the folder and the mode of a server, which commands then use."""
+        self._record.update({}, **self._settings())
+
+    def _settings(self) -> dict[str, str | bool]:
+        return {"path": str(self._root), "read_only": self._read_only}
 
     def _has_lost_mark(self) -> bool:
         was_marked = self._record.was_marked()
@@ -137,6 +148,20 @@ class Mounts:
     def mounts_and_buckets(self) -> list[str]:
         """The paths of all known folders."""
         return list(self._record.folders())
+
+    def mounts_in(self, bucket: str) -> Sequence[str]:
+        """The sorted paths of the known mounts in a bucket."""
+        return self._record.mounts().get(bucket, ())
+
+    def observe_new(self, names: Iterable[str]) -> None:
+        """Record new folders at the top together, because each change rewrites the whole record."""
+        folders, new = self._record.folders(), {}
+        for name in names:
+            if name not in folders and BUCKET_NAME.fullmatch(name):
+                with contextlib.suppress(OSError), opened(self._root, (name,)) as walk:
+                    if walk is not None and not walk.is_empty():
+                        new[name] = Known(os.fstat(walk.folder).st_ino, walk.is_mount())
+        self._record.update(new)
 
     def observe(self, walk: Walk) -> None:
         """Record an open folder if it is a mount, or a bucket with files. Raises NotMounted."""

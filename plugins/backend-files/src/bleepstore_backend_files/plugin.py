@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from bleepstore.exchange import Services
 from bleepstore.plugin import Context, StorageSpec, hookimpl
 from bleepstore.storage import StorageBackend
 
@@ -25,6 +26,15 @@ class FilesPlugin:
     @hookimpl
     def bleepstore_storage_backends(self) -> Iterable[StorageSpec]:
         return (StorageSpec(name="files", build=build, section=FilesSettings),)
+
+    @hookimpl
+    def bleepstore_start(self, services: Services) -> None:
+        """Commands do not call this hook, so they keep the settings that the last server recorded."""
+        if services.settings.storage.backend == self.name:
+            from bleepstore_backend_files.backend import FilesBackend
+
+            if isinstance(services.storage, FilesBackend):
+                services.storage.folder.mounts.record_server()
 
 
 plugin = FilesPlugin()

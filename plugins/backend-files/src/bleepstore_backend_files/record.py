@@ -9,7 +9,7 @@ import contextlib
 import errno
 import json
 import threading
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -35,6 +35,7 @@ class Record:
         self._loaded: tuple[int, ...] | None = None
         self._fields: dict[str, Any] = {}
         self._folders: Mapping[str, Known] = {}
+        self._mounts: Mapping[str, Sequence[str]] = {}
         self._new_fields: dict[str, Any] = {}
         self._new_folders: dict[str, Known | None] = {}
         """Changes that the file does not have yet, because its disk is full."""
@@ -43,6 +44,11 @@ class Record:
         """The known folders by their paths."""
         self._load()
         return self._folders
+
+    def mounts(self) -> Mapping[str, Sequence[str]]:
+        """By bucket, the sorted paths of the known folders in it."""
+        self._load()
+        return self._mounts
 
     def was_marked(self) -> bool | None:
         """Whether the folder had the mark at the last start. ``None``: no start is recorded."""
@@ -95,3 +101,7 @@ class Record:
     def _merge(self, fields: Mapping[str, Any], folders: Mapping[str, Known]) -> None:
         self._fields = {**fields, **self._new_fields}
         self._folders = {name: known for name, known in {**folders, **self._new_folders}.items() if known}
+        mounts: dict[str, list[str]] = {}
+        for name in sorted(name for name in self._folders if "/" in name):
+            mounts.setdefault(name.partition("/")[0], []).append(name)
+        self._mounts = mounts

@@ -62,12 +62,11 @@ class Scan:
         escaped = sorted(map(self._unescaped, self._tree((ESCAPED,), MAX_ESCAPED)), key=_order)
         plain = self._tree((), MAX_KEY)
         yield from heapq.merge(escaped, plain, key=_order) if escaped else plain
-        for name in sorted(self._mounts.mounts_and_buckets()):
-            if name.startswith(f"{self._bucket}/"):
-                try:
-                    self._mounts.require(name.split("/"))
-                except NotMounted as fault:
-                    yield Skipped("unmounted", f"{name}/", str(fault))
+        for name in self._mounts.mounts_in(self._bucket):
+            try:
+                self._mounts.require(name.split("/"))
+            except NotMounted as fault:
+                yield Skipped("unmounted", f"{name}/", str(fault))
         self._mounts.require((self._bucket,))
 
     def _unescaped(self, found: Seen | Skipped) -> Seen | Skipped:
