@@ -114,6 +114,41 @@ def test_command_keeps_folder_read_only(here: Path, server: ServerProcess) -> No
 
 
 @pytest.mark.full
+@pytest.mark.parametrize("was_served", [False, True])
+def test_read_only_command_leaves_later_commands_writable(
+    here: Path, server: ServerProcess, was_served: bool
+) -> None:
+    if was_served:
+        server.start().stop()
+    write(here / "source/photos/new.jpg")
+    for mode, source in (("true", ()), ("false", (here / "source",))):
+        text = f"storage: {{backend: files, files: {{path: share, read_only: {mode}}}}}"
+        run("import", server.data, *source, "--config", write(here / "mode.yaml", text.encode()))
+    assert (here / "share/photos/new.jpg").exists()
+
+
+WRAPPER = """
+from bleepstore.app.hooks import Hooks
+from bleepstore.storage.forwarding import ForwardingBackend
+
+def with_wrapper(self, name, *arguments, original=Hooks.all, **options):
+    if name == "storage_wrappers":
+        return [lambda storage, metadata: ForwardingBackend(storage)]
+    return original(self, name, *arguments, **options)
+
+Hooks.all = with_wrapper
+"""
+
+
+@pytest.mark.full
+def test_storage_wrapper_around_folder_is_refused(here: Path, server: ServerProcess) -> None:
+    before, server.prelude = tree(here / "share"), WRAPPER
+    with pytest.raises(RuntimeError, match="ForwardingBackend wraps the served folder"):
+        server.start()
+    assert tree(here / "share") == before
+
+
+@pytest.mark.full
 def test_store_of_another_kind_is_refused(
     here: Path, server: ServerProcess, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -68,7 +68,7 @@ from bleepstore.monitoring.metric_registry import MetricRegistry
 from bleepstore.monitoring.problem_monitor import ProblemMonitor
 from bleepstore.objects.encryption.keyring import Keyring
 from bleepstore.objects.encryption.object_keys import ObjectKeys
-from bleepstore.objects.store_factory import make_store
+from bleepstore.objects.store_factory import make_store, wrap_storage
 from bleepstore.plugin import (
     BackgroundTask,
     ConsoleSpec,
@@ -290,8 +290,8 @@ class App:
         metadata: MetadataEngine = self._build("metadata", "engine", MetadataSpec, MetadataEngine)
         self._running.push_async_callback(metadata.stop)
         storage: StorageBackend = self._build("storage", "backend", StorageSpec, StorageBackend)
-        for wrap in reversed(self._hooks.all("storage_wrappers", callable, context=self._context())):
-            storage = wrap(storage, metadata)
+        wrappers = self._hooks.all("storage_wrappers", callable, context=self._context())
+        storage = wrap_storage(storage, metadata, wrappers)
         self._running.push_async_callback(storage.stop)
         objects = make_store(
             metadata,

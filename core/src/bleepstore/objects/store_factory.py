@@ -2,14 +2,34 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from typing import Any
 
 from bleepstore.metadata import MetadataEngine
 from bleepstore.objects.encryption.object_keys import ObjectKeys
 from bleepstore.objects.local import LocalObjects
 from bleepstore.objects.store import ObjectStore
+from bleepstore.settings import ConfigError
 from bleepstore.storage import StorageBackend
 from bleepstore.storage.native import NativeBackend
+
+
+def wrap_storage(
+    backend: StorageBackend, metadata: MetadataEngine, wrappers: Sequence[Any]
+) -> StorageBackend:
+    """Apply the wrappers of plugins. Raises ConfigError if the core would no longer recognize a folder."""
+    storage = backend
+    for wrap in reversed(wrappers):
+        storage = wrap(storage, metadata)
+    if storage is not backend and isinstance(backend, NativeBackend):
+        from bleepstore.storage.watched import WatchedBackend
+
+        if isinstance(backend, WatchedBackend) and not isinstance(storage, WatchedBackend):
+            raise ConfigError(
+                f"{type(storage).__module__}.{type(storage).__name__} wraps the served folder, which a "
+                "storage wrapper must return unchanged: add its plugin to plugins.disabled"
+            )
+    return storage
 
 
 def make_store(

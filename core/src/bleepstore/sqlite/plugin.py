@@ -45,7 +45,7 @@ async def find_full_disks(services: Services) -> Iterable[Problem]:
     for content, engine in (("metadata", services.metadata), ("objects", services.storage)):
         measures = {m.name: int(m.value) for m in await engine.measures() if m.name.startswith("disk_")}
         size, free = measures.get("disk_bytes", 0), measures.get("disk_free_bytes")
-        if content == "objects" and getattr(engine, "read_only", False):  # a folder that gets no writes
+        if content == "objects" and services.objects.is_read_only:
             continue
         if free is not None and free < nearly_full_below(size):
             short[content] = size, free
