@@ -10,7 +10,8 @@ import pytest
 from bleepstore_backend_files.states import token_of
 
 from tests.modes.folders.folder_server import folder_server, new_folder, share_of, write
-from tests.modes.folders.scanned import QUICK_ROUNDS, WITHOUT_PRIVILEGES, listed, md5
+from tests.modes.folders.scanned import HELD_SCANS, QUICK_ROUNDS, WITHOUT_PRIVILEGES, listed, md5
+from tests.modes.folders.unscanned import WITHOUT_SCANS, started
 from tests.support.notifications import follow, set_webhook, webhook  # noqa: F401 - a fixture
 from tests.support.status_client import problems, status, status_command, wait_for_problem, wait_until_mended
 from tests.support.waiting import wait_for
@@ -211,3 +212,42 @@ def test_foreign_file_exceeds_quota_and_sends_no_notification(own_server, webhoo
     wait_for(lambda: listed(server, "small") == {})
     server.s3.put_object(Bucket="small", Key="uploaded", Body=b"")
     assert wait_for(lambda: webhook.keys("small")) == ["uploaded"]
+
+
+SAVE_BY_RENAME = """
+import os
+from bleepstore.objects.gateway.foreign_files import Reading
+
+async def stat(self, name, original=Reading.stat):
+    found, place = await original(self, name), self._storage.place
+    if found is None:
+        os.rename(f"{place}/../saved", f"{place}/notes/text")
+    return found
+
+Reading.stat = stat
+"""
+"""A prelude. The file ``saved`` gets its name back just after the server has missed it."""
+
+
+@pytest.mark.parametrize("by", ["scan", pytest.param("request", marks=pytest.mark.full)])
+def test_file_that_is_missing_for_a_moment_keeps_its_tags(own_server, tmp_path, by):
+    rounds = QUICK_ROUNDS if by == "scan" else WITHOUT_SCANS
+    server, path = started(own_server(prelude=rounds + SAVE_BY_RENAME)), tmp_path / "share/notes/text"
+    server.s3.create_bucket(Bucket="notes")
+    server.s3.put_object(Bucket="notes", Key="text", Body=b"text", Tagging="secret=yes")
+    wait_for_row(server, path)
+    path.rename(tmp_path / "saved")
+    if by == "request":
+        assert server.read("notes", "text") == b"text"
+    wait_for(path.exists)
+    wait_for_row(server, path)
+    assert server.tags("notes", "text") == {"secret": "yes"}
+
+
+@pytest.mark.full
+def test_scan_that_hangs_is_a_problem(own_server, tmp_path):
+    server = started(own_server(prelude=QUICK_ROUNDS + HELD_SCANS + "scanner.STALL_TIMEOUT = 1"))
+    hold = write(tmp_path / f"hold-{new_folder(server).name}")
+    assert hold.name.removeprefix("hold-") in wait_for_problem(server, "scan-stalled")["text"]
+    hold.unlink()
+    wait_until_mended(server, "scan-stalled")

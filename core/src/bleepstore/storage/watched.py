@@ -45,8 +45,8 @@ class Skipped(NamedTuple):
 class WatchedBackend(NativeBackend, ABC):
     """A native backend that the core keeps scanning.
 
-    If :meth:`stat` returns no headers, upstream has none. The core then keeps those of the metadata, or
-    guesses the content type of a new object.
+    The name of a blob is ``BUCKET/KEY``. If :meth:`stat` returns no headers, upstream has none. The core then
+    keeps those of the metadata, or guesses the content type of a new object.
     """
 
     place: str

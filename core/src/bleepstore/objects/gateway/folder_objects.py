@@ -6,6 +6,7 @@ on a row first compares it with the file. Each bucket has a folder, which is cre
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 
 from bleepstore.errors import S3Error
@@ -169,9 +170,11 @@ class FolderObjects(GatewayObjects):
         if intents and intents[0].bucket == bucket.id:
             return True
         page = await self.metadata.list_objects(bucket.id, prefix="", delimiter="", after="", limit=BATCH)
+        rows = []
         for entry in page.entries:
             assert not isinstance(entry, str)
-            _, row = await self.metadata.object(bucket.name, entry.key)
-            if row is not None and await self.renew(bucket, row) is not None:
+            if await self.folder.stat(self.folder.name_of(bucket.name, entry.key)) is not None:
                 return True
-        return page.truncated
+            rows.append((await self.metadata.object(bucket.name, entry.key))[1])
+        renewed = await asyncio.gather(*(self.renew(bucket, row) for row in rows if row is not None))
+        return page.truncated or any(row is not None for row in renewed)

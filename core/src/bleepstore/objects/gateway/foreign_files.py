@@ -34,6 +34,8 @@ MAX_BATCHED = 256 * 1024
 """Bytes of the largest file that the backend hashes together with others."""
 READERS = 4
 """Files that one scan reads at the same time. Each takes a thread and the memory of a piece."""
+SAVE_TIME = 0.25
+"""Seconds for which a file may be missing while an editor saves it."""
 LATEST = 253_370_764_800_000
 """The beginning of the year 9999. Clients cannot parse later dates."""
 
@@ -84,7 +86,11 @@ async def adopt_file(
     assert isinstance(storage, WatchedBackend)
     reading, etag, attributes = reading or Reading(storage), "", Attributes()
     for remaining in reversed(range(MAX_READS + 1)):
-        if (found := await reading.stat(name)) is None:
+        found = await reading.stat(name)
+        if found is None and seq and reservation is None and await _has_tags_or_acl(engines, name, key):
+            await asyncio.sleep(SAVE_TIME)
+            found = await reading.stat(name)
+        if found is None:
             break
         row = (await engines.metadata.object(found.bucket, key))[1] if seq else None
         if seq and (row is None or row.seq != seq):
@@ -116,6 +122,12 @@ async def adopt_file(
         reservation=reservation,
     )
     return done
+
+
+async def _has_tags_or_acl(engines: Engines, name: str, key: str) -> bool:
+    """Only the row has them, so they are lost with it."""
+    _, row = await engines.metadata.object(name.partition("/")[0], key)
+    return row is not None and (row.properties.tags is not None or row.properties.acl is not None)
 
 
 def _attributes(found: UpstreamObject, earlier: ObjectRecord | None, checksum: Checksum | None) -> Attributes:

@@ -26,6 +26,15 @@ def first_scan(place: str, progress: str) -> Problem:
     )
 
 
+def stalled(path: str) -> Problem:
+    return Problem(
+        kind="scan-stalled",
+        severity="warning",
+        text=f"The scan makes no progress in {path}, so no listing shows the changes of other programs.",
+        remedy="Check that its drives and network mounts answer.",
+    )
+
+
 def of_round(place: str, ended: Round) -> list[Problem]:
     problems = [
         Problem(

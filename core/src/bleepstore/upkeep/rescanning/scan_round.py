@@ -15,6 +15,8 @@ PAUSE_FACTOR = 40
 """The pause is this multiple of the processor time for comparing, so an idle server uses 2.5 % for scans."""
 FILE_COST, FAILURE_COST = 25e-6, 250e-6
 """Estimated seconds of processor time to compare a file, and for an adoption that fails in each round."""
+BUCKET_COST = 1e-3
+"""Estimated seconds of processor time to scan an empty bucket."""
 MAX_READ = 10**9
 """Bytes that a round reads for ETags."""
 STABLE_AGE = 1000
@@ -28,7 +30,9 @@ MAX_HIDDEN = 1000
 
 class Round:
     def __init__(self, previous: Round | None = None) -> None:
-        self.files = self.adopted = self.failures = 0
+        self.files = self.adopted = self.failures = self._buckets = 0
+        self.bucket = ""
+        """The name of the bucket that the round has reached."""
         self.budget: float = MAX_READ
         """Bytes that may still be read."""
         self.skipped: defaultdict[str, list[Skipped]] = defaultdict(list)
@@ -41,6 +45,10 @@ class Round:
         self._were_hidden: tuple[str, ...] = () if previous is None else previous._hidden
         self._not_comparing = 0.0
         self._processor_began = process_time()
+
+    def enter(self, bucket: str) -> None:
+        self.bucket = bucket
+        self._buckets += 1
 
     def skip(self, skipped: Skipped) -> None:
         self.counts[skipped.kind] += 1
@@ -79,5 +87,6 @@ class Round:
         """Seconds until the next round. If the process had other work, the time of comparing is estimated."""
         comparing = process_time() - self._processor_began - self._not_comparing
         if self.adopted or not was_idle:
-            comparing = min(comparing, (self.files + self.counts.total()) * FILE_COST)
+            estimate = (self.files + self.counts.total()) * FILE_COST + self._buckets * BUCKET_COST
+            comparing = min(comparing, estimate)
         return max(MIN_PAUSE, PAUSE_FACTOR * (comparing + self.failures * FAILURE_COST))

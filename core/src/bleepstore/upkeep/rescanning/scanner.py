@@ -31,6 +31,8 @@ PROGRESS_INTERVAL = 3.0
 """Seconds between two lines about a first scan."""
 CHECK_TIMEOUT = 2.0
 """Seconds for which the check for problems waits for the first scan, so that a short one is no problem."""
+STALL_TIMEOUT = 120.0
+"""Seconds without progress after which a scan is a problem."""
 NOT_MOUNTED = "The folder of this bucket is not mounted."
 UNREADABLE = "The server cannot read the folder of this bucket."
 
@@ -46,7 +48,7 @@ class Scanner(Scans):
         self._services, self._storage, self._state = services, services.objects.folder, ScanState(services)
         self.guard = ListingGuard(services, self._state)
         self._current, self._ended = Round(), Round()
-        self._has_ended_round = False
+        self._has_ended_round = self._is_stalled = False
 
     async def run(self, _: Services) -> None:
         while True:
@@ -63,6 +65,7 @@ class Scanner(Scans):
             scanned = await self._scan_buckets()
         finally:
             progress.cancel()
+            self._is_stalled = False
         pause = current.pause(was_idle=request_time[0] == requests_before and self._has_ended_round)
         examples = scan_problems.cases(current, "unusable")
         for case in examples:
@@ -88,6 +91,7 @@ class Scanner(Scans):
         # A new bucket comes last, so that its long first scan delays no other change of this round.
         for bucket in sorted(buckets, key=before.is_new):
             is_new = before.is_new(bucket)
+            self._current.enter(bucket.name)
             try:
                 is_complete = await BucketScan(self._services, bucket, self._current, is_first=is_new).run()
             except StorageFault as fault:
@@ -110,6 +114,7 @@ class Scanner(Scans):
                 self._current.skip(Skipped("unusable", f"{entry}/", NO_BUCKET_NAME))
         folders -= {bucket.name async for bucket in all_buckets(self._services)}
         for name in sorted(folders):
+            self._current.bucket = name
             with self._current.not_comparing():
                 await self._create(name)
 
@@ -130,8 +135,12 @@ class Scanner(Scans):
         return f"{counted(self._current.files, 'file')} in {monotonic() - self._current.began:.0f} s"
 
     async def _show_progress(self) -> None:
+        current, earlier, since = self._current, None, 0.0
         while True:
             await asyncio.sleep(PROGRESS_INTERVAL)
+            if (state := (current.bucket, current.files, current.adopted, current.counts.total())) != earlier:
+                earlier, since = state, monotonic()
+            self._is_stalled = monotonic() - since >= STALL_TIMEOUT
             self._services.report("scan", f"{self._progress()} so far")
             if not self._state.scanned.holder:
                 log.info("first scan of %s: %s so far", self._storage.place, self._progress())
@@ -141,6 +150,8 @@ class Scanner(Scans):
     async def problems(self, _: Services) -> Sequence[Problem]:
         has_ended = await self._state.has_ended(CHECK_TIMEOUT)
         problems = scan_problems.of_round(self._storage.place, self._ended)
+        if self._is_stalled:
+            problems.append(scan_problems.stalled(f"{self._storage.place}/{self._current.bucket}"))
         if not has_ended:
             problems.append(scan_problems.first_scan(self._storage.place, self._progress()))
         return problems
