@@ -160,3 +160,20 @@ def test_store_of_another_kind_is_refused(
     assert "holds a store that does not serve a folder" in capsys.readouterr().err
     (server.data / RECORD).write_text("{}")
     server.start()
+
+
+@pytest.mark.full
+def test_start_without_files_option_warns_and_can_be_undone(here: Path, server: ServerProcess) -> None:
+    warning = "photos is not a bucket of this new store. To serve existing folders as buckets"
+    before, arguments = tree(here / "share"), server.arguments
+    server.arguments = ["serve", str(here / "share"), "--port", "0", "--console-address", "off"]
+    server.start().stop()
+    assert warning in server.log.read_text()
+    assert "move metadata.db*, objects and status out" in run(*arguments, status=2)
+    (here / "moved").mkdir()
+    for pattern in ("metadata.db*", "objects", "status"):
+        for path in list((here / "share").glob(pattern)):
+            path.rename(here / "moved" / path.name)
+    assert tree(here / "share") == before
+    server.arguments = arguments
+    server.start()

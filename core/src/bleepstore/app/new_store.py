@@ -8,12 +8,14 @@ from __future__ import annotations
 import contextlib
 import logging
 import os
+import shlex
 import time
 from pathlib import Path
 from typing import Any
 
 from bleepstore.auth.users.key_file import KeyFile
-from bleepstore.config.data_directory import FILES, has_folder_record
+from bleepstore.config.data_directory import FILES, configured_files, has_folder_record, store_paths
+from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.storage import StoreMismatch
 
@@ -60,6 +62,33 @@ class NewStore:
                 self._database.parent.absolute(),
                 path,
             )
+
+    def warn_of_other_files(self, settings: Settings) -> None:
+        """Log a folder with files in a new data directory, because ``--files`` may have been forgotten."""
+        if self._database is None or self._objects is None or settings.metadata.engine != "sqlite":
+            return
+        directory = self._database.parent.absolute()
+        own = [
+            directory / "status",
+            *store_paths(settings),
+            *map(Path, configured_files(settings, None).values()),
+        ]
+        with contextlib.suppress(OSError):
+            for folder in directory.iterdir():
+                if (
+                    is_bucket_name(folder.name)
+                    and not folder.name.startswith(self._database.name)
+                    and not any(path.absolute().is_relative_to(folder) for path in own)
+                    and folder.is_dir()
+                    and any(folder.iterdir())
+                ):
+                    log.warning(
+                        "%s is not a bucket of this new store. To serve existing folders as buckets, "
+                        "name another data directory: `bleepstore serve NEW --files %s`",
+                        folder,
+                        shlex.quote(str(directory)),
+                    )
+                    return
 
     def discard(self, settings: Settings, error: BaseException) -> None:
         """Call this after the engines have stopped.

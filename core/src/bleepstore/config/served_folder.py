@@ -149,7 +149,8 @@ def _check_has_plain_files(path: Path) -> None:
     if first_bytes(path / DATABASE, len(SQLITE)) == SQLITE:
         raise ConfigError(
             f"{path}: is a data directory of BleepStore, whose objects are not plain files: serve it as DIR, "
-            "or write its objects to a folder with `bleepstore export`"
+            "or write its objects to a folder with `bleepstore export`. If a start without --files created "
+            f"that store by mistake, move {DATABASE}*, {OBJECTS} and status out of the folder"
         )
     if not has_plain_files(path) and is_volume(path):
         raise ConfigError(
