@@ -16,10 +16,12 @@ from bleepstore.arguments.bucket_addresses import merge_prefixes
 from bleepstore.backups.folder_records import check_outside
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, ObjectEntry, ObjectRecord
+from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.objects.store import CHANGED
 from bleepstore.storage import StorageFault
 from bleepstore.terminal import CommandFailed
 from bleepstore.upkeep.rescanning.parallel_work import for_each
+from bleepstore.upkeep.rescanning.upstream_listing import gateway_of, is_same
 from bleepstore.upkeep.store_listing import all_buckets, all_rows, older_versions
 
 from bleepstore_transfer import s3_endpoint
@@ -70,6 +72,25 @@ async def _export(options: Namespace, services: Services, report: Report) -> Non
                     report.add_note("older versions", bucket.name, "", left, number=older, versions=older)
     finally:
         await target.stop()
+    if services.objects.is_watched:
+        await _report_unscanned(options, services, report)
+
+
+async def _report_unscanned(options: Namespace, services: Services, report: Report) -> None:
+    """The export follows the rows, and a served folder can have files that no scan has seen yet."""
+    gateway = gateway_of(services)
+    assert gateway is not None
+    text = "not exported, as no scan has seen this state: run `bleepstore rescan --fix`, and export again"
+    async for name in gateway.storage.buckets():
+        if not is_bucket_name(name) or (options.bucket and name not in options.bucket):
+            continue
+        try:
+            async for found in gateway.storage.objects(name, prefix=options.prefix):
+                _, row = await services.metadata.object(name, found.key)
+                if row is None or not is_same(row, found):
+                    report.add_finding("unknown", name, found.key, text)
+        except StorageFault as error:
+            report.add_finding("unreadable", name, "", str(error))
 
 
 def _target(options: Namespace, services: Services, buckets: int) -> Target:
