@@ -1,13 +1,13 @@
 """No listing is answered before the first scan has found all files."""
 
+import httpx
 import pytest
-from botocore.exceptions import ClientError
 
 from tests.modes.folders.folder_server import share_of, write
 from tests.modes.folders.scanned import HELD_SCANS, QUICK_ROUNDS, listed, md5
 from tests.support.commands import run
 from tests.support.status_client import wait_for_problem
-from tests.support.waiting import wait_for
+from tests.support.waiting import PATIENCE, wait_for
 
 
 @pytest.mark.full
@@ -33,8 +33,7 @@ def test_unfinished_first_scan_refuses_listings_also_after_a_restart(own_server,
     assert "first scan" in run("health", server.url, status=1)
     assert "1 file" in str(wait_for_problem(server, "first-scan"))
     assert listed(server, "photos") is None
-    with pytest.raises(ClientError, match="ServiceUnavailable"):
-        server.s3.list_buckets()
+    assert [bucket["Name"] for bucket in server.s3.list_buckets()["Buckets"]] == ["photos"]
     hold.unlink()
     run("health", server.url, "--wait", "60s")
     assert listed(server, "photos") == {"file": md5(b"content")}
@@ -54,3 +53,31 @@ def test_later_bucket_is_not_listed_before_its_scan_has_ended(own_server, tmp_pa
     wait_for(lambda: listed(server, other))
     hold.unlink()
     wait_for(lambda: listed(server, "late") == {"file": md5(b"content")})
+
+
+@pytest.mark.full
+def test_console_shows_progress_of_first_scan(own_server, tmp_path):
+    server = own_server(prelude=QUICK_ROUNDS + HELD_SCANS)
+    write(share_of(server) / "photos/file")
+    write(tmp_path / "hold-photos")
+    server.launch()
+    wait_for(lambda: server.log_lines("1 file in"))
+    url, account = server.console, server.accounts[0]
+    with httpx.Client(base_url=url, headers={"Origin": url}, timeout=PATIENCE, trust_env=False) as console:
+        keys = {"access_key": account.access_key, "secret_key": account.secret_key}
+        assert console.post("/sign-in", data=keys).status_code == 303
+        wait_for(lambda: "The first scan of" in console.get("/overview").text)
+        assert "would be incomplete" in console.get("/buckets/photos").text
+
+
+@pytest.mark.full
+def test_export_reports_files_that_no_scan_has_seen(own_server, tmp_path):
+    server = own_server()
+    write(share_of(server) / "photos/old")
+    write(share_of(server) / "README")
+    assert listed(server.start(), "photos")
+    server.stop()
+    write(share_of(server) / "later/new")
+    assert "later/new: not exported" in run("export", server.data, tmp_path / "copy", status=1)
+    run("rescan", server.data, "--fix", status=1)
+    assert "clean" in run("export", server.data, tmp_path / "copy")

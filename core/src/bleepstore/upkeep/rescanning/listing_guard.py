@@ -40,7 +40,7 @@ class ListingGuard:
     async def require_complete(self, bucket: BucketRecord | None) -> None:
         """Wait until a bucket, or the list of buckets, can be listed. Raises S3Error, StorageFault."""
         if self._waits_for_round:
-            await self._wait_for_round()
+            await self._wait_for_round(only_buckets=bucket is None)
         if bucket is None:
             return
         scanned = self._state.scanned
@@ -49,11 +49,14 @@ class ListingGuard:
         if scanned.is_new(bucket) and bucket.id not in self._complete:
             await self._scan(bucket)
 
-    async def _wait_for_round(self) -> None:
+    async def _wait_for_round(self, *, only_buckets: bool) -> None:
         """After a restart, the rows of the last run are used if the round takes too long."""
         deadline, is_alive = monotonic() + LISTING_TIMEOUT, self._services.metadata.is_alive
         while monotonic() < deadline:
-            if (holder := self._state.scanned.holder) and await is_alive(holder):
+            scanned = self._state.scanned
+            if only_buckets and scanned.has_buckets and not scanned.holder:
+                return  # the console needs the buckets to sign in and to show the progress
+            if scanned.holder and await is_alive(scanned.holder):
                 break
             await asyncio.sleep(POLL_INTERVAL)
         if not self._state.scanned.holder:

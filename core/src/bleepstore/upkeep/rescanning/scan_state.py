@@ -27,6 +27,8 @@ class Scanned:
     store: str
     holder: str = ""
     """The process that ended the last round. Empty until the first round of the store has ended."""
+    has_buckets: bool = False
+    """Whether a round has created the buckets of all folders."""
     newest: int = 0
     """The highest id of a bucket in the last round. Later buckets have higher ids."""
     unfinished: list[int] = field(default_factory=list)

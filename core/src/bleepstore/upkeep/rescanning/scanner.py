@@ -86,6 +86,8 @@ class Scanner(Scans):
             await self._find_buckets()
         except StorageFault as fault:
             return replace(before, holder=before.holder and holder, closed={"": self._skip("", fault)})
+        if not before.has_buckets:
+            await self._state.save(before := replace(before, has_buckets=True))
         buckets = [bucket async for bucket in all_buckets(self._services)]
         closed, unfinished = {}, []
         # A new bucket comes last, so that its long first scan delays no other change of this round.
