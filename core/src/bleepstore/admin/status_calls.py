@@ -31,13 +31,8 @@ async def get_status(call: Call) -> Json:
     monitor = call.services.shared[ProblemMonitor]
     nodes = monitor.last() if cached in ("true", "1") else await monitor.current()
     objects, size = await _size(call)
-    document = status_document(nodes, objects, size, protection_of(call.services, nodes)) | await _folder(
-        call
-    )
-    if scans := Scans.of(call.services.shared):
-        count, examples = scans.unserved()
-        return {**document, "not_served": {"count": count, "examples": list(examples)}}
-    return document
+    document = status_document(nodes, objects, size, protection_of(call.services, nodes))
+    return document | await _folder(call)
 
 
 async def acknowledge_losses(call: Call) -> Json:
@@ -93,8 +88,9 @@ async def _size(call: Call) -> tuple[int, int] | tuple[None, None]:
 
 
 async def _folder(call: Call) -> Json:
-    """The member ``folder``, if the store serves one."""
-    if (backend := served_folder(call.services)) is None:
+    """The members ``folder`` and ``not_served``, if the store serves a folder."""
+    backend, scans = served_folder(call.services), Scans.of(call.services.shared)
+    if backend is None or scans is None:
         return {}
     measures = {}
     with contextlib.suppress(StorageFault, TimeoutError):  # a problem has the reason
@@ -102,7 +98,11 @@ async def _folder(call: Call) -> Json:
             await backend.check()  # otherwise the numbers may be those of the disk below a mount point
             measures = {measure.name: int(measure.value) for measure in await backend.measures()}
     space = {name: measures.get(name) for name in ("disk_bytes", "disk_free_bytes")}
-    return {"folder": {"path": backend.place, "read_only": backend.read_only, **space}}
+    count, examples = scans.unserved()
+    return {
+        "folder": {"path": backend.place, "read_only": backend.read_only, **space},
+        "not_served": {"count": count, "examples": list(examples)},
+    }
 
 
 def _node(node: NodeStatus) -> Json:

@@ -29,9 +29,8 @@ class Draft:
         self._file: int | None = None
         with Walk(root) as walk:
             walk.make(place)
-            walk.make(
-                (DRAFTS,), 0o700
-            )  # a draft gets its rights before it is in its folder, which may be private
+            # A draft gets its rights before it is in its folder, which may be private.
+            walk.make((DRAFTS,), 0o700)
             self._folder: int | None = os.dup(walk.folder)
         try:
             self._file = os.open(name, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600, dir_fd=self.folder)
