@@ -1,11 +1,13 @@
 """Folders that are not mounted. A mount is simulated here; ``tests/faults/file_systems`` has real ones."""
 
 import errno
+import functools
 import json
 import os
 import shutil
 import threading
 
+import anyio
 import pytest
 from bleepstore.storage import NotMounted, StoreMismatch
 from bleepstore_backend_files import record, tree, writing
@@ -89,6 +91,43 @@ async def test_bucket_that_loses_its_files_is_unmounted_only_if_it_is_read_only(
     await share.start(read_only=True, fresh=True)
     with pytest.raises(NotMounted):
         await share.scan()
+
+
+@pytest.mark.parametrize("other", ["unchanged", "empty", "replaced", "mount"])
+async def test_missing_bucket_without_a_mark_is_removed_if_another_is_unchanged(share, mount, other):
+    file = share.root / "other/file"
+    file.parent.mkdir()
+    file.touch()
+    if other == "mount":
+        mount(file.parent)
+    share.write("k")
+    shutil.rmtree(share.root / ".bleepstore")
+    await share.start(read_only=True, fresh=True)
+    assert (await share.scan(), await share.scan("other")) == (["k"], ["file"])
+    shutil.rmtree(share.bucket)  # as `git checkout` does
+    if other == "empty":
+        file.unlink()
+    elif other == "replaced":
+        shutil.copytree(file.parent.rename(share.state / "old"), file.parent)
+    if other == "unchanged":
+        assert await share.scan() == []
+    else:
+        with pytest.raises(NotMounted):
+            await share.scan()
+
+
+async def test_printed_command_creates_deleted_mark_again(share):
+    shutil.rmtree(share.root / ".bleepstore")
+    with pytest.raises(StoreMismatch) as refusal:
+        await share.start()
+    await anyio.run_process(str(refusal.value).split("`")[1])
+    await share.start()
+
+
+async def test_git_ignores_the_mark(share):
+    run = functools.partial(anyio.run_process, cwd=share.root, env={"PATH": os.environ["PATH"]})
+    await run(["git", "init"])
+    assert not (await run(["git", "status", "--porcelain"])).stdout
 
 
 async def test_folder_without_a_mark_that_is_unmounted_gets_no_new_bucket(share, mount, monkeypatch):

@@ -158,6 +158,7 @@ def test_unusable_names_are_listed_with_their_causes_and_are_no_problem(server, 
     write(share_of(server) / ".git/config")
     (folder / "link").symlink_to("/")
     wait_for(lambda: status(server)["not_served"]["count"] == 3)
+    assert status(server)["not_served"]["examples"][-1].startswith(".git/")
     assert not problems(server)
     for output in (status_command(server).stdout, server.run("rescan", status=1), server.log.read_text()):
         assert "README: it is in no bucket" in output

@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import os
 import re
+import shlex
 from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
 
@@ -49,9 +50,10 @@ class Mounts:
                 f"read-only. If that store is lost, remove {self._mark.parent}: the files stay"
             )
         if owner != store_id and not fresh and self._has_lost_mark():
+            folder, mark = shlex.quote(str(self._mark.parent)), shlex.quote(str(self._mark))
             raise StoreMismatch(
                 f"{self._root} has no mark of this store: mount the folder. If only the mark was deleted, "
-                f"create {self._mark} with the line '{store_id} {VERSION}'"
+                f"create it again: `mkdir -p {folder} && echo '{store_id} {VERSION}' > {mark}`"
             )
         if owner is None and not self._read_only and not self._losses():
             with contextlib.suppress(OSError):  # maybe only the buckets are writable
@@ -96,9 +98,11 @@ class Mounts:
         if self._mark.parent.is_symlink():
             raise StoreMismatch(f"{self._mark.parent} is a symbolic link, but must be a folder: remove it")
         self._mark.parent.mkdir(exist_ok=True)
-        write_file(self._mark, f"{store_id} {VERSION}\n".encode())
-        with contextlib.suppress(OSError):  # it is no secret, and a backup of the folder must read it
-            self._mark.chmod(0o644)
+        ignore = self._mark.with_name(".gitignore")  # or `git clean` and `git stash -u` would remove the mark
+        for file, line in ((ignore, "*"), (self._mark, f"{store_id} {VERSION}")):
+            write_file(file, f"{line}\n".encode())
+            with contextlib.suppress(OSError):  # it is no secret, and a backup of the folder must read it
+                file.chmod(0o644)
         sync_folder(self._root)
 
     # --- checks -------------------------------------------------------------------------------------------
@@ -128,9 +132,19 @@ class Mounts:
         with contextlib.suppress(PermissionError), opened(self._root, name.split("/"), exact=False) as walk:
             if walk is not None:
                 return self._loss(walk, known)
-            if known.is_mount or self._store is None:
+            if known.is_mount or (self._store is None and not self._has_unchanged_bucket()):
                 return "is missing"
         return None
+
+    def _has_unchanged_bucket(self) -> bool:
+        """Whether a bucket that is not a mount has its inode and files. Then the served folder is mounted."""
+        folders = self._record.folders()
+        for entry in self._root.iterdir():
+            if (known := folders.get(entry.name)) is not None and not known.is_mount:
+                with contextlib.suppress(OSError), opened(self._root, (entry.name,)) as walk:
+                    if walk and os.fstat(walk.folder).st_ino == known.inode and not walk.is_empty():
+                        return True
+        return False
 
     def _loss(self, walk: Walk, known: Known) -> str | None:
         if os.fstat(walk.folder).st_ino == known.inode:

@@ -10,10 +10,14 @@ from bleepstore.monitoring.failing_work import MAX_EXAMPLES, one_line
 from bleepstore.problems import Problem
 from bleepstore.upkeep.rescanning.scan_round import Round
 
+SYSTEM_NAMES = (".", "@", "#", "$", "lost+found/")
+"""Beginnings of the names that programs create, such as ``.git``, ``@eaDir`` and ``#recycle``."""
+
 
 def cases(ended: Round, kind: str) -> list[str]:
-    """The first findings of a kind, each with its cause. Other programs have chosen the names."""
-    return [f"{one_line(skipped.path) or '/'}: {one_line(skipped.cause)}" for skipped in ended.skipped[kind]]
+    """The first findings of a kind, each with its cause. Names of the user come before system names."""
+    ordered = sorted(ended.skipped[kind], key=lambda skipped: skipped.path.startswith(SYSTEM_NAMES))
+    return [f"{one_line(skipped.path) or '/'}: {one_line(skipped.cause)}" for skipped in ordered]
 
 
 def first_scan(place: str, progress: str) -> Problem:
