@@ -14,7 +14,13 @@ from pathlib import Path
 from typing import Any
 
 from bleepstore.auth.users.key_file import KeyFile
-from bleepstore.config.data_directory import FILES, configured_files, has_folder_record, store_paths
+from bleepstore.config.data_directory import (
+    FILES,
+    VARIABLES,
+    configured_files,
+    has_folder_record,
+    store_paths,
+)
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.storage import StoreMismatch
@@ -68,11 +74,8 @@ class NewStore:
         if self._database is None or self._objects is None or settings.metadata.engine != "sqlite":
             return
         directory = self._database.parent.absolute()
-        own = [
-            directory / "status",
-            *store_paths(settings),
-            *map(Path, configured_files(settings, None).values()),
-        ]
+        named = [Path(path) for name, path in configured_files(settings, None).items() if name != VARIABLES]
+        own = [directory / "status", *store_paths(settings), *named]
         with contextlib.suppress(OSError):
             for folder in directory.iterdir():
                 if (
