@@ -366,7 +366,7 @@ def test_every_fault_is_an_error_of_s3(fault: Exception, code: str | None, statu
     x = Exchange()
     x.method, x.bucket_name, x.key, x.query, x.request_id = "GET", "b", "k", {}, "ID"
     x.operation = Operation(name="Op", method="GET", scope=Scope.BUCKET, permission=READ)
-    x.services = SimpleNamespace(shared={})
+    x.services = SimpleNamespace(shared={}, objects=SimpleNamespace(is_watched=False))
     error = s3_error(fault, x)
     if code is None:
         assert 400 <= error.status < 500

@@ -42,7 +42,7 @@ class Server:
     """Replaces the HTTP server of the first process."""
 
     draining = False
-    connections = 2
+    connections = 0
     drained = False
     surplus = 0
 
@@ -244,7 +244,8 @@ async def test_idle_process_starts_no_worker(autoscaler: Autoscaler, monkeypatch
     assert autoscaler.workers == []
 
 
-async def test_busy_process_with_one_connection_starts_no_worker(autoscaler: Autoscaler) -> None:
+async def test_scan_of_a_folder_with_one_connection_starts_no_worker(autoscaler: Autoscaler) -> None:
+    autoscaler._settings.storage.backend = "files"
     started = []
     autoscaler._start_worker = lambda: started.append(True)  # type: ignore[method-assign]
     server = Server()
@@ -260,7 +261,6 @@ async def test_busy_process_with_one_connection_starts_no_worker(autoscaler: Aut
 async def test_worker_exits_without_connections(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(worker, "IDLE_TIMEOUT", 0.05)
     server = Server()
-    server.connections = 0
     await asyncio.wait_for(exit_when_idle(server), PATIENCE)
     assert server.drained
 

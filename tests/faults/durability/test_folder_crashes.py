@@ -67,8 +67,7 @@ def test_server_starts_after_a_kill_of_its_first_start(recording: Recording, sta
     points = [
         at
         for at, entry in enumerate(recording.entries)
-        if (entry.path.endswith("-journal")
-        and entry.kind is Kind.UNLINK)
+        if (entry.path.endswith("-journal") and entry.kind is Kind.UNLINK)
         or entry.other.endswith(("/store", "/served-folders.json"))
     ]
     assert len(points) > 2

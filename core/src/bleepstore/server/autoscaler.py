@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING
 
 from bleepstore.app.discovery import Plugins
 from bleepstore.backoff import Backoff
+from bleepstore.config.data_directory import FILES
 from bleepstore.server.rebalancer import BUSY, POLL_INTERVAL, Rebalancer
 from bleepstore.server.worker import UPGRADED, UPGRADED_TEXT, Process, code_digest, drain_worker, start_worker
 from bleepstore.server.worker_limits import MAX_RESTART_DELAY, MIN_RESTART_DELAY, WORKER_KILL_TIMEOUT
@@ -59,8 +60,9 @@ class Autoscaler:
             while not server.draining:
                 await asyncio.sleep(POLL_INTERVAL)
                 now_used, now = time.process_time(), time.monotonic()
-                # A worker can only take over connections, and no background work such as a scan.
-                busy = busy + 1 if server.connections > 1 and now_used - used > BUSY * (now - at) else 0
+                # The scan of a folder keeps this process busy, and a worker can only take over connections.
+                may_be_scan = self._settings.storage.backend == FILES and server.connections <= 1
+                busy = busy + 1 if now_used - used > BUSY * (now - at) and not may_be_scan else 0
                 used, at = now_used, now
                 self._reap()
                 if self.workers:
