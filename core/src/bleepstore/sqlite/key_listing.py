@@ -120,7 +120,7 @@ def objects_page(
             mixed, start = _mixed(db, (bucket, end), first, split, start, min(room, MIXED_BLOCK))
             found += mixed
             room, short_blocks = room - len(mixed), 0
-        if split and room > 0:
+        if split and room > 0 and size == SMALL_BLOCK:  # after a full block, more objects are likely
             rolled, start = roll_up(db, _ROLLED, (bucket, end), first, split, start, room)
             found += rolled
             room -= len(rolled)
@@ -135,7 +135,7 @@ def objects_page(
         room -= len(keys)
         if len(keys) == len(block) < asked:
             return Listing(entries=_joined(found)[:limit], truncated=room <= 0)
-        if keys:  # else the keys here were deleted after the common prefixes were read
+        if keys:  # else the block begins with a common prefix
             start = keys[-1].encode() + b"\0"
         size = size * 4 if len(keys) == len(block) else SMALL_BLOCK
         short_blocks = short_blocks + 1 if len(keys) < SMALL_BLOCK else 0
