@@ -85,9 +85,10 @@ def test_page_that_is_read_in_mixed_blocks_equals_the_sorted_list(
     db, found = new_database(), {prefix + key for key in found} | found
     fill(db, found)
     wanted = model_listing(found, prefix, delimiter, "")
-    with patch.multiple(key_listing, MAX_SHORT_BLOCKS=1, MIXED_BLOCK=5):
-        page = objects_page(db, 2, prefix, delimiter, "", limit)
-    assert (names(page), page.truncated) == (wanted[:limit], len(wanted) > limit)
+    for small_block in (1, 2, 16):
+        with patch.multiple(key_listing, MAX_SHORT_BLOCKS=1, MIXED_BLOCK=5, SMALL_BLOCK=small_block):
+            page = objects_page(db, 2, prefix, delimiter, "", limit)
+        assert (names(page), page.truncated) == (wanted[:limit], len(wanted) > limit)
 
 
 tricky = st.sampled_from(

@@ -9,6 +9,7 @@ import pytest
 from bleepstore.storage import BlobMissing, ReadOnly, Target, TokenMismatch, Unsupported
 from bleepstore_backend_files import attributes, drafts
 from bleepstore_backend_files.reading import PIECE
+from bleepstore_backend_files.tree import Walk
 
 pytestmark = pytest.mark.anyio
 
@@ -71,6 +72,24 @@ async def test_file_that_appears_just_before_the_link_is_not_replaced(share, mon
     with pytest.raises(TokenMismatch):
         await share.put("k")
     assert (share.names(), (share.bucket / "k").read_bytes()) == (["k"], b"theirs")
+
+
+@pytest.mark.parametrize("missed_looks", [0, 1])
+async def test_folder_that_another_write_has_just_created_is_no_obstacle(share, monkeypatch, missed_looks):
+    look, missed = Walk.look, []
+
+    def create_folder_late(walk, name):
+        if name == "new":
+            if len(missed) == missed_looks:
+                (share.bucket / "new").mkdir()
+            missed.append(name)
+        return look(walk, name)
+
+    await share.put("first")
+    monkeypatch.setattr(Walk, "look", create_folder_late)
+    await share.put("new/k")
+    assert missed
+    assert (share.bucket / "new" / "k").is_file()
 
 
 async def test_name_that_the_file_system_does_not_accept_is_refused_for_good(share, monkeypatch):

@@ -87,13 +87,15 @@ class Walk:
         found = self.look(name)
         return found if found and stat.S_ISREG(found.st_mode) and is_spelled(self.folder, name) else None
 
-    def obstacle(self, name: str) -> Unsupported | FileNotFoundError:
-        """The error for an entry of the folder that is in the way of a key, or has just been."""
+    def obstacle(self, name: str, wanted: int = stat.S_IFDIR) -> Unsupported | FileNotFoundError:
+        """The error for an entry that is not of the ``wanted`` type. FileNotFoundError: try again."""
         found, path = self.look(name), "/".join((*self.path, name))
         if found is None:
             return FileNotFoundError(errno.ENOENT, f"another request or program has just removed {path}")
         if not is_spelled(self.folder, name):
             return Unsupported(f"the file system takes {path} for an existing name with another spelling")
+        if stat.S_IFMT(found.st_mode) == wanted:
+            return FileNotFoundError(errno.ENOENT, f"another request or program has just created {path}")
         return Unsupported(f"{path} is {kind_of(found.st_mode)}, and a name can be only one thing")
 
     def is_empty(self) -> bool:

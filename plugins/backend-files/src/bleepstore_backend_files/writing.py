@@ -121,7 +121,7 @@ class ObjectWrite(DraftWrite):
         with Walk(self.folder.root) as walk, contextlib.suppress(FileNotFoundError):
             mount = mount_of(walk.folder)
             for name in self._folders:
-                if not walk.enter((name,)) and (walk.look(name) is None or not walk.enter((name,))):
+                if not walk.enter((name,)):
                     raise walk.obstacle(name)
                 if mount != (mount := mount_of(walk.folder)):
                     place = list(walk.path)
@@ -137,7 +137,7 @@ class ObjectWrite(DraftWrite):
             remove_unused_folder(self.folder.root, (*self._folders, self._last))
         old = walk.file(self._last)
         if old is None and walk.look(self._last) is not None:
-            raise walk.obstacle(self._last)
+            raise walk.obstacle(self._last, stat.S_IFREG)
         return old
 
     def seal_blocking(self) -> str:
