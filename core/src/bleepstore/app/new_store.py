@@ -75,7 +75,7 @@ class NewStore:
             return
         directory = self._database.parent.absolute()
         named = [Path(path) for name, path in configured_files(settings, None).items() if name != VARIABLES]
-        own = [directory / "status", *store_paths(settings), *named]
+        own = [directory / "status", self._objects, *store_paths(settings), *named]
         with contextlib.suppress(OSError):
             for folder in directory.iterdir():
                 if (
