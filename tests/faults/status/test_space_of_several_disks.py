@@ -35,6 +35,7 @@ async def problems(metadata, *disks, backend="local"):
     services = SimpleNamespace(
         metadata=engine(metadata),
         storage=engine(*disks),
+        objects=SimpleNamespace(is_read_only=False),
         directory=SimpleNamespace(stat=lambda: SimpleNamespace(st_dev=metadata.file_system)),
         settings=SimpleNamespace(storage=SimpleNamespace(backend=backend), sections={}),
     )
