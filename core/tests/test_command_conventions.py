@@ -24,7 +24,7 @@ WITHOUT_JSON = {
 }
 """Commands for which ``--json`` has no meaning. docs/reference/commands.md lists them."""
 BUCKET = re.compile(r"bucket|s3://", re.IGNORECASE)
-OTHER_SERVERS = {"import source", "export destination"}
+OTHER_SERVERS = {"backup destination", "import source", "export destination"}
 """Here ``s3://`` means another server, and a bare name is a directory."""
 TIME = re.compile(
     r"\b(time|when|duration|seconds|minutes|hours|days|expires|timeout|interval|until|since|age)\b"

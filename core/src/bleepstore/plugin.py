@@ -54,12 +54,27 @@ class Context:
 
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)
+class StorageUrl:
+    """How a URL names a place of a native backend: ``SCHEME://HOST/PATH``. Since API 2.6."""
+
+    scheme: str
+    host: str = ""
+    """The setting that gets ``HOST``, such as ``bucket``. Empty if the URL is that of a local folder."""
+    path: str
+    """The setting that gets ``PATH``, such as ``prefix``."""
+    read_only: str = ""
+    """A setting that is turned on for commands that only read, if the backend has one."""
+
+
+@dataclass(slots=True, kw_only=True, unsafe_hash=True)
 class StorageSpec:
     """A storage backend. ``storage.backend: NAME`` selects it, and its settings are in ``storage.NAME``."""
 
     name: str
     build: Callable[[Context], StorageBackend]
     section: type | None = None
+    url: StorageUrl | None = None
+    """Makes it a target for backups. Its further settings are then in ``backup.NAME``. Since API 2.6."""
 
 
 StorageWrapper: TypeAlias = Callable[[StorageBackend, MetadataEngine], StorageBackend]
@@ -92,6 +107,9 @@ class SectionSpec:
 
     name: str
     section: type
+    url_setting: str = ""
+    """A setting with the URL of a storage backend. The section then has one for each such backend, and
+    ``options.storage_at(url, NAME, writes=...)`` builds the backend in a command. Since API 2.6."""
 
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)

@@ -64,7 +64,7 @@ ADDED: dict[Version, dict[str, str]] = {
     (2, 6): {
         "plugin": "files",
         "command": "alerts",
-        "configuration section": "alerts data_dir",
+        "configuration section": "alerts backup data_dir",
         "storage backend": "files",
     },
 }

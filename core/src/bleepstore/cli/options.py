@@ -174,6 +174,7 @@ def on_store(run: Callable[[Any], int]) -> Callable[[Namespace], int]:
 
     def run_on_store(options: Namespace) -> int:
         from bleepstore.app.application import open_store
+        from bleepstore.config.storage_urls import backend_at
         from bleepstore.server.logs import configure_command
 
         configure_command()
@@ -186,6 +187,7 @@ def on_store(run: Callable[[Any], int]) -> Callable[[Namespace], int]:
         options.plugins = plugins
         options.complete = partial(completed, settings=loaded.settings)
         options.open_store = partial(open_store, settings=loaded.settings, plugins=plugins)
+        options.storage_at = partial(backend_at, plugins.manager.hook, loaded.settings)
         return run(options)
 
     return run_on_store

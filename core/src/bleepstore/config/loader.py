@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +20,7 @@ from bleepstore.config.expansion import Expansion
 from bleepstore.config.file import KeyPath, dotted, read_file
 from bleepstore.config.notification_targets import TARGETS, minio_targets
 from bleepstore.config.setting_values import Place, RawValue, convert, nearest
+from bleepstore.config.storage_urls import read_url, section_beside_url, with_urls
 from bleepstore.config.tree import USER_SETTINGS, SettingsTree
 from bleepstore.config.validation import Where, check_settings
 from bleepstore.notifications import TargetSpec
@@ -60,6 +61,10 @@ class Choices:
     """Valid names for ``metadata.engine``."""
     key_providers: Collection[str] | None = None
     """Valid names for ``encryption.kms``."""
+    url_settings: Collection[KeyPath] = ()
+    """The settings with the URL of a storage backend."""
+    url_backends: Sequence[Any] = ()
+    """The specs of the backends that such a URL can name."""
     targets: Mapping[str, TargetSpec] = field(default_factory=dict)
     """Kinds of notification targets by name."""
     complete: bool = True
@@ -74,17 +79,22 @@ class Choices:
         providers = [spec for specs in hook.bleepstore_key_providers() for spec in specs]
         tops = [spec for specs in hook.bleepstore_sections() for spec in specs]
         replaced = any(spec.name == "encryption" for spec in tops)  # by a plugin from before that section
+        urls = [(spec.name, spec.url_setting) for spec in tops if spec.url_setting]
+        further = {spec.name: section_beside_url(spec) for spec in with_urls(backends)} if urls else {}
         named = (
             *((f"storage.{spec.name}", spec.section) for spec in backends),
             *((f"metadata.{spec.name}", spec.section) for spec in engines),
             *((f"encryption.{spec.name}", spec.section) for spec in providers if not replaced),
             *((spec.name, spec.section) for spec in tops),
+            *((f"{top}.{name}", one) for top, _ in urls for name, one in further.items() if fields(one)),
         )
         return cls(
             sections={name: section for name, section in named if section is not None},
             backends=[spec.name for spec in backends] if complete else None,
             engines=[spec.name for spec in engines] if complete else None,
             key_providers=["local", *(spec.name for spec in providers)] if complete else None,
+            url_settings=urls if complete else (),
+            url_backends=with_urls(backends),
             targets={spec.name: spec for specs in hook.bleepstore_notification_targets() for spec in specs},
             complete=complete,
             unmet_features=unmet_features,
@@ -221,6 +231,7 @@ def _configuration(
     _check_choice(settings, ("metadata", "engine"), choices.engines, where)
     _check_choice(settings, ("encryption", "kms"), choices.key_providers, where)
     _check_complete(settings, tree, raw, where)
+    _check_urls(settings, choices, where)
     try:
         check_settings(settings, where)
     except ConfigError as error:
@@ -293,6 +304,15 @@ def _check_choice(settings: Settings, at: KeyPath, names: Collection[str] | None
     if part := part_with("sections", f"{kind}.{name}"):
         raise ConfigError(f"{where(*at)}: {_how_to_install(part)}")
     raise ConfigError(f"{where(*at)}: no plugin provides {name!r}{nearest(name, names)}")
+
+
+def _check_urls(settings: Settings, choices: Choices, where: Where) -> None:
+    for section, name in choices.url_settings:
+        if url := getattr(settings.sections.get(section), name, ""):
+            try:
+                read_url(url, choices.url_backends)
+            except ValueError as error:
+                raise ConfigError(f"{where(section, name)}: {error}") from None
 
 
 def _how_to_install(part: Part) -> str:

@@ -223,7 +223,8 @@ def shown_document(settings: Settings, shape: Any = Settings, at: str = "") -> d
 
 
 def _shown(settings: Settings, path: str) -> Any:
-    plugins = ((f"{name}.", section) for name, section in settings.sections.items())
+    inner_first = sorted(settings.sections, key=len, reverse=True)
+    plugins = ((f"{name}.", settings.sections[name]) for name in inner_first)
     prefix, holder = next((plugin for plugin in plugins if path.startswith(plugin[0])), ("", settings))
     return settings.shown(attrgetter(path.removeprefix(prefix))(holder))
 

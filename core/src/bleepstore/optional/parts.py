@@ -25,6 +25,8 @@ class Part(NamedTuple):
     """Settings of the core that ask for its work."""
     targets: tuple[str, ...] = ()
     """Its kinds of notification targets."""
+    schemes: tuple[str, ...] = ()
+    """The schemes of the URLs of its storage backend."""
     commands: tuple[str, ...] = ()
     """An action of another command has the name of that command before it: ``admin inventory``."""
     subresources: tuple[str, ...] = ()
@@ -126,15 +128,27 @@ PARTS = {
     part.name: part
     for part in (
         *FEATURES,
-        Part("aws", "bleepstore-backend-aws", "aws", sections=("storage.aws", "encryption.aws")),
-        Part("azure", "bleepstore-backend-azure", "azure", sections=("storage.azure",)),
+        Part(
+            "aws",
+            "bleepstore-backend-aws",
+            "aws",
+            sections=("storage.aws", "encryption.aws", "backup.aws"),
+            schemes=("s3",),
+        ),
+        Part(
+            "azure",
+            "bleepstore-backend-azure",
+            "azure",
+            sections=("storage.azure", "backup.azure"),
+            schemes=("az",),
+        ),
         Part("console", "bleepstore-console", commands=("console",)),
-        Part("files", "bleepstore-backend-files", sections=("storage.files",)),
-        Part("gcp", "bleepstore-backend-gcp", "gcp", sections=("storage.gcp",)),
+        Part("files", "bleepstore-backend-files", sections=("storage.files",), schemes=("file",)),
+        Part("gcp", "bleepstore-backend-gcp", "gcp", sections=("storage.gcp", "backup.gcp"), schemes=("gs",)),
         Part(
             "local",
             "bleepstore-backend-local",
-            sections=("storage.local",),
+            sections=("storage.local", "backup"),
             commands=("backup", "disks", "restore", "salvage"),
         ),
         Part("minio_compat", "bleepstore-minio-compat", commands=("server",)),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from bleepstore.kms import KeyProvider
-from bleepstore.plugin import Context, KeyProviderSpec, StorageSpec, hookimpl
+from bleepstore.plugin import Context, KeyProviderSpec, StorageSpec, StorageUrl, hookimpl
 from bleepstore.storage import StorageBackend
 
 from bleepstore_backend_aws.settings import AwsKmsSettings, AwsSettings
@@ -27,11 +27,12 @@ class AwsPlugin:
     """Stores objects in a bucket of Amazon S3, and wraps data keys with AWS KMS."""
 
     name = "aws"
-    requires_api = (2, 5)
+    requires_api = (2, 6)
 
     @hookimpl
     def bleepstore_storage_backends(self) -> Iterable[StorageSpec]:
-        return (StorageSpec(name="aws", build=build, section=AwsSettings),)
+        url = StorageUrl(scheme="s3", host="bucket", path="prefix")
+        return (StorageSpec(name="aws", build=build, section=AwsSettings, url=url),)
 
     @hookimpl
     def bleepstore_key_providers(self) -> Iterable[KeyProviderSpec]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from bleepstore.plugin import Context, StorageSpec, hookimpl
+from bleepstore.plugin import Context, StorageSpec, StorageUrl, hookimpl
 from bleepstore.storage import StorageBackend
 
 from bleepstore_backend_azure.settings import AzureSettings
@@ -20,11 +20,12 @@ class AzurePlugin:
     """Stores objects in a container of Azure Blob Storage."""
 
     name = "azure"
-    requires_api = (2, 0)
+    requires_api = (2, 6)
 
     @hookimpl
     def bleepstore_storage_backends(self) -> Iterable[StorageSpec]:
-        return (StorageSpec(name="azure", build=build, section=AzureSettings),)
+        url = StorageUrl(scheme="az", host="container", path="prefix")
+        return (StorageSpec(name="azure", build=build, section=AzureSettings, url=url),)
 
 
 plugin = AzurePlugin()

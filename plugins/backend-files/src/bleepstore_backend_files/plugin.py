@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from bleepstore.exchange import Services
-from bleepstore.plugin import Context, StorageSpec, hookimpl
+from bleepstore.plugin import Context, StorageSpec, StorageUrl, hookimpl
 from bleepstore.storage import StorageBackend
 
 from bleepstore_backend_files.settings import FilesSettings
@@ -25,7 +25,8 @@ class FilesPlugin:
 
     @hookimpl
     def bleepstore_storage_backends(self) -> Iterable[StorageSpec]:
-        return (StorageSpec(name="files", build=build, section=FilesSettings),)
+        url = StorageUrl(scheme="file", path="path", read_only="read_only")
+        return (StorageSpec(name="files", build=build, section=FilesSettings, url=url),)
 
     @hookimpl
     def bleepstore_start(self, services: Services) -> None:

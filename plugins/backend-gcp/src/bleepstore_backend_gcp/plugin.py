@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from bleepstore.plugin import Context, StorageSpec, hookimpl
+from bleepstore.plugin import Context, StorageSpec, StorageUrl, hookimpl
 from bleepstore.storage import StorageBackend
 
 from bleepstore_backend_gcp.settings import GcpSettings
@@ -20,11 +20,12 @@ class GcpPlugin:
     """Stores objects in a bucket of Google Cloud Storage."""
 
     name = "gcp"
-    requires_api = (2, 0)
+    requires_api = (2, 6)
 
     @hookimpl
     def bleepstore_storage_backends(self) -> Iterable[StorageSpec]:
-        return (StorageSpec(name="gcp", build=build, section=GcpSettings),)
+        url = StorageUrl(scheme="gs", host="bucket", path="prefix")
+        return (StorageSpec(name="gcp", build=build, section=GcpSettings, url=url),)
 
 
 plugin = GcpPlugin()

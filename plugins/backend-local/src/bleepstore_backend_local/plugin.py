@@ -8,9 +8,19 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bleepstore.plugin import BackgroundTask, CommandSpec, Context, ProblemCheck, StorageSpec, hookimpl
+from bleepstore.plugin import (
+    BackgroundTask,
+    CommandSpec,
+    Context,
+    ProblemCheck,
+    SectionSpec,
+    StorageSpec,
+    hookimpl,
+)
 from bleepstore.settings import Duration, setting
 from bleepstore.storage import StorageBackend, StorageFault
+
+from bleepstore_backend_local.backup.settings import BackupSettings
 
 if TYPE_CHECKING:
     from bleepstore.exchange import Services
@@ -186,6 +196,10 @@ class LocalPlugin:
         return (StorageSpec(name="local", build=build, section=LocalSettings),)
 
     @hookimpl
+    def bleepstore_sections(self) -> Iterable[SectionSpec]:
+        return (SectionSpec(name="backup", section=BackupSettings, url_setting="to"),)
+
+    @hookimpl
     def bleepstore_background_tasks(self, context: Context) -> Iterable[BackgroundTask]:
         is_used = context.settings.storage.backend == "local"
         tasks = (
@@ -218,7 +232,7 @@ class LocalPlugin:
             CommandSpec(
                 name="restore",
                 help="create a store from a backup, or bring back its lost files",
-                module="bleepstore_backend_local.backup.restore",
+                module="bleepstore_backend_local.backup.restore_command",
                 store=True,
                 group="Backup and repair",
                 examples=(

@@ -404,9 +404,11 @@ _shtab_bleepstore_backup_options=(
   "--keep-days[keep the previous state this long if much is removed from it\; 0\: never (default\: 30)]:DAYS:"
   "--allow-unmounted[write to DEST although its disk seems not to be mounted]"
   "--ended[copy nothing, and record that backups to DEST and the folders in it have ended on purpose]"
+  "--key-file[with a URL\: the key of the backups (default\: backup.key_file)]:FILE:_files"
+  "--take-over[with a URL\: continue the backups that another copy of this store has made there]"
   "--json[print JSON]"
   ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
-  ":the folder of the backup\: a new one, or an earlier backup to update:_files -/"
+  ":a URL (s3\:\/\/, gs\:\/\/, az\:\/\/, file\:\/\/), or a folder\: a new one, or an earlier backup to update:_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session
@@ -1241,12 +1243,13 @@ _shtab_bleepstore_rescan_defaults_added=0
 _shtab_bleepstore_restore_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  "--key-file[with a URL\: the key of the backups (default\: backup.key_file)]:FILE:_files"
   "--missing[bring back only the files and data keys that the existing store lacks, also while its server runs]"
   "*--disk[create the store with this further disk, and spread the files (repeatable)]:FOLDER:_files -/"
   "--verify[read and check all restored data\; with --missing, all files of the store]"
   "--json[print JSON]"
   ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
-  ":the folder of the backup:"
+  ":the folder of the backup, or the URL of backups:"
 )
 
 # guard to ensure default positional specs are added only once per session

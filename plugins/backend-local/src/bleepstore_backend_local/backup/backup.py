@@ -62,6 +62,7 @@ from bleepstore_backend_local.backup.gathering import GatheringCopy, Incomplete
 from bleepstore_backend_local.backup.notes import Notes, read_notes, write_notes
 from bleepstore_backend_local.backup.run_record import add_destination_options, end_backups, run_recorded
 from bleepstore_backend_local.backup.safeguards import Safeguards, add_keep_option, states_named_if_full
+from bleepstore_backend_local.backup.settings import add_key_option, is_url
 from bleepstore_backend_local.blobs.blob_paths import is_blob_name
 from bleepstore_backend_local.blobs.root_files import LOCK
 from bleepstore_backend_local.disks.store_settings import disk_timeout
@@ -95,18 +96,25 @@ class Copied(NamedTuple):
 
 
 def configure(parser: ArgumentParser) -> None:
-    text = "the folder of the backup: a new one, or an earlier backup to update"
+    text = "a URL (s3://, gs://, az://, file://), or a folder: a new one, or an earlier backup to update"
     parser.add_argument("destination", metavar="DEST", help=text)
     text = "read all data in DEST, and copy damaged files again"
     parser.add_argument("--verify", action="store_true", help=text)
     add_keep_option(parser)
     add_destination_options(parser)
+    add_key_option(parser)
+    text = "with a URL: continue the backups that another copy of this store has made there"
+    parser.add_argument("--take-over", action="store_true", help=text)
     add_json_option(parser)
 
 
 def run(options: Namespace) -> int:
     """Back up, print, and return the exit code. Raises CommandFailed."""
     database, objects = places_of(options.settings)
+    if is_url(options.destination) and not options.ended:
+        from bleepstore_backend_local.backup.target.backup_command import back_up_to_url
+
+        return back_up_to_url(options, database, has_blobs=objects is not None)
     given, options.destination = options.destination, Path(options.destination)
     with failures(options.destination):
         if not is_present(database):

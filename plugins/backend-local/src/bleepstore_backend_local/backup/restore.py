@@ -1,17 +1,16 @@
-"""``bleepstore restore``: creates a store from a backup."""
+"""Creates a store from a backup, for ``bleepstore restore``."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 import shlex
-from argparse import ArgumentParser, Namespace
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from itertools import islice
 from pathlib import Path
 
 from bleepstore.backups.due_rules import due_rules
-from bleepstore.backups.folder_records import copy_record, restores_folder, start_line
+from bleepstore.backups.folder_records import copy_record, start_line
 from bleepstore.backups.needed_files import files_to_bring_back
 from bleepstore.problems import Problems
 from bleepstore.settings import Settings
@@ -34,7 +33,7 @@ from bleepstore.sqlite.unused_store import (
     remove_store,
 )
 from bleepstore.storage.disk_files import is_present, make_folder, sync_folder
-from bleepstore.terminal import DONE, FOUND, CommandFailed, add_json_option, print_outcome
+from bleepstore.terminal import DONE, FOUND, CommandFailed, print_outcome
 
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.backup.blobs import BlobCopy, started
@@ -43,73 +42,23 @@ from bleepstore_backend_local.backup.folder import (
     OBJECTS,
     check_names,
     copy_file,
-    failures,
     key_reminders,
     locked,
-    places_of,
     store_id,
     summary,
 )
 from bleepstore_backend_local.backup.kept_states import kept_states, states_line
-from bleepstore_backend_local.backup.missing_files import restore_missing
 from bleepstore_backend_local.backup.notes import read_notes
 from bleepstore_backend_local.backup.restored_disks import attach_disks, check_disks
 from bleepstore_backend_local.backup.saved_keys import check_restored_keys
 from bleepstore_backend_local.backup.spreading import SpreadingCopy
 from bleepstore_backend_local.backup.unused_files import UnusedFiles, unused_files
 from bleepstore_backend_local.blobs.root_files import DISK_LIST
-from bleepstore_backend_local.disks.store_settings import disk_timeout
-from bleepstore_backend_local.disks.timed_calls import TIMEOUT
 
 RESCAN = "Before you start the gateway, update it from the cloud: "
 SESSIONS_ENDED = "All sessions have ended: clients must request new temporary credentials."
 SHOWN = 20
 """Maximum number of users in the output."""
-
-
-def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("backup", metavar="BACKUP", type=Path, help="the folder of the backup")
-    how = parser.add_mutually_exclusive_group()
-    text = "bring back only the files and data keys that the existing store lacks, also while its server runs"
-    how.add_argument("--missing", action="store_true", help=text)
-    text = "create the store with this further disk, and spread the files (repeatable)"
-    how.add_argument("--disk", metavar="FOLDER", type=Path, action="append", default=[], help=text)
-    text = "read and check all restored data; with --missing, all files of the store"
-    parser.add_argument("--verify", action="store_true", help=text)
-    add_json_option(parser)
-
-
-def run(options: Namespace) -> int:
-    """Restore, print, and return the exit code. Raises CommandFailed."""
-    if options.settings.metadata.engine != "sqlite" and not options.missing:
-        raise CommandFailed(
-            "restore works only for a single server: restore there, then start a cluster with its data"
-        )
-    database, objects = places_of(options.settings)
-    TIMEOUT.set(disk_timeout(options.settings))
-    with failures(database.parent):
-        if serves_folder := restores_folder(options.backup, options.settings, database):
-            objects = None
-        if objects is None and (options.missing or options.disk):
-            reason = "This backup has only metadata" if serves_folder else "A gateway has no files"
-            raise CommandFailed(f"--missing and --disk need storage.backend: local. {reason}")
-        if serves_folder and is_present(database.parent / OBJECTS):
-            raise CommandFailed(f"{database.parent}: holds a local store: restore into a new directory")
-        if options.missing and objects is not None:
-            return asyncio.run(restore_missing(options, database, objects))
-        return asyncio.run(
-            restore(
-                options.backup,
-                database,
-                objects,
-                options.settings,
-                disks=options.disk,
-                verify=options.verify,
-                as_json=options.json,
-                complete=options.complete,
-                serves_folder=serves_folder,
-            )
-        )
 
 
 def _check_free(database: Path, objects: Path | None, settings: Settings) -> None:

@@ -1,0 +1,106 @@
+"""Settings that name a storage backend by a URL, such as ``backup.to: s3://offsite/store``.
+
+The URL gives the bucket and the prefix. The other settings of the backend are in a section next to it, such
+as ``backup.aws``.
+"""
+
+from __future__ import annotations
+
+import logging
+import re
+import time
+from collections.abc import Iterable, Sequence
+from dataclasses import field, fields, make_dataclass
+from functools import cache
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from bleepstore.config.setting_values import field_types
+from bleepstore.optional.parts import part_with
+from bleepstore.settings import ConfigError, Settings, settable
+
+if TYPE_CHECKING:
+    from bleepstore.plugin import StorageSpec
+    from bleepstore.storage import StorageBackend
+
+_URL = re.compile(r"([a-z][a-z0-9]*)://([^/]*)(.*)", re.DOTALL)
+
+
+def with_urls(specs: Iterable[StorageSpec]) -> list[StorageSpec]:
+    """The backends that a URL can name."""
+    return [spec for spec in specs if spec.url is not None and spec.section is not None]
+
+
+def section_beside_url(spec: StorageSpec) -> type:
+    """The section of a backend, without the settings that its URL gives."""
+    assert spec.url is not None
+    return _without(spec.section, (spec.url.host, spec.url.path, spec.url.read_only))
+
+
+@cache
+def _without(shape: Any, names: tuple[str, ...]) -> type:
+    types = field_types(shape)
+    kept: list[Any] = [
+        (one.name, types[one.name], _same_field(one)) for one in settable(shape) if one.name not in names
+    ]
+    doc = {"__doc__": "The settings of a storage backend, except those that its URL gives."}
+    return make_dataclass(shape.__name__, kept, namespace=doc, kw_only=True, slots=True, repr=False)
+
+
+def _same_field(one: Any) -> Any:
+    keep: Any = field
+    return keep(default=one.default, default_factory=one.default_factory, metadata=one.metadata)
+
+
+def read_url(url: str, specs: Sequence[StorageSpec]) -> tuple[StorageSpec, dict[str, Any]]:
+    """The backend of a URL, and the settings that it gives. Raises ValueError, which quotes no password."""
+    match = _URL.fullmatch(url)
+    schemes = {spec.url.scheme: spec for spec in with_urls(specs) if spec.url}
+    if match is None:
+        raise ValueError("expected a URL, such as s3://BUCKET/PREFIX or file:///mnt/backups")
+    scheme, host, path = match.groups()
+    if scheme not in schemes:
+        if part := part_with("schemes", scheme):
+            from bleepstore.optional.install_command import install_command
+
+            raise ValueError(f"{scheme}:// needs the backend {part.name}: {install_command(part)}")
+        known = ", ".join(f"{one}://" for one in sorted(schemes))
+        raise ValueError(f"no storage backend has {scheme}://; the installed ones have {known or 'no URLs'}")
+    spec = schemes[scheme]
+    assert spec.url is not None
+    if not spec.url.host:
+        if host or not path.strip("/"):
+            raise ValueError(f"expected three slashes and an absolute path, such as {scheme}:///mnt/backups")
+        return spec, {spec.url.path: Path(path)}
+    if not re.fullmatch(r"[\w.-]+", host) or "?" in path:
+        raise ValueError(
+            f"expected {scheme}://{spec.url.host.upper()}/PREFIX. The address of the service and its "
+            "credentials are separate settings"
+        )
+    return spec, {spec.url.host: host, spec.url.path: path.strip("/")}
+
+
+def backend_at(hook: Any, settings: Settings, url: str, section: str, *, writes: bool) -> StorageBackend:
+    """A backend that is not started, with the further settings of ``SECTION.BACKEND``. Raises ConfigError."""
+    from bleepstore.plugin import Context
+
+    try:
+        spec, values = read_url(url, [one for specs in hook.bleepstore_storage_backends() for one in specs])
+    except ValueError as error:
+        raise ConfigError(str(error)) from None
+    assert spec.url is not None
+    assert spec.section is not None
+    if (further := settings.sections.get(f"{section}.{spec.name}")) is not None:
+        values |= {one.name: getattr(further, one.name) for one in fields(further)}
+    if spec.url.read_only:
+        values[spec.url.read_only] = not writes
+    try:
+        built = spec.section(**values)
+    except (TypeError, ValueError) as error:
+        raise ConfigError(f"{section}.{spec.name}: {error}") from None
+    log = logging.getLogger(f"bleepstore.{spec.name}")
+    return spec.build(Context(settings=settings, section=built, log=log, clock=_clock))
+
+
+def _clock() -> int:
+    return time.time_ns() // 1_000_000

@@ -1,0 +1,53 @@
+"""The section ``backup``, and the options that replace its settings in a command."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from bleepstore.settings import Duration, setting
+
+if TYPE_CHECKING:
+    from argparse import ArgumentParser
+
+DAY = Duration.UNITS["d"]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BackupSettings:
+    """Section ``backup``."""
+
+    to: str = setting(
+        "", "Where the server sends its backups: s3://BUCKET/PREFIX, gs://..., az://... or file:///FOLDER."
+    )
+    key_file: Path | None = setting(
+        None, "The key that encrypts the backups, from `bleepstore key create`. Keep a copy elsewhere."
+    )
+    every: Duration = setting(Duration(3_600_000), "Time between two backups.")
+    keep: Duration = setting(
+        Duration(30 * DAY), "Keep all backups of the last day, and the last one of each day for this long."
+    )
+    include_keys: bool = setting(
+        True, "Put the key file of the users and the root keys into each backup, encrypted like the rest."
+    )
+
+    def __post_init__(self) -> None:
+        """Raises ValueError."""
+        if self.to and self.key_file is None:
+            raise ValueError("set key_file too; `bleepstore key create FILE` creates one")
+        if self.every < 1000:
+            raise ValueError("every: must be at least 1s")
+        if self.keep < DAY:
+            raise ValueError("keep: must be at least 1d")
+
+
+def is_url(text: str) -> bool:
+    """Whether an argument names a target, and not a folder with one backup."""
+    return re.match(r"(?!https?:|ssh:|sftp:|rsync:|smb:|nfs:|ftps?:)[a-z][a-z0-9]*://", text) is not None
+
+
+def add_key_option(parser: ArgumentParser) -> None:
+    text = "with a URL: the key of the backups (default: backup.key_file)"
+    parser.add_argument("--key-file", metavar="FILE", type=Path, help=text)

@@ -1,0 +1,144 @@
+"""Packs a database into a base or into the pages that differ from one, and rebuilds it.
+
+::
+
+    base    zlib of: number of blobs (8) | their names (16 each) | the database
+    point   its description, then zlib of: added names | removed names | for each page: number (4), 4 KiB
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import zlib
+from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
+from io import BufferedRandom
+from itertools import chain
+from pathlib import Path
+from typing import NamedTuple
+
+from bleepstore.storage import Damaged
+
+from bleepstore_backend_local.backup.target.files import FileStream, TargetFiles
+from bleepstore_backend_local.backup.target.points import Point, opened_point
+
+PAGE, PAGE_HASH, NAME = 4096, 16, 16
+PIECE = 1024 * 1024
+
+
+class Hashes(NamedTuple):
+    """Those of one database."""
+
+    sha256: str
+    pages: bytes
+    size: int
+
+    def changed_pages(self, base: bytes) -> list[int]:
+        """The numbers of the pages that differ from those of a base."""
+        starts = range(0, len(self.pages), PAGE_HASH)
+        return [
+            n for n, at in enumerate(starts) if self.pages[at : at + PAGE_HASH] != base[at : at + PAGE_HASH]
+        ]
+
+
+def hashes_of(database: Path) -> Hashes:
+    whole, pages, size = hashlib.sha256(), bytearray(), 0
+    for piece in _pieces_of(database):
+        whole.update(piece)
+        size += len(piece)
+        view = memoryview(piece)
+        for at in range(0, len(piece), PAGE):
+            pages += hashlib.sha256(view[at : at + PAGE]).digest()[:PAGE_HASH]
+    return Hashes(whole.hexdigest(), bytes(pages), size)
+
+
+def _pieces_of(path: Path) -> Iterator[bytes]:
+    with path.open("rb") as file:
+        yield from iter(lambda: file.read(PIECE), b"")
+
+
+async def pieces_of(path: Path, head: bytes = b"") -> AsyncIterator[bytes]:
+    """The content of a packed file, for :meth:`TargetFiles.write`."""
+    for piece in chain([head], _pieces_of(path)):
+        yield piece
+
+
+def pack_base(packed: Path, database: Path, count: int, names: Iterable[bytes]) -> None:
+    _pack(packed, chain([count.to_bytes(8)], names, _pieces_of(database)))
+
+
+def pack_difference(packed: Path, database: Path, names: Iterable[bytes], pages: Sequence[int]) -> None:
+    def changed() -> Iterator[bytes]:
+        with database.open("rb") as file:
+            for number in pages:
+                file.seek(number * PAGE)
+                yield number.to_bytes(4) + file.read(PAGE).ljust(PAGE, b"\0")
+
+    _pack(packed, chain(names, changed()))
+
+
+def _pack(packed: Path, pieces: Iterable[bytes]) -> None:
+    compressor = zlib.compressobj(1)
+    packed.touch(mode=0o600)
+    with packed.open("wb") as file:
+        file.writelines(map(compressor.compress, pieces))
+        file.write(compressor.flush())
+
+
+def unpacked(stream: FileStream) -> FileStream:
+    """The rest of a file, decompressed in pieces of bounded size."""
+
+    async def pieces() -> AsyncIterator[bytes]:
+        decompressor = zlib.decompressobj()
+        async for piece in stream.rest():
+            try:
+                while data := decompressor.decompress(decompressor.unconsumed_tail + piece, PIECE):
+                    piece = b""
+                    yield data
+            except zlib.error as error:
+                raise Damaged(f"{stream.name} cannot be decompressed: {error}") from None
+
+    return FileStream(stream.name, pieces())
+
+
+@contextlib.asynccontextmanager
+async def opened_base(files: TargetFiles, name: str) -> AsyncIterator[tuple[int, FileStream]]:
+    """The number of the blobs of a base, and its file from their names on. Raises ``FILE_FAULTS``."""
+    async with contextlib.aclosing(files.read(name)) as pieces:
+        stream = unpacked(FileStream(name, pieces))
+        yield int.from_bytes(await stream.take(8)), stream
+
+
+async def names_in(stream: FileStream, count: int) -> AsyncIterator[list[bytes]]:
+    """The next names of blobs, in batches."""
+    for done in range(0, count, 10_000):
+        data = await stream.take(min(count - done, 10_000) * NAME)
+        yield [data[at : at + NAME] for at in range(0, len(data), NAME)]
+
+
+async def rebuild(files: TargetFiles, point: Point, database: Path) -> None:
+    """Write the database of a point to a file, and compare its hash. Raises ``FILE_FAULTS``, OSError."""
+    with _private(database) as file:
+        async with opened_base(files, point.base_file) as (count, base):
+            async for _ in names_in(base, count):
+                pass
+            async for piece in base.rest():
+                file.write(piece)
+        async with opened_point(files, point.number) as (_, rest):
+            stream = unpacked(rest)
+            async for _ in names_in(stream, point.added + point.removed):
+                pass
+            for _ in range(point.pages):
+                file.seek(int.from_bytes(await stream.take(4)) * PAGE)
+                file.write(await stream.take(PAGE))
+            async for _ in stream.rest():  # the last block proves that the file is complete
+                pass
+        file.truncate(point.database_size)
+        file.seek(0)
+        if hashlib.file_digest(file, "sha256").hexdigest() != point.sha256:
+            raise Damaged(f"{point.file} and {point.base_file} do not give the database that was saved")
+
+
+def _private(path: Path) -> BufferedRandom:
+    path.touch(mode=0o600)
+    return path.open("w+b")

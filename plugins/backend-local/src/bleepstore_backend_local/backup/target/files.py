@@ -1,0 +1,156 @@
+"""Writes, reads, lists and deletes the encrypted files of a target, with any native storage backend."""
+
+from __future__ import annotations
+
+import contextlib
+import secrets
+from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Iterator, Sequence
+from typing import NamedTuple
+
+from bleepstore.storage import Blob, BlobMissing, Damaged, StorageFault, Target, TokenMismatch
+from bleepstore.storage.native import NativeBackend
+from bleepstore.terminal import CommandFailed
+
+from bleepstore_backend_local.backup.target.sealing import Unsealing, sealed, sealed_size
+
+BLOBS, BASES, POINTS = "blobs", "bases", "points"
+FILE_FAULTS = (BlobMissing, Damaged)
+"""The faults of one file. Their text begins with its name."""
+
+
+class TargetFailed(CommandFailed):
+    """The target as a whole cannot be used. Its cause is the fault of the backend."""
+
+
+class Listed(NamedTuple):
+    name: str
+    size: int
+    """With the bytes that the encryption adds."""
+    modified: int
+    """Milliseconds since 1970."""
+
+
+def blob_file(blob: str) -> str:
+    return f"{BLOBS}/{blob[-2:]}/{blob}"
+
+
+class TargetFiles:
+    """The first segment of a name is a bucket of the backend. All methods raise :class:`TargetFailed`."""
+
+    def __init__(self, url: str, backend: NativeBackend, keys: Sequence[bytes]) -> None:
+        self.url, self.backend, self._keys = url, backend, keys
+        self.key = keys[0]
+        """The key of new files. A target has one key: that of its first file."""
+        self.sent_bytes = 0
+
+    @contextlib.contextmanager
+    def failures(self, name: str = "") -> Iterator[None]:
+        """With ``name``, the faults of this one file are raised as :data:`FILE_FAULTS`."""
+        try:
+            yield
+        except StorageFault as fault:
+            if name and isinstance(fault, BlobMissing):
+                raise BlobMissing(f"{name} is missing") from fault
+            if name and isinstance(fault, Damaged):
+                raise Damaged(f"{name} is damaged: {fault}") from fault
+            raise TargetFailed(f"{self.url}: {str(fault) or type(fault).__name__}") from fault
+
+    async def write(
+        self, name: str, pieces: AsyncIterable[bytes], size: int, *, replace: bool = False
+    ) -> bool:
+        """Write ``size`` plain bytes. Returns False if the file exists. Errors of ``pieces`` pass through.
+
+        ``replace`` is only for a file that is known to be damaged.
+        """
+        bucket, _, key = name.partition("/")
+        place, stored = Target(bucket=bucket, key=key), sealed_size(size)
+        with self.failures():
+            staged = await self.backend.stage(secrets.token_hex(16), size=stored, target=place)
+        try:
+            async for piece in sealed(self.key, name, pieces):
+                with self.failures():
+                    await staged.write(piece)
+            with self.failures():
+                await staged.seal()
+                try:
+                    await staged.publish(expect=None if replace else "")
+                except TokenMismatch:
+                    await staged.discard()
+                    return False
+        except BaseException:
+            await staged.discard()
+            raise
+        await staged.settle()
+        self.sent_bytes += stored
+        return True
+
+    async def read(self, name: str, unsealing: Unsealing | None = None) -> AsyncGenerator[bytes]:
+        """The plain bytes. Use ``contextlib.aclosing`` to read only a part. Raises :data:`FILE_FAULTS`."""
+        async with contextlib.aclosing(self._stored(name)) as stored:
+            async for piece in (unsealing or self.unsealing(name)).plain(stored):
+                yield piece
+
+    def unsealing(self, name: str) -> Unsealing:
+        return Unsealing(self._keys, name)
+
+    async def _stored(self, name: str) -> AsyncGenerator[bytes]:
+        with self.failures(name):
+            found = await self.backend.stat(self._name_of(name))
+            if found is None:
+                raise BlobMissing
+            reader = await self.backend.open(Blob(name=found.name, size=found.size, token=found.token))
+            try:
+                async for piece in reader:
+                    yield piece
+            finally:
+                await reader.close()
+
+    async def size(self, name: str) -> int | None:
+        """The stored size, or ``None`` if the file is missing."""
+        with self.failures():
+            found = await self.backend.stat(self._name_of(name))
+        return None if found is None else found.size
+
+    async def listing(self, bucket: str) -> AsyncIterator[Listed]:
+        """All files below ``bucket/``, also those of other programs."""
+        with self.failures():
+            async for found in self.backend.objects(bucket):
+                yield Listed(f"{bucket}/{found.key}", found.size, found.modified)
+
+    async def delete(self, name: str) -> None:
+        with self.failures():
+            await self.backend.delete(self._name_of(name))
+
+    def _name_of(self, name: str) -> str:
+        bucket, _, key = name.partition("/")
+        return self.backend.name_of(bucket, key)
+
+
+class FileStream:
+    """Reads exact numbers of bytes from the pieces of a file."""
+
+    def __init__(self, name: str, pieces: AsyncIterator[bytes]) -> None:
+        self.name, self._pieces, self._rest = name, pieces, bytearray()
+
+    async def take(self, size: int) -> bytes:
+        """Raises Damaged if the file ends before."""
+        while len(self._rest) < size:
+            if (piece := await anext(self._pieces, None)) is None:
+                raise Damaged(f"{self.name} is cut short")
+            self._rest += piece
+        taken = bytes(self._rest[:size])
+        del self._rest[:size]
+        return taken
+
+    async def rest(self) -> AsyncIterator[bytes]:
+        """All bytes that were not taken."""
+        if first := bytes(self._rest):
+            self._rest.clear()
+            yield first
+        async for piece in self._pieces:
+            yield piece
+
+
+async def whole(data: bytes) -> AsyncIterator[bytes]:
+    """The pieces of a small file."""
+    yield data

@@ -1,0 +1,24 @@
+"""The key files that a point holds, so that a restore needs only the key of the backups."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+from collections.abc import Mapping
+from pathlib import Path
+
+from bleepstore.backups.needed_files import KEY_FILE
+from bleepstore.settings import Settings
+
+ROOT_KEY_FILE, ROOT_KEY = "encryption.root_key_file", "encryption.root_key"
+
+
+def read_secrets(needed: Mapping[str, str], settings: Settings) -> dict[str, str]:
+    """The value of ``Point.secrets``. A file that cannot be read stays among the needed ones."""
+    secrets = {}
+    for name in (KEY_FILE, ROOT_KEY_FILE):
+        with contextlib.suppress(KeyError, OSError):
+            secrets[name] = Path(needed[name]).read_bytes()
+    if settings.encryption.root_key:
+        secrets[ROOT_KEY] = settings.encryption.root_key.reveal().encode()
+    return {name: base64.b64encode(content).decode() for name, content in secrets.items()}

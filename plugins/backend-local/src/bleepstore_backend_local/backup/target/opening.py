@@ -1,0 +1,64 @@
+"""Opens the target of a command: reads the key, and starts the storage backend that the URL names."""
+
+from __future__ import annotations
+
+import contextlib
+from argparse import Namespace
+from collections.abc import AsyncIterator, Sequence
+from pathlib import Path
+
+from bleepstore.kms import KeyUnavailable
+from bleepstore.objects.encryption.root_keys import read_key_file
+from bleepstore.storage import StoreMismatch
+from bleepstore.storage.native import NativeBackend
+from bleepstore.terminal import CommandFailed
+
+from bleepstore_backend_local.backup.settings import BackupSettings
+from bleepstore_backend_local.backup.target.files import TargetFailed, TargetFiles
+
+STORE_ID = "backups"
+"""All targets have it in the marker of their backend. So a gateway refuses the place, and the reverse."""
+
+
+def section_of(options: Namespace) -> BackupSettings:
+    section = options.settings.sections.get("backup")
+    return section if isinstance(section, BackupSettings) else BackupSettings()
+
+
+def key_file_of(options: Namespace) -> Path:
+    """Raises CommandFailed."""
+    file: Path | None = options.key_file or section_of(options).key_file
+    if file is None:
+        raise CommandFailed(
+            "backups at a URL are encrypted: name their key with --key-file or backup.key_file. "
+            "For the first backup, `bleepstore key create FILE` creates one"
+        )
+    return file
+
+
+def keys_of(options: Namespace) -> Sequence[bytes]:
+    """Raises CommandFailed."""
+    try:
+        return read_key_file(key_file_of(options))
+    except KeyUnavailable as fault:
+        raise CommandFailed(f"the key of the backups: {fault}") from None
+
+
+@contextlib.asynccontextmanager
+async def opened_target(
+    options: Namespace, url: str, *, writes: bool = False, may_be_new: bool = False
+) -> AsyncIterator[TargetFiles]:
+    """Raises CommandFailed."""
+    backend = options.storage_at(url, "backup", writes=writes)
+    if not isinstance(backend, NativeBackend):
+        raise CommandFailed(f"{url}: this backend cannot hold backups, because it has no native layout")
+    files = TargetFiles(url, backend, keys_of(options))
+    try:
+        with files.failures():
+            try:
+                await backend.start(STORE_ID, fresh=may_be_new)
+            except StoreMismatch as fault:
+                raise TargetFailed(f"{url}: holds no backups ({fault})") from fault
+        yield files
+    finally:
+        await backend.stop()

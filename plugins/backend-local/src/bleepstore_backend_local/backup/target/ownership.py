@@ -1,0 +1,135 @@
+"""Decides whether a store may add backups to a target. Nothing is written or deleted before that."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import shlex
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from bleepstore.sqlite.restore_notes import LAST_RESTORE
+from bleepstore.sqlite.schema import connect
+from bleepstore.storage import BlobMissing, Damaged
+from bleepstore.terminal import CommandFailed
+
+from bleepstore_backend_local.backup.target.files import FILE_FAULTS, Listed, TargetFiles, whole
+from bleepstore_backend_local.backup.target.local_record import LocalRecord
+from bleepstore_backend_local.backup.target.points import Point, listed_points, point_file, read_point
+from bleepstore_backend_local.backup.target.sealing import LaterFormat, OtherKey
+
+OWNER = "owner/store"
+
+
+class StoreState(NamedTuple):
+    """The members are those of :class:`Point`."""
+
+    store: str
+    history: int
+    seq: int
+    feature_level: int
+
+    @classmethod
+    def of(cls, database: Path) -> StoreState:
+        """Raises sqlite3.Error."""
+        with contextlib.closing(connect(database, read_only=True)) as connection:
+            store, seq, level = connection.execute(
+                "SELECT store_id, seq, feature_level FROM state"
+            ).fetchone()
+            has_notes = connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'notes'").fetchone()
+            (history,) = (has_notes and connection.execute(LAST_RESTORE).fetchone()) or (0,)
+        return cls(store, history, seq, level)
+
+
+class Found(NamedTuple):
+    """What a run finds at the target."""
+
+    listed: Mapping[int, Listed]
+    newest: Point | None
+    """The newest point that can be read."""
+    faults: Sequence[str]
+    """Why the later ones cannot."""
+
+    @property
+    def next_number(self) -> int:
+        return max(self.listed, default=0) + 1
+
+
+async def find_points(files: TargetFiles) -> Found:
+    """Raises CommandFailed if the key is wrong, or if a later release has written the newest point."""
+    listed, faults = await listed_points(files), list[BlobMissing | Damaged]()
+    for number in reversed(listed):
+        try:
+            return Found(listed, await read_point(files, number), [*map(str, faults)])
+        except LaterFormat as fault:
+            raise CommandFailed(f"{files.url}: {fault}: upgrade BleepStore") from None
+        except FILE_FAULTS as fault:
+            faults.append(fault)
+    if faults and all(isinstance(fault, OtherKey) for fault in faults):
+        raise _wrong_key(files)
+    return Found(listed, None, [*map(str, faults)])
+
+
+def _wrong_key(files: TargetFiles) -> CommandFailed:
+    return CommandFailed(
+        f"{files.url}: its backups were encrypted with another key: use that one. A new key needs a new URL"
+    )
+
+
+async def claim(
+    files: TargetFiles, record: LocalRecord, found: Found, own: StoreState, *, is_node: bool, take_over: bool
+) -> None:
+    """Check that the target is that of this store, and choose its key. Raises CommandFailed."""
+    owner, newest = await _owner(files, found), found.newest
+    for store in filter(None, (owner, newest and newest.store)):
+        if store != own.store:
+            raise CommandFailed(
+                f"{files.url}: holds the backups of another store ({store}): use another prefix"
+            )
+    if not take_over and (reason := _why_not(record, found, own, is_new=owner is None, is_node=is_node)):
+        command = f"bleepstore backup DIR {shlex.quote(files.url)} --take-over"
+        raise CommandFailed(f"{files.url}: {reason}, run `{command}`")
+    if owner is None:
+        document = json.dumps({"store": own.store}).encode()
+        if not await files.write(OWNER, whole(document), len(document), replace=newest is not None):
+            raise CommandFailed(f"{files.url}: another backup has just begun there")
+
+
+async def _owner(files: TargetFiles, found: Found) -> str | None:
+    """The id of the store, or ``None`` if its file must be written. It also sets the key of new files."""
+    unsealing = files.unsealing(OWNER)
+    try:
+        document = b"".join([piece async for piece in files.read(OWNER, unsealing)])
+    except FILE_FAULTS as fault:
+        if found.newest is not None:
+            unsealing = files.unsealing(point_file(found.newest.number))
+            async with contextlib.aclosing(files.read(found.newest.file, unsealing)) as pieces:
+                await anext(pieces)
+            files.key = unsealing.key
+        elif isinstance(fault, OtherKey):
+            raise _wrong_key(files) from None
+        elif found.listed or isinstance(fault, Damaged):
+            raise CommandFailed(
+                f"{files.url}: {fault}, and no backup can be read: use another prefix"
+            ) from None
+        return None
+    files.key = unsealing.key
+    return str(json.loads(document)["store"])
+
+
+def _why_not(record: LocalRecord, found: Found, own: StoreState, *, is_new: bool, is_node: bool) -> str:
+    """The reason, and the condition for taking the target over."""
+    if (newest := found.newest) is None:
+        is_gone = is_new and record.fact("had_points")
+        return "had backups, and is empty now. Mount it. If they were deleted" if is_gone else ""
+    only_one = "If this is the only running copy of the store"
+    if newest.history != own.history:
+        return (
+            f"its newest backup is of another copy of this store, since one of them was restored. {only_one}"
+        )
+    if newest.seq > own.seq:
+        return f"its newest backup has a later state than this store. {only_one}"
+    if not is_node and not record.has_written(newest.run):
+        return f"its newest backup was not made from this data directory. {only_one}"
+    return ""

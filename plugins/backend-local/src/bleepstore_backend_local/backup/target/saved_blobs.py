@@ -1,0 +1,99 @@
+"""Sends blobs to a target, and reads them from there. A file has the label of its blob, then its bytes."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import AsyncGenerator, AsyncIterator
+
+from bleepstore.storage import (
+    Blob,
+    BlobReader,
+    Capabilities,
+    Damaged,
+    Layout,
+    ReadOnly,
+    StagedBlob,
+    StorageBackend,
+    Target,
+)
+
+from bleepstore_backend_local.backup.target.files import FILE_FAULTS, FileStream, TargetFiles, blob_file
+
+
+async def send_blob(files: TargetFiles, source: StorageBackend, blob: Blob, *, replace: bool = False) -> None:
+    """Raises TargetFailed, and the StorageFaults of ``source``."""
+    label = await source.read_label(blob.name) or b""
+    reader = await source.open(blob)
+
+    async def pieces() -> AsyncIterator[bytes]:
+        yield len(label).to_bytes(2) + label
+        async for piece in reader:
+            yield piece
+
+    try:
+        await files.write(blob_file(blob.name), pieces(), 2 + len(label) + blob.size, replace=replace)
+    finally:
+        await reader.close()
+
+
+class SavedBlobs(StorageBackend):
+    """The blobs of a target, as a backend that only reads. Its methods also raise TargetFailed."""
+
+    capabilities = Capabilities(layout=Layout.OPAQUE, inline=True)
+    keeps_labels = True
+
+    def __init__(self, files: TargetFiles) -> None:
+        self._files = files
+
+    async def start(self, store_id: str, *, fresh: bool) -> None:
+        """The target is already open."""
+
+    async def stop(self) -> None:
+        """Whoever has opened the target closes it."""
+
+    async def stage(self, name: str, *, size: int | None = None, target: Target | None = None) -> StagedBlob:
+        raise ReadOnly(f"{self._files.url}: a backup cannot be changed")
+
+    async def delete(self, name: str, *, token: str | None = None) -> None:
+        raise ReadOnly(f"{self._files.url}: a backup cannot be changed")
+
+    async def read_label(self, name: str) -> bytes | None:
+        with contextlib.suppress(*FILE_FAULTS):
+            reader = await self.open(Blob(name=name, size=0))
+            await reader.close()
+            return reader.label
+        return None
+
+    async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> SavedBlob:
+        """A span is read from the beginning of its file."""
+        pieces = self._files.read(blob_file(blob.name))
+        stream = FileStream(blob_file(blob.name), pieces)
+        try:
+            label = await stream.take(int.from_bytes(await stream.take(2)))
+        except BaseException:
+            await pieces.aclose()
+            raise
+        end = blob.size if length is None else min(start + length, blob.size)
+        return SavedBlob(pieces, stream, label or None, range(start, end), blob.size)
+
+
+class SavedBlob(BlobReader):
+    def __init__(
+        self, pieces: AsyncGenerator[bytes], stream: FileStream, label: bytes | None, span: range, size: int
+    ) -> None:
+        self.label = label
+        self._pieces, self._stream, self._span, self._size = pieces, stream, span, size
+
+    async def __aiter__(self) -> AsyncIterator[bytes]:
+        at, span = 0, self._span
+        async for piece in self._stream.rest():
+            if part := piece[max(span.start - at, 0) : max(span.stop - at, 0)]:
+                yield part
+            at += len(piece)
+            if span.stop <= at < self._size:
+                return
+        if at != self._size:
+            raise Damaged(f"{self._stream.name} has {at:,} bytes instead of {self._size:,}")
+
+    async def close(self) -> None:
+        await self._pieces.aclose()
