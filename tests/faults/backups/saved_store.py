@@ -17,7 +17,7 @@ FILES = {"photos/small": b"in the database", "photos/large": bytes(range(256)) *
 
 @dataclass
 class SavedStore:
-    """All its files are in ``folder``. By default the target is a folder that does not exist yet."""
+    """All its files are in ``folder``. By default the target is the empty folder ``target``."""
 
     folder: Path
     url: str = ""
@@ -27,7 +27,7 @@ class SavedStore:
     def __post_init__(self) -> None:
         self.data, self.target, self.key = (self.folder / name for name in ("data", "target", "backup.key"))
         self.url = self.url or f"file://{self.target}"
-        self.folder.mkdir(parents=True, exist_ok=True)
+        self.target.mkdir(parents=True, exist_ok=True)
         if not self.key.exists():
             key_file(self.key)
 
@@ -68,7 +68,7 @@ class SavedStore:
         """The current objects of a data directory by ``BUCKET/KEY``."""
         exported = self._new_folder("exported")
         self.run("export", data, exported)
-        return files_in(exported)
+        return {name: content for name, content in files_in(exported).items() if "/" in name}
 
     def _new_folder(self, name: str) -> Path:
         return self.folder / f"{name}-{len([*self.folder.glob(f'{name}-*')])}"
