@@ -6,13 +6,17 @@ If an option has a unit, as ``--days`` has, a bare number is in this unit.
 from __future__ import annotations
 
 import math
+import re
 from argparse import ArgumentTypeError
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 
 from bleepstore.settings import Duration
+from bleepstore.terminal import CommandFailed
 
 PAST, FUTURE = -1, 1
+PAST_TIMES = "10:05 (today), 2h (ago), 2026-01-31T10:05 or 2026-01-31T10:05Z"
+_TODAY = re.compile(r"[0-9]{1,2}:[0-9]{2}(:[0-9]{2})?")
 
 
 def seconds(text: str) -> float:
@@ -63,3 +67,23 @@ def utc_moment(text: str, direction: int) -> datetime:
         return read_moment(text, direction, datetime.now(UTC)).astimezone(UTC)
     except (ValueError, OverflowError):
         raise ArgumentTypeError(f"{text!r} is not a time, such as 30d, 12h or 2030-01-31T10:05") from None
+
+
+def read_time(text: str, now: datetime, option: str = "--to") -> datetime:
+    """The past time that an option names, by default in the local time zone. Raises CommandFailed."""
+    today = _TODAY.fullmatch(text)
+    try:
+        named = f"{now:%Y-%m-%d}T{'0' if text[1] == ':' else ''}{text}" if today else text
+        moment = read_moment(named, PAST, now)
+    except (ValueError, OverflowError) as error:
+        raise CommandFailed(f"{option} {text}: expected {PAST_TIMES}") from error
+    if moment > now:
+        yesterday = f"{moment - timedelta(days=1):%Y-%m-%dT%H:%M}"
+        hint = f": for yesterday, use {option} {yesterday}" if today else ""
+        raise CommandFailed(f"{option} {text}: {shown_time(moment)} is in the future{hint}")
+    return moment
+
+
+def shown_time(moment: datetime) -> str:
+    """``2026-01-31 10:05:00 CET (UTC+01:00)``."""
+    return f"{moment:%Y-%m-%d %H:%M:%S %Z} (UTC{moment:%z})"

@@ -6,9 +6,9 @@ from datetime import datetime
 
 import boto3
 import pytest
+from bleepstore.arguments.time_arguments import read_time, shown_time
 from bleepstore.terminal import CommandFailed
 from bleepstore.testing import Server
-from bleepstore_features.undo.commands import read_time, shown_time
 
 
 @pytest.fixture(autouse=True)

@@ -2,27 +2,24 @@
 
 from __future__ import annotations
 
-import re
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
-from datetime import datetime, timedelta
+from datetime import datetime
 
 from bleepstore.arguments.bucket_addresses import address
-from bleepstore.arguments.time_arguments import PAST, read_moment
+from bleepstore.arguments.time_arguments import PAST_TIMES, read_time, shown_time
 from bleepstore.cli.admin.output import Json, Shown, add_options, facts, print_shown
 from bleepstore.cli.options import admin_client
 from bleepstore.terminal import DONE, CommandFailed, format_bytes, print_json
 
 TIMEOUT = 24 * 3600.0
 """Seconds that the command waits for the server."""
-_TODAY = re.compile(r"[0-9]{1,2}:[0-9]{2}(:[0-9]{2})?")
-EXPECTED = "10:05 (today), 2h (ago), 2026-01-31T10:05 or 2026-01-31T10:05Z"
 UNDATED = "an earlier release has rekeyed or imported them"
 
 
 def configure(parser: ArgumentParser) -> None:
     parser.add_argument("bucket", type=address, metavar="BUCKET[/PREFIX]")
-    parser.add_argument("--to", required=True, metavar="TIME", help=f"the time to go back to: {EXPECTED}")
+    parser.add_argument("--to", required=True, metavar="TIME", help=f"the time to go back to: {PAST_TIMES}")
     parser.add_argument("--prefix", default="", help="only objects whose keys begin with this")
     parser.add_argument("--dry-run", action="store_true", help="show what would change, and change nothing")
     add_options(parser)
@@ -51,26 +48,6 @@ def run(options: Namespace) -> int:
         again = f"To continue, run the command again with --to {moment.isoformat()}"
         raise CommandFailed(f"the undo has stopped: {reply['stopped']} {again}")
     return DONE
-
-
-def read_time(text: str, now: datetime) -> datetime:
-    """The time that ``--to`` names, by default in the local time zone. Raises CommandFailed."""
-    today = _TODAY.fullmatch(text)
-    try:
-        named = f"{now:%Y-%m-%d}T{'0' if text[1] == ':' else ''}{text}" if today else text
-        moment = read_moment(named, PAST, now)
-    except (ValueError, OverflowError) as error:
-        raise CommandFailed(f"--to {text}: expected {EXPECTED}") from error
-    if moment > now:
-        yesterday = f"{moment - timedelta(days=1):%Y-%m-%dT%H:%M}"
-        hint = f": for yesterday, use --to {yesterday}" if today else ""
-        raise CommandFailed(f"--to {text}: {shown_time(moment)} is in the future{hint}")
-    return moment
-
-
-def shown_time(moment: datetime) -> str:
-    """``2026-01-31 10:05:00 CET (UTC+01:00)``."""
-    return f"{moment:%Y-%m-%d %H:%M:%S %Z} (UTC{moment:%z})"
 
 
 def _show(reply: Json, *, done: bool) -> Iterator[Shown]:
