@@ -48,6 +48,8 @@ def _check(options: Namespace) -> None:
 
     loaded, _ = configuration(options.config)
     check_exposure(loaded)
+    if loaded.missing_backends:
+        raise CommandFailed("; ".join(loaded.missing_backends))
     warnings = [*minio_warnings(os.environ, loaded.warnings), *check_files(loaded.settings)]
     warnings += check_folder(loaded.settings)
     name, has_failed = loaded.path or "no file", options.strict and warnings

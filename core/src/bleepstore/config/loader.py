@@ -8,7 +8,7 @@ one line with the key and its source.
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any
@@ -20,7 +20,7 @@ from bleepstore.config.expansion import Expansion
 from bleepstore.config.file import KeyPath, dotted, read_file
 from bleepstore.config.notification_targets import TARGETS, minio_targets
 from bleepstore.config.setting_values import Place, RawValue, convert, nearest
-from bleepstore.config.storage_urls import read_url, section_beside_url, with_urls
+from bleepstore.config.storage_urls import BackendMissing, read_url, section_beside_url, with_urls
 from bleepstore.config.tree import USER_SETTINGS, SettingsTree
 from bleepstore.config.validation import Where, check_settings
 from bleepstore.notifications import TargetSpec
@@ -110,6 +110,8 @@ class Configuration:
     credentials: bool
     """Whether the key pair of the first account was configured."""
     path: Path | None
+    missing_backends: tuple[str, ...] = ()
+    """The warnings about URLs whose backend is missing. They stop only ``config check``."""
 
 
 def find_file(named: Path | None, environ: Mapping[str, str], folder: Path) -> Path | None:
@@ -192,6 +194,7 @@ def load(
             server=replace(loaded.settings.server, configuration_file=str(path.absolute())),
         ),
         warnings=tuple(map(expansion.without_values, loaded.warnings)),
+        missing_backends=tuple(map(expansion.without_values, loaded.missing_backends)),
         path=path,
     )
 
@@ -231,7 +234,8 @@ def _configuration(
     _check_choice(settings, ("metadata", "engine"), choices.engines, where)
     _check_choice(settings, ("encryption", "kms"), choices.key_providers, where)
     _check_complete(settings, tree, raw, where)
-    _check_urls(settings, choices, where)
+    missing_backends = tuple(_check_urls(settings, choices, where))
+    warnings += missing_backends
     try:
         check_settings(settings, where)
     except ConfigError as error:
@@ -251,7 +255,11 @@ def _configuration(
         sources.setdefault(dotted(TARGETS), "MINIO_NOTIFY_WEBHOOK_ENABLE")
     settings = replace(settings, sources=sources)
     return Configuration(
-        settings=settings, warnings=warnings, credentials=_credentials(raw, where), path=None
+        settings=settings,
+        warnings=warnings,
+        credentials=_credentials(raw, where),
+        path=None,
+        missing_backends=missing_backends,
     )
 
 
@@ -306,11 +314,14 @@ def _check_choice(settings: Settings, at: KeyPath, names: Collection[str] | None
     raise ConfigError(f"{where(*at)}: no plugin provides {name!r}{nearest(name, names)}")
 
 
-def _check_urls(settings: Settings, choices: Choices, where: Where) -> None:
+def _check_urls(settings: Settings, choices: Choices, where: Where) -> Iterator[str]:
+    """Raises ConfigError for a wrong URL. A missing backend is a warning: the store works without it."""
     for section, name in choices.url_settings:
         if url := getattr(settings.sections.get(section), name, ""):
             try:
-                read_url(url, choices.url_backends)
+                read_url(url, choices.url_backends, settings.plugins.disabled)
+            except BackendMissing as error:
+                yield f"{where(section, name)}: {error}"
             except ValueError as error:
                 raise ConfigError(f"{where(section, name)}: {error}") from None
 

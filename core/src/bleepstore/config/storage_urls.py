@@ -9,7 +9,7 @@ from __future__ import annotations
 import logging
 import re
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import field, fields, make_dataclass
 from functools import cache
 from pathlib import Path
@@ -24,6 +24,10 @@ if TYPE_CHECKING:
     from bleepstore.storage import StorageBackend
 
 _URL = re.compile(r"([a-z][a-z0-9]*)://([^/]*)(.*)", re.DOTALL)
+
+
+class BackendMissing(ValueError):
+    """The URL is valid, but its backend is not installed or is disabled."""
 
 
 def with_urls(specs: Iterable[StorageSpec]) -> list[StorageSpec]:
@@ -43,8 +47,18 @@ def _without(shape: Any, names: tuple[str, ...]) -> type:
     kept: list[Any] = [
         (one.name, types[one.name], _same_field(one)) for one in settable(shape) if one.name not in names
     ]
-    doc = {"__doc__": "The settings of a storage backend, except those that its URL gives."}
-    return make_dataclass(shape.__name__, kept, namespace=doc, kw_only=True, slots=True, repr=False)
+
+    def reduce(section: Any) -> tuple[Any, ...]:
+        """Workers get their settings as a pickle, and cannot import this class by a name."""
+        return _rebuilt, (shape, names, {one.name: getattr(section, one.name) for one in fields(section)})
+
+    doc = "The settings of a storage backend, except those that its URL gives."
+    members = {"__doc__": doc, "__reduce__": reduce}
+    return make_dataclass(shape.__name__, kept, namespace=members, kw_only=True, slots=True, repr=False)
+
+
+def _rebuilt(shape: Any, names: tuple[str, ...], values: dict[str, Any]) -> Any:
+    return _without(shape, names)(**values)
 
 
 def _same_field(one: Any) -> Any:
@@ -52,10 +66,17 @@ def _same_field(one: Any) -> Any:
     return keep(default=one.default, default_factory=one.default_factory, metadata=one.metadata)
 
 
-def read_url(url: str, specs: Sequence[StorageSpec]) -> tuple[StorageSpec, dict[str, Any]]:
-    """The backend of a URL, and the settings that it gives. Raises ValueError, which quotes no password."""
+def read_url(
+    url: str, specs: Sequence[StorageSpec], disabled: Collection[str] = ()
+) -> tuple[StorageSpec, dict[str, Any]]:
+    """The backend of a URL, and the settings that it gives. Raises ValueError, which quotes no password.
+
+    ``disabled``: the names of the disabled plugins.
+    """
     match = _URL.fullmatch(url)
     schemes = {spec.url.scheme: spec for spec in with_urls(specs) if spec.url}
+    if match is None and url.startswith("/"):
+        raise ValueError(f"expected a URL; for this folder, write file://{url}")
     if match is None:
         raise ValueError("expected a URL, such as s3://BUCKET/PREFIX or file:///mnt/backups")
     scheme, host, path = match.groups()
@@ -63,7 +84,10 @@ def read_url(url: str, specs: Sequence[StorageSpec]) -> tuple[StorageSpec, dict[
         if part := part_with("schemes", scheme):
             from bleepstore.optional.install_command import install_command
 
-            raise ValueError(f"{scheme}:// needs the backend {part.name}: {install_command(part)}")
+            remedy = "remove it from plugins.disabled" if part.name in disabled else install_command(part)
+            raise BackendMissing(f"{scheme}:// needs the backend {part.name}: {remedy}")
+        if scheme in ("http", "https"):
+            raise ValueError("expected s3://BUCKET/PREFIX. The address of the service is a separate setting")
         known = ", ".join(f"{one}://" for one in sorted(schemes))
         raise ValueError(f"no storage backend has {scheme}://; the installed ones have {known or 'no URLs'}")
     spec = schemes[scheme]
@@ -84,8 +108,9 @@ def backend_at(hook: Any, settings: Settings, url: str, section: str, *, writes:
     """A backend that is not started, with the further settings of ``SECTION.BACKEND``. Raises ConfigError."""
     from bleepstore.plugin import Context
 
+    installed = [one for specs in hook.bleepstore_storage_backends() for one in specs]
     try:
-        spec, values = read_url(url, [one for specs in hook.bleepstore_storage_backends() for one in specs])
+        spec, values = read_url(url, installed, settings.plugins.disabled)
     except ValueError as error:
         raise ConfigError(str(error)) from None
     assert spec.url is not None
