@@ -7,15 +7,30 @@ import secrets
 from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Iterator, Sequence
 from typing import NamedTuple
 
-from bleepstore.storage import Blob, BlobMissing, Damaged, StorageFault, Target, TokenMismatch
+from bleepstore.storage import (
+    AccessRefused,
+    Blob,
+    BlobMissing,
+    Damaged,
+    OutOfSpace,
+    ReadOnly,
+    StorageFault,
+    Target,
+    TokenMismatch,
+)
 from bleepstore.storage.native import NativeBackend
 from bleepstore.terminal import CommandFailed
 
-from bleepstore_backend_local.backup.target.sealing import Unsealing, sealed, sealed_size
+from bleepstore_backend_local.backup.target.sealing import HEADER, Unsealing, sealed, sealed_size
 
 BLOBS, BASES, POINTS = "blobs", "bases", "points"
 FILE_FAULTS = (BlobMissing, Damaged)
 """The faults of one file. Their text begins with its name."""
+_REMEDIES = (
+    (OutOfSpace, ". The target is full: add space, or remove backups"),
+    (AccessRefused, ". Check the URL, the credentials and their rights"),
+    (ReadOnly, ". Mount the target for writing"),
+)
 
 
 class TargetFailed(CommandFailed):
@@ -42,6 +57,7 @@ class TargetFiles:
         self.key = keys[0]
         """The key of new files. A target has one key: that of its first file."""
         self.sent_bytes = 0
+        self._has_written = False
 
     @contextlib.contextmanager
     def failures(self, name: str = "") -> Iterator[None]:
@@ -53,7 +69,9 @@ class TargetFiles:
                 raise BlobMissing(f"{name} is missing") from fault
             if name and isinstance(fault, Damaged):
                 raise Damaged(f"{name} is damaged: {fault}") from fault
-            raise TargetFailed(f"{self.url}: {str(fault) or type(fault).__name__}") from fault
+            cause = str(fault).rstrip(".") or type(fault).__name__
+            remedy = next((text for kind, text in _REMEDIES if isinstance(fault, kind)), "")
+            raise TargetFailed(f"{self.url}: {cause}{remedy}") from fault
 
     async def write(
         self, name: str, pieces: AsyncIterable[bytes], size: int, *, replace: bool = False
@@ -63,11 +81,16 @@ class TargetFiles:
         ``replace`` is only for a file that is known to be damaged.
         """
         bucket, _, key = name.partition("/")
-        place, stored = Target(bucket=bucket, key=key), sealed_size(size)
+        place, stored, header = Target(bucket=bucket, key=key), sealed_size(size), b""
+        if not self._has_written:
+            self._has_written = True
+            with contextlib.suppress(StorageFault):  # it removes the unfinished writes of killed runs
+                await self.backend.abandoned()
         with self.failures():
             staged = await self.backend.stage(secrets.token_hex(16), size=stored, target=place)
         try:
             async for piece in sealed(self.key, name, pieces):
+                header = header or piece[:HEADER]
                 with self.failures():
                     await staged.write(piece)
             with self.failures():
@@ -75,14 +98,22 @@ class TargetFiles:
                 try:
                     await staged.publish(expect=None if replace else "")
                 except TokenMismatch:
-                    await staged.discard()
-                    return False
+                    if not await self._begins_with(name, header):
+                        await staged.discard()
+                        return False
         except BaseException:
             await staged.discard()
             raise
         await staged.settle()
         self.sent_bytes += stored
         return True
+
+    async def _begins_with(self, name: str, header: bytes) -> bool:
+        """If a response is lost, the next attempt finds the file of the first. The random salt shows that."""
+        with contextlib.suppress(*FILE_FAULTS):
+            async with contextlib.aclosing(self._stored(name, HEADER)) as stored:
+                return b"".join([piece async for piece in stored]) == header
+        return False
 
     async def read(self, name: str, unsealing: Unsealing | None = None) -> AsyncGenerator[bytes]:
         """The plain bytes. Use ``contextlib.aclosing`` to read only a part. Raises :data:`FILE_FAULTS`."""
@@ -93,12 +124,13 @@ class TargetFiles:
     def unsealing(self, name: str) -> Unsealing:
         return Unsealing(self._keys, name)
 
-    async def _stored(self, name: str) -> AsyncGenerator[bytes]:
+    async def _stored(self, name: str, length: int | None = None) -> AsyncGenerator[bytes]:
         with self.failures(name):
             found = await self.backend.stat(self._name_of(name))
             if found is None:
                 raise BlobMissing
-            reader = await self.backend.open(Blob(name=found.name, size=found.size, token=found.token))
+            blob = Blob(name=found.name, size=found.size, token=found.token)
+            reader = await self.backend.open(blob, 0, length)
             try:
                 async for piece in reader:
                     yield piece
@@ -118,8 +150,10 @@ class TargetFiles:
                 yield Listed(f"{bucket}/{found.key}", found.size, found.modified)
 
     async def delete(self, name: str) -> None:
+        """A missing file is not an error."""
         with self.failures():
-            await self.backend.delete(self._name_of(name))
+            if (found := await self.backend.stat(self._name_of(name))) is not None:
+                await self.backend.delete(found.name, token=found.token)
 
     def _name_of(self, name: str) -> str:
         bucket, _, key = name.partition("/")
