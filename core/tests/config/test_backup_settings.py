@@ -1,4 +1,4 @@
-"""The section ``backup`` in ``config check``, ``config show`` and ``config init``."""
+"""The section ``backup`` in ``config check`` and ``config show``."""
 
 import pickle
 from pathlib import Path
@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 from bleepstore.cli.main import main
 from bleepstore.cli.options import configuration
+from bleepstore.objects.encryption.root_keys import new_key
 
 
 def configure(text):
@@ -42,3 +43,59 @@ def test_disabled_backend_fails_only_config_check(capsys):
     assert main(["config", "show"]) == 0
     assert main(["config", "check"]) == 2
     assert "file:// needs the backend files: remove it from plugins.disabled" in capsys.readouterr().err
+
+
+def write_key(name, text=None, mode=0o600):
+    Path(name).parent.mkdir(exist_ok=True)
+    Path(name).write_text(new_key() if text is None else text)
+    Path(name).chmod(mode)
+
+
+def test_variables_alone_configure_backups(capsys, monkeypatch):
+    write_key("k")
+    monkeypatch.setenv("BLEEPSTORE_BACKUP_TO", "file:///mnt/b")
+    monkeypatch.setenv("BLEEPSTORE_BACKUP_KEY_FILE", "k")
+    monkeypatch.setenv("BLEEPSTORE_BACKUP_EVERY", "15m")
+    assert main(["config", "check", "--strict"]) == 0
+    assert main(["config", "show"]) == 0
+    assert '\nbackup:\n  to: "file:///mnt/b"\n  key_file: "k"\n  every: "15m"\n' in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "mode", "message"),
+    [
+        ("k", "a password", 0o600, "line 1 is not a key"),
+        ("k", "", 0o600, "contains no key"),
+        ("k", None, 0o444, "others can read or change it (mode 444)"),  # as Docker mounts a secret
+        ("folder/k", None, 0o600, "Is a directory"),
+        ("data/k", None, 0o600, "is in the data directory"),
+        ("target/k", None, 0o600, "is in the target"),
+    ],
+)
+def test_unusable_key_fails_config_check_but_can_be_loaded(capsys, name, text, mode, message):
+    write_key(name, text, mode)
+    Path("link").symlink_to(name.removesuffix("/k") if name == "folder/k" else name)
+    configure(f"data_dir: data\nbackup: {{to: 'file://{Path.cwd()}/target', key_file: link}}")
+    assert main(["config", "check"]) == 2
+    error = capsys.readouterr().err
+    assert "bleepstore.yaml:2: backup.key_file: " in error
+    assert message in error
+    assert configuration(None)[0].warnings == ()
+
+
+@pytest.mark.parametrize(
+    ("text", "warning"),
+    [
+        ("backup: {to: 'file:///b', key_file: lost}", "the server makes no backups without this file"),
+        ("backup: {key_file: k, every: 1h}", "backup.every: the server makes no backups, because backup.to"),
+        ("backup: {to: 'file:///b', key_file: k, aws: {region: a}}", "backup.aws.region: is not used"),
+        ("backup: {to: 'file:///b', key_file: k}\nencryption: {root_key_file: k}", "has a root key"),
+    ],
+)
+def test_doubtful_setting_gets_one_warning(capsys, text, warning):
+    write_key("k")
+    configure(text)
+    assert main(["config", "check"]) == 0
+    first, last = capsys.readouterr().out.splitlines()
+    assert warning in first
+    assert last.endswith(": ok")

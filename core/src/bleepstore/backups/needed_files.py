@@ -67,4 +67,5 @@ def files_to_bring_back(
 
 def _line(name: str, path: str) -> str:
     is_missing = name != VARIABLES and not os.path.exists(path)  # noqa: PTH110 - Path.exists can raise
-    return f"  {name}: {path}{' (not found on this machine)' if is_missing else ''}"
+    purpose = ", for the backups at a URL" if name == "backup.key_file" else ""
+    return f"  {name}: {path}{' (not found on this machine)' if is_missing else ''}{purpose}"

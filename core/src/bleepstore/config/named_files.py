@@ -27,10 +27,9 @@ READ = frozenset(
 """Names of the settings, in any section, whose files the server reads."""
 CREATED = frozenset({"auth.key_file", "metadata.sqlite.path", "metadata.raft.path"})
 """Settings with files that the server creates."""
-ROOT_KEY_FILE = ("encryption", "root_key_file")
 
 
-def check_files(settings: Settings) -> list[str]:
+def check_files(settings: Settings, backup_key: Path | None = None) -> list[str]:
     """Raises ConfigError with all files that exist and cannot be used. Returns warnings.
 
     A plugin may create its own files and folders, so its other settings cause only warnings.
@@ -39,8 +38,9 @@ def check_files(settings: Settings) -> list[str]:
     sections = [((), settings), *((tuple(name.split(".")), one) for name, one in settings.sections.items())]
     for at, path in (item for start, section in sections for item in _paths(section, start)):
         problem = None if dotted(at) in CREATED else _problem(path)
+        has_keys = path is settings.encryption.root_key_file or path is backup_key
         if problem is None:
-            if at == ROOT_KEY_FILE and path is settings.encryption.root_key_file:
+            if has_keys:
                 try:
                     read_key_file(path)
                 except KeyUnavailable as fault:
@@ -49,9 +49,11 @@ def check_files(settings: Settings) -> list[str]:
                     )
             continue
         message = f"{_setting(settings, at)}: {settings.shown(path)}: {os.strerror(problem)}"
-        if at[-1] in READ and problem == errno.ENOENT:
+        if path is backup_key and problem == errno.ENOENT:
+            warnings.append(f"{message}; the server makes no backups without this file")
+        elif at[-1] in READ and problem == errno.ENOENT:
             warnings.append(f"{message}; the server needs this file")
-        elif at[-1] in READ:
+        elif at[-1] in READ or has_keys:
             errors.append(message)
         elif at[-1].endswith(("_file", "_files")):
             warnings.append(

@@ -1,4 +1,4 @@
-"""``bleepstore key create FILE``: creates a file with a new root key."""
+"""``bleepstore key create FILE``: creates a file with a new root key, or a key for backups."""
 
 from __future__ import annotations
 
@@ -9,7 +9,9 @@ from bleepstore.auth.users.key_file import write_key_file
 from bleepstore.objects.encryption.root_keys import new_key
 from bleepstore.terminal import DONE, CommandFailed, add_json_option, print_outcome
 
-LOST_KEY = "If this file is lost, all objects that it protects are lost. Keep a copy apart from your backups."
+LOST_KEY = (
+    "If this file is lost, all that it encrypts is lost. Keep a copy apart from the store and its backups."
+)
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -30,7 +32,7 @@ def run(options: Namespace) -> int:
         raise CommandFailed(f"{file}: {error.strerror}") from error
     print_outcome(
         {"file": str(file)},
-        f"{file}: created. To use it, set encryption.root_key_file: {file.absolute()}",
+        f"{file}: created. Set either backup.key_file or encryption.root_key_file: {file.absolute()}",
         LOST_KEY,
         as_json=options.json,
     )

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from bleepstore.exchange import Services
+from bleepstore.keys.backup_key import has_target, shared_key_warnings
 from bleepstore.metadata import DataKey, MetadataBusy
 from bleepstore.objects.encryption.keyring import Keyring, root_key_of
 from bleepstore.sqlite.damaged_keys import check_data_keys
@@ -21,6 +22,7 @@ from bleepstore.terminal import (
 )
 
 MAX_ATTEMPTS = 4
+OLD_BACKUPS = "Earlier backups at a URL keep the old keys until they expire."
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -44,7 +46,9 @@ async def _run(options: Namespace) -> int:
         count, failed = await _rotate(keyring, force=options.force)
     lines = [f"generation {key.generation} of {key.kms_key or 'SSE-S3'} {reason}" for key, reason in failed]
     facts = {"data_keys": count, "failed": len(failed)}
-    print_outcome(facts, *(lines or _success(keyring, count)), as_json=options.json)
+    notes = [OLD_BACKUPS] if count and has_target(options.settings) else []
+    notes += shared_key_warnings(options.settings)
+    print_outcome(facts, *(lines or _success(keyring, count)), *notes, as_json=options.json)
     return FOUND if failed else DONE
 
 

@@ -71,7 +71,9 @@ class KeysPlugin:
     def bleepstore_commands(self) -> Iterable[CommandSpec]:
         actions = (
             CommandSpec(
-                name="create", help="create a file with a new root key", module=f"{__package__}.key_create"
+                name="create",
+                help="create a file with a new key, for objects or for backups",
+                module=f"{__package__}.key_create",
             ),
             CommandSpec(
                 name="add", help="put a new root key first in its file", module=f"{__package__}.key_add"

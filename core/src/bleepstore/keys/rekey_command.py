@@ -15,7 +15,8 @@ from collections.abc import AsyncIterator
 from bleepstore.arguments.bucket_addresses import address, merge_prefixes
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.keys.key_rotate import keyring_of
+from bleepstore.keys.backup_key import has_target
+from bleepstore.keys.key_rotate import OLD_BACKUPS, keyring_of
 from bleepstore.metadata import BucketRecord, MetadataBusy, ObjectRecord, Reason, Refused, VersionEntry
 from bleepstore.metadata.encryption import SSE_C
 from bleepstore.metadata.version_ids import NULL_VERSION, place_id
@@ -70,7 +71,9 @@ async def _run(options: Namespace) -> int:
         async with line.ticking(rekey.summary):
             async for bucket in _buckets(services, options.bucket):
                 await rekey.bucket(bucket, options.prefix)
-        print_outcome(rekey.facts(), rekey.summary(), as_json=options.json)
+        is_saved = rekey.counts["rewritten"] and has_target(options.settings)
+        notes = [f"The next backup sends the rewritten versions again. {OLD_BACKUPS}"] if is_saved else []
+        print_outcome(rekey.facts(), rekey.summary(), *notes, as_json=options.json)
     return FOUND if rekey.counts["failed"] else DONE
 
 

@@ -740,7 +740,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using compact' -l json -d 'print JS
 complete -c bleepstore -n '_shtab_bleepstore_using compact; and test $_shtab_bleepstore_npos -eq 0' -ka "(__fish_complete_directories)" -d 'data directory (default: data_dir of the configuration, else ./bleepstore-data)'
 complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a key -d 'Create and rotate encryption keys.'
 complete -c bleepstore -n '_shtab_bleepstore_using key' -s h -l help -d 'show this help message and exit'
-complete -c bleepstore -n '_shtab_bleepstore_using key; and test $_shtab_bleepstore_npos -eq 0' -a create -d 'Create a file with a new root key.'
+complete -c bleepstore -n '_shtab_bleepstore_using key; and test $_shtab_bleepstore_npos -eq 0' -a create -d 'Create a file with a new key, for objects or for backups.'
 complete -c bleepstore -n '_shtab_bleepstore_using key create' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using key create' -l json -d 'print JSON'
 complete -c bleepstore -n '_shtab_bleepstore_using key create; and test $_shtab_bleepstore_npos -eq 0' -ka "(__fish_complete_path (commandline -ct))" -d 'the new file, outside of the data directory'

@@ -155,7 +155,7 @@ _shtab_bleepstore_events_commands() {
 _shtab_bleepstore_key_commands() {
   local _commands=(
     add:'Put a new root key first in its file.'
-    create:'Create a file with a new root key.'
+    create:'Create a file with a new key, for objects or for backups.'
     rotate:'Use new data keys for new objects, and wrap all data keys with the present root key.'
   )
   _describe 'bleepstore key commands' _commands
