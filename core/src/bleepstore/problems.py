@@ -75,7 +75,7 @@ class BackupRun:
     """One run of ``bleepstore backup``. Times are milliseconds since 1970. Since API 2.6."""
 
     place: str
-    """The absolute path of the backup, without symbolic links."""
+    """The URL of the target, or the absolute path of the folder without symbolic links."""
     began: int
     finished: int = 0
     """0 while it runs, and if it was killed."""
@@ -93,6 +93,35 @@ class BackupRun:
     mount_point: str = ""
     metadata_only: bool = False
     """It is the backup of a gateway."""
+    every: int = 0
+    """The setting ``backup.every``, if the server has started the run."""
+    number: int = 0
+    """Of the newest backup at a URL after the run. This and the following values are only for URLs."""
+    newest: int = 0
+    """The time of that backup. It is before ``began`` if the store has not changed."""
+    seq: int = 0
+    """The number of the last change that is in that backup."""
+    copy_time: int = 0
+    """How long it took to copy and hash the database."""
+    checked: int = 0
+    """When the files of the target were last checked. 0: never."""
+    findings: str = ""
+    """What that check has found, as a sentence."""
+
+
+@dataclass(slots=True, kw_only=True, unsafe_hash=True)
+class BackupSchedule:
+    """The backups that a server is configured to make. Times are milliseconds. Since API 2.6."""
+
+    place: str
+    """The URL of the target."""
+    every: int
+    started: int
+    """When the server has started."""
+    confirmed: int = 0
+    """When the server has last found the store unchanged since its newest backup, without a run."""
+    sent_bytes: int = 0
+    """Of the run that is in progress."""
 
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)
@@ -129,6 +158,8 @@ class NodeStatus:
     """Set if the cluster could store much more with other weights."""
     alerts: Sequence[str] = ()
     """The URLs of the section ``alerts`` that the node has: ``url``, ``heartbeat_url``. Since API 2.6."""
+    backup_schedule: BackupSchedule | None = None
+    """Since API 2.6."""
 
     def to_json(self) -> dict[str, Any]:
         """The status as a JSON object for other processes and nodes."""
@@ -141,6 +172,8 @@ class NodeStatus:
         disks = tuple(DiskStatus(**_known(DiskStatus, disk)) for disk in document.get("disks", ()))
         backups = tuple(BackupRun(**_known(BackupRun, run)) for run in document.get("backups", ()))
         document = {**document, "alerts": tuple(document.get("alerts", ()))}
+        if schedule := document.get("backup_schedule"):
+            document["backup_schedule"] = BackupSchedule(**_known(BackupSchedule, schedule))
         return cls(**{**_known(cls, document), "problems": problems, "disks": disks, "backups": backups})
 
 
@@ -177,6 +210,8 @@ class Problems:
     """The plugin of a cluster sets it in ``bleepstore_start``."""
     own_status: Callable[[], Awaitable[NodeStatus]] | None = None
     """Runs the checks of this node now. The server sets it; call it in the process with the writer role."""
+    backup_schedule: BackupSchedule | None = None
+    """The plugin that makes backups sets it, in the process with the writer role. Since API 2.6."""
 
     def __init__(self, directory: Path | None = None) -> None:
         """``directory``: that of the database. Without one, the records are only in this process."""

@@ -121,6 +121,8 @@ class App:
         self._shared = SharedState()
         self._folder: Path | None = None
         """Directory of the metadata, if the engine has one."""
+        self.engine_sections: dict[str, Any] = {}
+        """The settings of both engines, with the paths that follow from ``data``."""
         self._new_store = NewStore()
         self._entry: S3Entry | None = None
         self._running = contextlib.AsyncExitStack()
@@ -426,7 +428,7 @@ class App:
             raise StartFailed(f"{kind}.{role}: no plugin provides {name!r}")
         at = f"{kind}.{name}"
         try:
-            section = placed(self._settings, at, spec.section, self._data)
+            self.engine_sections[at] = section = placed(self._settings, at, spec.section, self._data)
             if kind == "metadata" and (path := getattr(section, "path", None)) is not None:
                 self._folder = Path(path).parent
                 check_served_folder(self._settings, Path(path))

@@ -59,6 +59,11 @@ def recording(directory: Path, run: BackupRun) -> Iterator[Recording]:
             _finish(directory, path, current.run)
 
 
+def record_failure(directory: Path, run: BackupRun) -> None:
+    """Record a run that has failed before it could do that itself. Errors of the disk are ignored."""
+    _finish(directory, _new_path(directory, run), run)
+
+
 def record_end(directory: Path, place: str) -> None:
     """Record that backups to a place, and to all places below it, have ended on purpose. Raises OSError."""
     run = BackupRun(place=place, began=backup_history.now(), outcome="ended")

@@ -173,8 +173,6 @@ def on_store(run: Callable[[Any], int]) -> Callable[[Namespace], int]:
     """Wrap ``run``, and add the settings and ``open_store`` to its options."""
 
     def run_on_store(options: Namespace) -> int:
-        from bleepstore.app.application import open_store
-        from bleepstore.config.storage_urls import backend_at
         from bleepstore.server.logs import configure_command
 
         configure_command()
@@ -183,14 +181,22 @@ def on_store(run: Callable[[Any], int]) -> Callable[[Namespace], int]:
         loaded, plugins = _store_configuration(options)
         for warning in loaded.warnings:
             print_error(warning)
-        options.settings, options.configuration_file = loaded.settings, loaded.path
-        options.plugins = plugins
-        options.complete = partial(completed, settings=loaded.settings)
-        options.open_store = partial(open_store, settings=loaded.settings, plugins=plugins)
-        options.storage_at = partial(backend_at, plugins.manager.hook, loaded.settings)
+        add_store(options, loaded.settings, loaded.path, plugins)
         return run(options)
 
     return run_on_store
+
+
+def add_store(options: Namespace, settings: Settings, file: Path | None, plugins: Plugins) -> None:
+    """Add what ``CommandSpec.store`` promises to the options of a command."""
+    from bleepstore.app.application import open_store
+    from bleepstore.config.storage_urls import backend_at
+
+    options.settings, options.configuration_file = settings, file
+    options.plugins = plugins
+    options.complete = partial(completed, settings=settings)
+    options.open_store = partial(open_store, settings=settings, plugins=plugins)
+    options.storage_at = partial(backend_at, plugins.manager.hook, settings)
 
 
 def _store_configuration(options: Namespace) -> tuple[Configuration, Plugins]:

@@ -40,7 +40,8 @@ class BackupHistory:
     """The recorded runs of one store."""
 
     def __init__(self, runs: Iterable[BackupRun]) -> None:
-        self.runs = sorted((run for run in runs if not is_ahead(run.began)), key=lambda run: run.began)
+        known = (run for run in runs if not (is_ahead(run.began) or _was_stopped(run)))
+        self.runs = sorted(known, key=lambda run: run.began)
         self.complete = [run for run in self.runs if run.outcome == "complete"]
         self._ends = [run for run in self.runs if run.outcome == "ended"]
 
@@ -135,6 +136,11 @@ def with_backup_problems(nodes: Sequence[NodeStatus]) -> Sequence[NodeStatus]:
         added = (problems[run] for run in node.backups if run in problems)
         judged.append(replace(node, problems=(*node.problems, *added), backups=backups))
     return judged
+
+
+def _was_stopped(run: BackupRun) -> bool:
+    """Whether a run was killed with its server. A server that outlives its run records a failure."""
+    return bool(run.every) and run.outcome == "failed" and not run.finished
 
 
 def _ends(end: BackupRun, run: BackupRun) -> bool:

@@ -16,7 +16,8 @@ from bleepstore.problems import BackupRun
 from bleepstore.storage.disk_files import is_at, is_locked
 
 KILLED = "the command was killed, or its machine stopped"
-_TYPES = {"began": int, "finished": int, "same_disk": bool | None, "metadata_only": bool}
+_NUMBERS = ("began", "finished", "every", "number", "newest", "seq", "copy_time", "checked")
+_TYPES = {**dict.fromkeys(_NUMBERS, int), "same_disk": bool | None, "metadata_only": bool}
 """The members that are not text."""
 
 

@@ -10,6 +10,7 @@ import asyncio
 import contextlib
 import logging
 from collections.abc import Iterable, Mapping, Sequence
+from copy import copy
 from dataclasses import replace
 from time import monotonic
 
@@ -176,6 +177,7 @@ class ProblemMonitor:
             disks=disks,
             alerts=alert_urls(services.settings),
             backups=runs,
+            backup_schedule=copy(services.problems.backup_schedule),
         )
 
     def _with_commands(self, problems: list[Problem], runs: Sequence[BackupRun] = ()) -> list[Problem]:

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from bleepstore.problems import Problem
     from bleepstore.storage import DiskStatus
 
+    from bleepstore_backend_local.backup.target.schedule.task import BackupTask
     from bleepstore_backend_local.disks.disk_set import DiskSet
     from bleepstore_backend_local.disks.disk_watch import DiskWatch
 
@@ -147,6 +148,18 @@ async def _stamp_at_stop(services: Services) -> None:
                 await watch.close()
 
 
+def _backup_task(context: Context) -> BackupTask | None:
+    """``None`` without ``backup.to``."""
+    section = context.settings.sections.get("backup")
+    if not isinstance(section, BackupSettings) or not section.to:
+        return None
+    from bleepstore_backend_local.backup.target.schedule.task import BackupTask
+
+    if BackupTask not in context.shared:
+        context.shared[BackupTask] = BackupTask(section, context.clock())
+    return context.shared[BackupTask]
+
+
 DISKS = CommandSpec(
     name="disks",
     help="show, add, drain or give up the disks of a store",
@@ -206,7 +219,9 @@ class LocalPlugin:
             BackgroundTask(name="disks", run=_move_files, per="node"),
             BackgroundTask(name="disk-stamps", run=_stamp_at_stop, per="node"),
         )
-        return tasks if is_used else ()
+        backups = _backup_task(context)
+        scheduled = () if backups is None else (BackgroundTask(name="backup", run=backups.run),)
+        return (*(tasks if is_used else ()), *scheduled)
 
     @hookimpl
     def bleepstore_problems(self, context: Context) -> Iterable[ProblemCheck]:
@@ -215,7 +230,9 @@ class LocalPlugin:
             ProblemCheck(name="disks", run=_failing_disks),
             ProblemCheck(name="drains", run=_waiting_drains),
         )
-        return checks if is_used else ()
+        backups = _backup_task(context)
+        scheduled = () if backups is None else (ProblemCheck(name="backup", run=backups.problems),)
+        return (*(checks if is_used else ()), *scheduled)
 
     @hookimpl
     def bleepstore_commands(self) -> Iterable[CommandSpec]:

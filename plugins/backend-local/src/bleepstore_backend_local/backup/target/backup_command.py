@@ -3,27 +3,22 @@
 from __future__ import annotations
 
 import asyncio
-import shlex
-import time
 from argparse import Namespace
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 from bleepstore.backups.needed_files import files_to_save, needed_files
-from bleepstore.backups.recorded_runs import recording
-from bleepstore.problems import BackupRun
 from bleepstore.sqlite.snapshot import why_read_only
 from bleepstore.storage.disk_files import is_present
 from bleepstore.terminal import DONE, FOUND, NO_STORE, CommandFailed, format_bytes, print_outcome
 
 from bleepstore_backend_local.backup.destination import place_of
 from bleepstore_backend_local.backup.folder import Contents, check_owner, failures
-from bleepstore_backend_local.backup.run_record import INCOMPLETE
 from bleepstore_backend_local.backup.target.local_record import LocalRecord, locked_record
 from bleepstore_backend_local.backup.target.opening import opened_target, section_of
 from bleepstore_backend_local.backup.target.points import Point
 from bleepstore_backend_local.backup.target.run import Run, Source
+from bleepstore_backend_local.backup.target.status_record import recorded_run
 
 
 def back_up_to_url(options: Namespace, database: Path, *, has_blobs: bool) -> int:
@@ -35,18 +30,13 @@ def back_up_to_url(options: Namespace, database: Path, *, has_blobs: bool) -> in
         check_owner(database)
         if reason := why_read_only(database):
             raise CommandFailed(reason)
-        command = options.complete(f"`bleepstore backup DIR {shlex.quote(url)}`")[1:-1]
-        run = BackupRun(place=url, began=time.time_ns() // 1_000_000, command=command)
         with (
             locked_record(directory, url) as record,
-            recording(directory, run) as current,
+            recorded_run(options, url, record) as note_point,
             failures(directory),
         ):
             point = asyncio.run(_back_up(options, database, record, has_blobs=has_blobs))
-            failure = INCOMPLETE if point.damaged else ""
-            current.run = replace(
-                run, store=point.store, failure=failure, same_disk=False, metadata_only=not has_blobs
-            )
+            note_point(point)
     return FOUND if point.damaged else DONE
 
 
@@ -56,6 +46,7 @@ async def _back_up(options: Namespace, database: Path, record: LocalRecord, *, h
         opened_target(options, options.destination, writes=True, may_be_new=may_be_new) as files,
         options.open_store(shared=True) as services,
     ):
+        options.target_files = files  # the server watches their progress
         source = Source(
             services=services,
             database=database,

@@ -57,11 +57,14 @@ class TargetFiles:
         self.key = keys[0]
         """The key of new files. A target has one key: that of its first file."""
         self.sent_bytes = 0
+        self.steps = 0
+        """Grows with each request and each piece. While it grows, a run does not hang."""
         self._has_written = False
 
     @contextlib.contextmanager
     def failures(self, name: str = "") -> Iterator[None]:
         """With ``name``, the faults of this one file are raised as :data:`FILE_FAULTS`."""
+        self.steps += 1
         try:
             yield
         except StorageFault as fault:
@@ -133,6 +136,7 @@ class TargetFiles:
             reader = await self.backend.open(blob, 0, length)
             try:
                 async for piece in reader:
+                    self.steps += 1
                     yield piece
             finally:
                 await reader.close()
@@ -147,6 +151,7 @@ class TargetFiles:
         """All files below ``bucket/``, also those of other programs."""
         with self.failures():
             async for found in self.backend.objects(bucket):
+                self.steps += 1
                 yield Listed(f"{bucket}/{found.key}", found.size, found.modified)
 
     async def delete(self, name: str) -> None:

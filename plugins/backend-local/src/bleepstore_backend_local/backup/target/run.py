@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import chain
 from pathlib import Path
+from time import monotonic
 from typing import NamedTuple
 
 from bleepstore.exchange import Services
@@ -120,13 +121,17 @@ class Run:
         with garbage_kept(source.database):
             time = source.services.clock()
             await metadata.current()
+            began = monotonic()
             await asyncio.to_thread(copy_database, source.database, self._copy, of_node=metadata.replicated)
+            self._copy_seconds = monotonic() - began
             if source.has_blobs:
                 await self.sending.send(Scan(self._copy).blobs(ENDINGS), self._record.in_copy)
         return time
 
     async def _publish(self, found: Found, time: int) -> Point:
-        record, hashes = self._record, await asyncio.to_thread(database_files.hashes_of, self._copy)
+        record, began = self._record, monotonic()
+        hashes = await asyncio.to_thread(database_files.hashes_of, self._copy)
+        record.note(copy_time=int(1000 * (self._copy_seconds + monotonic() - began)))  # for the schedule
         base = await self._earlier_base(found, hashes) or await self._new_base(hashes)
         added, removed = [*record.in_copy.without(record.in_base)], [*record.in_base.without(record.in_copy)]
         pages, names = base.changed_pages, chain(added, removed)

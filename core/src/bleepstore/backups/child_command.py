@@ -1,0 +1,117 @@
+"""Runs a command on the store in a child process of the server, with the settings that the server uses.
+
+The configuration may have changed since the start, or may never have been in a file. So the child reads the
+settings from its standard input (:mod:`bleepstore.cli.server_child`), and exits when that pipe closes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import pickle
+import subprocess
+import sys
+from collections.abc import AsyncIterator, Iterable, Sequence
+from dataclasses import is_dataclass, replace
+from typing import Any
+
+from bleepstore import settings as settings_module
+from bleepstore.exchange import Services
+from bleepstore.interprocess import shared_memory
+from bleepstore.settings import Settings
+from bleepstore.sqlite import directory_locks, packing
+
+POLL_INTERVAL = 0.1
+MAX_LINE = 64 * 1024
+_OF_WORKERS = (directory_locks.TOKEN, directory_locks.RUNNING, shared_memory.VARIABLE)
+
+
+def settings_digest(sections: Iterable[Any]) -> bytes:
+    """A pickle has the fields of settings without their names, so both processes need the same classes."""
+    classes = (*vars(settings_module).values(), *map(type, sections))
+    return packing.digest(cls for cls in classes if isinstance(cls, type) and is_dataclass(cls))
+
+
+def placed_settings(services: Services) -> Settings:
+    """The settings with the paths of the store, which ``create_app`` can get as an argument."""
+    placed = getattr(services.application, "engine_sections", {})
+    return replace(services.settings, sections={**services.settings.sections, **placed})
+
+
+class ChildCommands:
+    """Create it at the start: a program that embeds the server can change its folder and variables later."""
+
+    def __init__(self) -> None:
+        self._environ = {name: value for name, value in os.environ.items() if name not in _OF_WORKERS}
+        self._folder = ""
+        with contextlib.suppress(OSError):
+            self._folder = os.getcwd()  # noqa: PTH109 - Popen takes the text
+
+    @contextlib.asynccontextmanager
+    async def running(
+        self, services: Services, module: str, arguments: Sequence[str]
+    ) -> AsyncIterator[Child]:
+        """Start the command of a module, and kill it at the end of the block. Raises OSError."""
+        process = subprocess.Popen(  # noqa: ASYNC220, S603 - the event loop would copy the server by fork
+            (sys.executable, "-P", "-m", "bleepstore.cli.server_child", module, *arguments),
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            bufsize=0,
+            cwd=self._folder if os.access(self._folder, os.X_OK) else None,
+            env=self._environ,
+            process_group=0,  # Ctrl-C is for the server
+        )
+        child = Child(process)
+        try:
+            await child.send(_pickled_settings(services))
+            yield child
+        finally:
+            await child.close()
+
+
+class Child:
+    def __init__(self, process: subprocess.Popen[bytes]) -> None:
+        assert process.stdin is not None
+        assert process.stdout is not None
+        self._process, self._input, self._output, self._rest = process, process.stdin, process.stdout, b""
+        for pipe in (self._input, self._output):
+            os.set_blocking(pipe.fileno(), False)
+
+    @property
+    def code(self) -> int | None:
+        """The exit code, or a signal as a negative number. It is set by :meth:`lines`."""
+        return self._process.returncode
+
+    async def send(self, data: bytes) -> None:
+        with contextlib.suppress(BrokenPipeError):  # its output says why it has exited
+            while data := data[self._input.write(data) or 0 :]:  # noqa: ASYNC110 - the pipe is full
+                await asyncio.sleep(POLL_INTERVAL)
+
+    async def lines(self) -> list[str]:
+        """Wait for a moment, and return the new lines of its standard output and standard error."""
+        await asyncio.sleep(POLL_INTERVAL)
+        self._process.poll()
+        *lines, rest = (self._rest + (self._output.read(1 << 20) or b"")).split(b"\n")
+        self._rest = rest[:MAX_LINE]
+        return [line.decode(errors="replace") for line in lines]
+
+    async def close(self) -> None:
+        self._process.kill()
+        self._input.close()
+        self._output.close()
+        for _ in range(20):  # a process that waits for a dead disk cannot exit
+            if self._process.poll() is not None:
+                return
+            await asyncio.sleep(POLL_INTERVAL / 2)
+
+
+def _pickled_settings(services: Services) -> bytes:
+    """Each section is a pickle of its own, because the child lacks the plugins that are not installed."""
+    settings, sections = placed_settings(services), {}
+    for name, section in settings.sections.items():
+        with contextlib.suppress(pickle.PicklingError, AttributeError, TypeError):
+            sections[name] = settings_digest([section]), pickle.dumps(section)
+    rest = pickle.dumps(replace(settings, sections={}))
+    return pickle.dumps((settings_digest(()), rest, sections))

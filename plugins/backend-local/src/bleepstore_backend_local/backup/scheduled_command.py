@@ -1,0 +1,40 @@
+"""The child process of the server: ``bleepstore backup DIR URL``, with reports of its progress."""
+
+from __future__ import annotations
+
+import os
+import threading
+import time
+from argparse import ArgumentParser, Namespace
+
+from bleepstore_backend_local.backup import backup
+from bleepstore_backend_local.backup.target.local_record import Busy
+from bleepstore_backend_local.backup.target.opening import section_of
+from bleepstore_backend_local.backup.target.schedule.child_run import BUSY, PROGRESS
+
+
+def configure(parser: ArgumentParser) -> None:
+    backup.configure(parser)
+
+
+def run(options: Namespace) -> int:
+    """Raises CommandFailed."""
+    options.every, options.target_files = int(section_of(options).every), None
+    threading.Thread(target=_report_progress, args=(options,), daemon=True).start()
+    try:
+        return backup.run(options)
+    except Busy:
+        return BUSY
+
+
+def _report_progress(options: Namespace) -> None:
+    """A run advances if it exchanges bytes with the target, or has computed for another two seconds."""
+    before = None
+    while True:
+        files = options.target_files
+        sent, steps = (0, 0) if files is None else (files.sent_bytes, files.steps)
+        now = steps, (time.process_time() - time.thread_time()) // 2
+        if now != before:
+            os.write(1, f"{PROGRESS}{sent}\n".encode())
+        before = now
+        time.sleep(1)

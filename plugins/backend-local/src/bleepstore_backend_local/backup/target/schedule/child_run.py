@@ -1,0 +1,70 @@
+"""Starts one run in a child process, watches it, and records a failure that the child could not record."""
+
+from __future__ import annotations
+
+import logging
+import signal
+from collections import deque
+from collections.abc import Callable
+from time import monotonic
+from typing import NamedTuple
+
+from bleepstore.backups.child_command import ChildCommands
+from bleepstore.exchange import Services
+from bleepstore.terminal import DONE, FOUND, INTERRUPTED, format_duration
+
+COMMAND = "bleepstore_backend_local.backup.scheduled_command"
+BUSY = 75
+"""The exit code of a child that found another command at work on the target."""
+PROGRESS = "\0"
+"""The child writes a line with this and the number of sent bytes whenever it has advanced."""
+HANG_TIMEOUT = 900.0
+"""Seconds without progress after which the child is killed."""
+MAX_LINES = 20
+
+log = logging.getLogger("bleepstore.backup")
+
+
+class Ending(NamedTuple):
+    is_postponed: bool = False
+    """Another command was at work, or the child was told to stop. Neither is a failure."""
+    failure: str = ""
+    """The reason, for the case that the child has recorded none."""
+
+
+async def run_child(
+    commands: ChildCommands, services: Services, url: str, on_progress: Callable[[int], None]
+) -> Ending:
+    """A cancellation kills the child. That is safe at each step of a run."""
+    first, last, advanced = list[str](), deque[str](maxlen=MAX_LINES), monotonic()
+    try:
+        async with commands.running(services, COMMAND, (url,)) as child:
+            while child.code is None:
+                for line in await child.lines():
+                    text, is_progress, sent = line.partition(PROGRESS)
+                    if is_progress and sent.isdecimal():
+                        advanced = monotonic()
+                        on_progress(int(sent))
+                    if text:
+                        (first if len(first) < MAX_LINES else last).append(text)
+                if monotonic() - advanced > HANG_TIMEOUT:
+                    waited = format_duration(HANG_TIMEOUT)
+                    return Ending(failure=f"it made no progress for {waited}, and was stopped")
+            return _ending(child.code, [*first, *last])
+    except OSError as error:
+        return Ending(failure=f"its process cannot be started: {error.strerror}")
+
+
+def _ending(code: int, lines: list[str]) -> Ending:
+    if code in (BUSY, INTERRUPTED, -signal.SIGTERM, -signal.SIGINT):
+        return Ending(is_postponed=True)
+    if code < 0:
+        return Ending(failure=f"its process was killed by signal {-code}; it may have lacked memory")
+    if any(line.startswith("Traceback") for line in lines):
+        log.error("the backup has failed:\n%s", "\n".join(lines))
+    elif code in (DONE, FOUND):  # other failures are problems, which have their own lines in the log
+        for line in lines:
+            text = line.removeprefix("bleepstore: ")
+            log.log(logging.INFO if code == DONE and text == line else logging.WARNING, "%s", text)
+    reason = lines[-1].removeprefix("bleepstore: ") if lines else f"its exit code was {code}"
+    return Ending(failure="" if code == DONE else reason)

@@ -1,0 +1,110 @@
+"""The background task that backs up the store. See "The schedule" in ``specs/backup-targets.md``."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import shlex
+from collections.abc import Iterable
+from dataclasses import replace
+from pathlib import Path
+
+from bleepstore.backups.child_command import ChildCommands, placed_settings
+from bleepstore.backups.recorded_runs import record_failure, recorded_runs
+from bleepstore.exchange import Services
+from bleepstore.problems import BackupRun, BackupSchedule, Problem
+from bleepstore.sqlite.schema import connect
+from bleepstore.terminal import format_duration
+
+from bleepstore_backend_local.backup.settings import BackupSettings
+from bleepstore_backend_local.backup.target.schedule.child_run import log, run_child
+from bleepstore_backend_local.backup.target.schedule.timing import PAUSE_FACTOR, Timing
+
+MAX_SLEEP = 5.0
+"""Seconds after which the task looks at the clock, and for runs that an operator has made."""
+
+
+class BackupTask:
+    def __init__(self, section: BackupSettings, started: int) -> None:
+        self._url, self._every = section.to.rstrip("/"), int(section.every)
+        self._commands = ChildCommands()
+        self._schedule = BackupSchedule(place=self._url, every=self._every, started=started)
+
+    async def problems(self, services: Services) -> Iterable[Problem]:
+        """The core judges the runs of all nodes by the schedule, so this check only announces that."""
+        services.problems.backup_schedule = self._schedule
+        return ()
+
+    async def run(self, services: Services) -> None:
+        if (directory := services.directory) is None or services.metadata.read_only:
+            services.report("backup", "this store cannot be backed up by its server")
+            return
+        services.problems.backup_schedule = self._schedule
+        seen = self._last(services, recorded_runs(directory))
+        timing = Timing(self._every, await self._last_of_all_nodes(services, seen), services.clock())
+        while True:
+            now = services.clock()
+            timing.limit(now)
+            if (last := self._last(services, recorded_runs(directory))) != seen:
+                seen = last
+                timing.noticed(last, now)
+            if now < timing.due:
+                await asyncio.sleep(min((timing.due - now) / 1000, MAX_SLEEP))
+            elif timing.may_skip(await _seq(services), now):
+                self._schedule.confirmed = now
+                timing.skipped(now)
+            else:
+                await self._back_up(services, directory, timing)
+                seen = self._last(services, recorded_runs(directory))
+
+    async def _back_up(self, services: Services, directory: Path, timing: Timing) -> None:
+        services.report("backup", f"sends a backup to {self._url}")
+        began, pause = services.clock(), timing.pause
+        try:
+            ending = await run_child(self._commands, services, self._url, self._note_progress)
+        finally:
+            self._schedule.sent_bytes = 0
+        own = (run for run in recorded_runs(directory) if run.every and run.began >= began)
+        run, now = self._last(services, own), services.clock()
+        if run is None and ending.failure:
+            command = f"bleepstore backup DIR {shlex.quote(self._url)}"
+            failed = BackupRun(place=self._url, began=began, every=self._every, command=command)
+            record_failure(directory, replace(failed, failure=ending.failure))
+        if run is None and not (ending.failure or ending.is_postponed):  # a full disk has no record
+            run = BackupRun(place=self._url, began=began, finished=now, outcome="complete", seq=-1)
+        if run is not None and run.outcome == "complete":
+            timing.completed(run, now)
+        else:
+            timing.failed(now, run)
+        if timing.pause > pause == self._every:
+            log.warning(
+                "backups are made every %s, and not by backup.every: the pause is %d times as long as a copy "
+                "of the database takes",
+                format_duration(timing.pause / 1000),
+                PAUSE_FACTOR,
+            )
+        services.report("backup", f"next backup in {format_duration((timing.due - now) / 1000)}")
+
+    def _note_progress(self, sent_bytes: int) -> None:
+        self._schedule.sent_bytes = sent_bytes
+
+    def _last(self, services: Services, runs: Iterable[BackupRun]) -> BackupRun | None:
+        """The last run of this store at the target that was not killed, and has ended."""
+        stores = ("", services.metadata.store_id)
+        own = (run for run in runs if run.place == self._url and run.store in stores)
+        return max((run for run in own if run.finished), key=lambda run: run.began, default=None)
+
+    async def _last_of_all_nodes(self, services: Services, own: BackupRun | None) -> BackupRun | None:
+        """A node that takes over the task continues the schedule, if the other node still answers."""
+        cluster = services.problems.other_nodes
+        others = () if cluster is None else await cluster.statuses()
+        return self._last(services, filter(None, (own, *(run for node in others for run in node.backups))))
+
+
+async def _seq(services: Services) -> int:
+    """The number of the last change. Raises MetadataBusy if a node has no contact with the others."""
+    await services.metadata.current()
+    settings = placed_settings(services)
+    database = settings.sections[f"metadata.{settings.metadata.engine}"].path
+    with contextlib.closing(connect(database, read_only=True)) as connection:
+        return int(connection.execute("SELECT seq FROM state").fetchone()[0])

@@ -1,0 +1,64 @@
+"""Decides when the server makes its next backup. Times are milliseconds."""
+
+from __future__ import annotations
+
+from bleepstore.backoff import Backoff
+from bleepstore.problems import BackupRun
+
+MINUTE, HOUR = 60_000, 3_600_000
+MIN_RETRY, MAX_RETRY = 10_000, 15 * MINUTE
+PAUSE_FACTOR = 20
+"""A run copies and hashes the whole database. The next one waits at least this many times as long."""
+
+
+class Timing:
+    def __init__(self, every: int, last: BackupRun | None, now: int) -> None:
+        """``last``: the last run at the target, of any node."""
+        self._every = every
+        self._retries = Backoff(min(every, MIN_RETRY), min(every, MAX_RETRY))
+        self._saved: BackupRun | None = None
+        """The last run, if it was complete and had the present settings."""
+        self.pause, self.due, self._delay = every, now, 0
+        if last is not None and last.outcome == "complete":
+            self._wait_after(last, now)
+
+    def completed(self, run: BackupRun, now: int) -> None:
+        self._saved = run
+        self._retries.reset()
+        self._wait_after(run, now)
+
+    def failed(self, now: int, run: BackupRun | None = None) -> None:
+        """A run that has made a backup with damaged objects is not repeated sooner than a complete one."""
+        self._saved = None
+        if run is not None and run.number:
+            self._wait_after(run, now)
+        else:
+            self._wait(
+                now, max(int(self._retries.next_delay()), PAUSE_FACTOR * (run.copy_time if run else 0))
+            )
+
+    def noticed(self, run: BackupRun | None, now: int) -> None:
+        """An operator has made a run, perhaps with other settings. The next one is not skipped."""
+        self._saved = None
+        if run is not None and run.outcome == "failed":
+            self.due = min(self.due, now + MIN_RETRY)
+
+    def limit(self, now: int) -> None:
+        """The clock may have been set back."""
+        self.due = min(self.due, now + self._delay)
+
+    def may_skip(self, seq: int, now: int) -> bool:
+        """Whether the target has this state, and was reached not long ago."""
+        saved = self._saved
+        longest = min(10 * self._every, HOUR)
+        return saved is not None and saved.seq == seq and 0 <= now - saved.finished < longest
+
+    def skipped(self, now: int) -> None:
+        self._wait(now, self._every)
+
+    def _wait_after(self, run: BackupRun, now: int) -> None:
+        self.pause = max(self._every, PAUSE_FACTOR * run.copy_time)
+        self._wait(min(run.finished, now), self.pause)
+
+    def _wait(self, start: int, delay: int) -> None:
+        self.due, self._delay = start + delay, delay

@@ -1,0 +1,83 @@
+"""Records a run at a target for ``bleepstore status``, and for the schedule of the server."""
+
+from __future__ import annotations
+
+import contextlib
+import shlex
+import sqlite3
+import time
+from argparse import Namespace
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from pathlib import Path
+
+from bleepstore.backups.recorded_runs import recording
+from bleepstore.problems import BackupRun
+from bleepstore.terminal import CommandFailed
+
+from bleepstore_backend_local.backup.destination import describe
+from bleepstore_backend_local.backup.folder import places_of
+from bleepstore_backend_local.backup.target.local_record import LocalRecord
+from bleepstore_backend_local.backup.target.points import Point
+
+SMALL_DATABASE = 16 * 2**20
+"""The time for copying a smaller one shows only how busy the machine was, and does not lengthen the pause."""
+DAMAGED = "it lacks objects that are damaged or missing in the store, which `bleepstore scrub DIR` lists"
+
+
+@contextlib.contextmanager
+def recorded_run(options: Namespace, url: str, record: LocalRecord) -> Iterator[Callable[[Point], None]]:
+    """The block calls the result with the newest point. An exception in the block is a failure."""
+    database, objects = places_of(options.settings)
+    run = BackupRun(
+        place=url,
+        began=time.time_ns() // 1_000_000,
+        command=options.complete(f"`bleepstore backup DIR {shlex.quote(url)}{_key_option(options)}`")[1:-1],
+        metadata_only=objects is None,
+        every=getattr(options, "every", 0),
+    )
+
+    def note_point(point: Point) -> None:
+        current.run = replace(
+            run,
+            store=point.store,
+            failure=options.complete(DAMAGED) if point.damaged else "",
+            same_disk=_is_on_disk_of_store(url, database, objects),
+            number=point.number,
+            newest=point.time,
+            seq=point.seq,
+        )
+
+    with recording(database.parent, run) as current:
+        try:
+            yield note_point
+        except CommandFailed as error:
+            error.args = (options.complete(str(error)),)  # ``status`` quotes it
+            raise
+        finally:
+            with contextlib.suppress(OSError, sqlite3.Error):
+                is_small = database.stat().st_size < SMALL_DATABASE
+                current.run = replace(
+                    current.run,
+                    copy_time=0 if is_small else int(record.fact("copy_time") or 0),
+                    checked=int(record.fact("checked") or 0),
+                    findings=options.complete(str(record.fact("findings") or "")),
+                )
+
+
+def _key_option(options: Namespace) -> str:
+    """The option, unless the configuration file names the key."""
+    settings, file = options.settings, options.key_file
+    source = settings.sources.get("backup.key_file", "")
+    if file is None and not (settings.server.configuration_file and ":" in source):
+        file = getattr(settings.sections.get("backup"), "key_file", None)
+    return "" if file is None else f" --key-file {shlex.quote(str(file.absolute()))}"
+
+
+def _is_on_disk_of_store(url: str, database: Path, objects: Path | None) -> bool | None:
+    if not url.startswith("file://"):
+        return False
+    try:
+        return describe(Path(url.removeprefix("file://")), database, objects).same_disk
+    except OSError:
+        return None
