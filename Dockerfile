@@ -6,11 +6,11 @@ FROM python:3.13-slim AS programs
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends curl \
     && rm -r /var/lib/apt/lists/*
-# Further parts, for example `--build-arg EXTRAS=raft,aws`.
+# Further parts, for example `--build-arg EXTRAS=raft,gcp`. Backups to S3 need `aws`, so every image has it.
 ARG EXTRAS
 COPY . /source
 # Compose files for MinIO mount certificates at /root/.minio/certs.
-RUN pip install --no-cache-dir "/source${EXTRAS:+[$EXTRAS]}" \
+RUN pip install --no-cache-dir "/source[aws${EXTRAS:+,$EXTRAS}]" \
     && install -m 755 /source/packaging/image/* /usr/bin \
     && rm -r /source \
     && chmod 711 /root

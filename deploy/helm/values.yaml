@@ -34,6 +34,16 @@ secrets:
   clusterSecret: {name: "", key: clusterSecret}   # only in a cluster
   metricsToken: {name: "", key: metricsToken}     # only with serviceMonitor.enabled
   rootKey: {name: "", key: ""}                    # with a key, all new objects are encrypted
+  backupKey: {name: "", key: backupKey}           # only with backup.to; from `bleepstore key create`
+
+# With `to`, the server backs itself up: docs/operate/backup.md. A run needs up to 200 MB of further memory.
+backup:
+  to: ""                  # s3://BUCKET/PREFIX, gs://..., az://... or file:///FOLDER of extraVolumeMounts
+  every: 1h
+  keep: 30d
+  endpoint: ""            # the URL of the service, if it is not the cloud itself
+  region: ""              # for s3://
+  credentialsSecret: ""   # its entries become variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
 
 # The settings of the same names: docs/reference/settings.md and docs/secure/users-and-policies.md.
 buckets: []

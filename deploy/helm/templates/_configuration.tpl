@@ -24,6 +24,9 @@ BLEEPSTORE_METRICS_TOKEN_FILE: {{ toJson $secrets.metricsToken }}
 {{- if $secrets.rootKey.key }}
 BLEEPSTORE_ENCRYPTION_ROOT_KEY_FILE: {{ toJson $secrets.rootKey }}
 {{- end }}
+{{- if include "bleepstore.backupTarget" . }}
+BLEEPSTORE_BACKUP_KEY_FILE: {{ include "bleepstore.backupKey" . }}
+{{- end }}
 {{- end }}
 
 {{/* All entries that the pods mount, as {SECRET: [KEY]}. */}}
@@ -61,6 +64,7 @@ console:
 {{/* The text of bleepstore.yaml. */}}
 {{- define "bleepstore.configuration" -}}
 {{- $settings := mergeOverwrite (include "bleepstore.addresses" . | fromYaml) (deepCopy .Values.config) -}}
+{{- $settings = include "bleepstore.backupSettings" . | fromYaml | mergeOverwrite $settings -}}
 {{- $values := pick .Values "buckets" "users" "groups" "policies" | deepCopy -}}
 {{- range $user := $values.users -}}
   {{- range prepend ($user.keys | default list) $user -}}

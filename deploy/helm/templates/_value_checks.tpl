@@ -28,6 +28,7 @@
 {{- end -}}
 {{- include "bleepstore.checkStorageValues" . -}}
 {{- include "bleepstore.checkPlacement" . -}}
+{{- include "bleepstore.checkBackupValues" . -}}
 {{- include "bleepstore.checkReservedSettings" . -}}
 {{- range $number, $user := .Values.users -}}
   {{- range prepend ($user.keys | default list) $user -}}
@@ -71,6 +72,8 @@
   "cluster.zone" "use zones or zoneLabel" "cluster.weight" "use weights"
   "auth.access_key" "use secrets.accessKey" "auth.secret_key" "use secrets.secretKey"
   "auth.key_file" "use secrets.keyFile"
+  "backup.to" "use backup.to" "backup.every" "use backup.every" "backup.keep" "use backup.keep"
+  "backup.key_file" "use secrets.backupKey"
   "buckets" "use buckets" "users" "use users" "groups" "use groups" "policies" "use policies" -}}
 {{- range $setting, $reason := $reasons -}}
   {{- $value := $.Values.config -}}

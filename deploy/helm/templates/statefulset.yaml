@@ -100,8 +100,8 @@ spec:
             {{- with .Values.env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-          {{- with .Values.envFrom }}
-          envFrom: {{- toYaml . | nindent 12 }}
+          {{- with include "bleepstore.variableSources" . }}
+          envFrom: {{- . | nindent 12 }}
           {{- end }}
           ports:
             - {name: s3, containerPort: 9000}

@@ -10,6 +10,7 @@ from typing import Any
 
 import yaml
 
+from tests.support.accounts import FIRST
 from tests.support.repository import ROOT
 from tests.support.waiting import PATIENCE
 
@@ -38,8 +39,10 @@ SECRETS = {
         "clusterSecret": "a-long-random-text",
         "metricsToken": "the-token-of-prometheus",
         "rootKey": "5a" * 32,
+        "backupKey": "6b" * 32 + "\n",
         "app": "secret-of-app\n",
     },
+    "offsite": {"AWS_ACCESS_KEY_ID": FIRST.access_key, "AWS_SECRET_ACCESS_KEY": FIRST.secret_key},
 }
 """The Secrets that these values name."""
 

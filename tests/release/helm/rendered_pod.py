@@ -75,6 +75,8 @@ class Pod:
 
     def _variables(self, addresses: Sequence[str]) -> dict[str, str]:
         variables: dict[str, str] = {}
+        for source in self._container.get("envFrom", ()):
+            variables |= SECRETS[source["secretRef"]["name"]]
         for variable in self._container["env"]:
             match variable:
                 case {"valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}}:

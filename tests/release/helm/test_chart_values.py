@@ -63,6 +63,12 @@ INVALID = [
     ),
     ({"config": {"notifications": {"targets": {"a": {"url": "amqp://u:a-secret@b"}}}}}, "a.url: a secret"),
     ({"secrets": {"rootKey": {"name": "keys"}}}, "secrets.rootKey.key: is required"),
+    ({"backup": {"to": "/mnt/backup"}}, "backup.to: expected s3://"),
+    ({"backup": {"to": "s3://u:a-secret@b/c"}}, "the credentials are backup.endpoint and"),
+    ({"backup": {"to": "s3://b", "endpoint": "http://u:a-secret@b"}}, "backup.endpoint: expected"),
+    ({"backup": {"to": "file:///tmp/backup"}}, "would be lost with the pod"),
+    ({"backup": {"credentialsSecret": "offsite"}}, "backup.credentialsSecret: has no effect"),
+    ({"config": {"backup": {"to": "s3://b"}}}, "use backup.to"),
     ({"service": {"name": f"{NAME}-nodes"}}, "the chart has another Service"),
     ({"ingress": {"s3": {"host": "a.example"}, "console": {"host": "a.example"}}}, "must differ"),
 ]
@@ -127,6 +133,27 @@ def test_cluster_starts_together_on_different_machines_and_loses_one_node_at_a_t
     assert budget["maxUnavailable"] == 1
     for selector in (term["labelSelector"], budget["selector"]):
         assert selector["matchLabels"].items() <= pod["metadata"]["labels"].items()
+
+
+@pytest.mark.full
+def test_backup_values_are_merged_with_config_and_other_variables():
+    backup = {"to": "az://offsite", "endpoint": "https://blobs.example", "credentialsSecret": "offsite"}
+    own = {"configMapRef": {"name": "own"}}
+    config = {"backup": {"include_keys": False, "azure": {"account": "team"}}}
+    objects = render({**MINIMAL, "backup": backup, "config": config, "envFrom": [own]})
+    assert yaml.safe_load(objects[f"ConfigMap/{NAME}"]["data"]["bleepstore.yaml"])["backup"] == {
+        "to": "az://offsite", "every": "1h", "keep": "30d", "include_keys": False,
+        "azure": {"account": "team", "endpoint": "https://blobs.example"},
+    }
+    (container,) = pod_template(objects)["spec"]["containers"]
+    assert container["envFrom"] == [own, {"secretRef": {"name": "offsite"}}]
+
+
+@pytest.mark.full
+def test_values_of_an_earlier_chart_give_the_same_pods():
+    earlier = {**MINIMAL, "backup": None, "secrets": {"backupKey": None}}
+    assert render(earlier) == render(MINIMAL)
+    assert "backup" not in json.dumps(render(earlier)).lower()
 
 
 @pytest.mark.full

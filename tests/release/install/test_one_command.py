@@ -105,13 +105,13 @@ def test_wheels_that_pip_collects_install_without_an_index(installers, checkout,
 
 def test_files_that_the_image_copies_install_the_server(checkout, tmp_path):
     """The step ``pip install`` of the Dockerfile, with the extras of a release. No container is built."""
-    assert 'pip install --no-cache-dir "/source${EXTRAS:+[$EXTRAS]}"' in (ROOT / "Dockerfile").read_text()
+    assert 'pip install --no-cache-dir "/source[aws${EXTRAS:+,$EXTRAS}]"' in (ROOT / "Dockerfile").read_text()
     rules = (ROOT / ".dockerignore").read_text().split()
     for path in checkout.iterdir():
         if f"!{path.name}" not in rules:
             path.rename(tmp_path / f"ignored-{path.name}")
     run(sys.executable, "-m", "venv", "--without-pip", str(tmp_path / "environment"))
     programs = tmp_path / "environment/bin"
-    run(*PIP, "--python", str(programs / "python"), "install", "--no-compile", f"{checkout}[raft,select]")
+    run(*PIP, "--python", str(programs / "python"), "install", "--no-compile", f"{checkout}[aws,raft,select]")
     shutil.rmtree(checkout)
-    has_the_default_plugins(programs, "raft", "select")
+    has_the_default_plugins(programs, "aws", "raft", "select")
