@@ -64,6 +64,8 @@ class StorageUrl:
     """The setting that gets ``PATH``, such as ``prefix``."""
     read_only: str = ""
     """A setting that is turned on for commands that only read, if the backend has one."""
+    section: type | None = None
+    """Replaces the ``section`` of the spec for a target, for example to give it longer timeouts."""
 
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)

@@ -18,3 +18,12 @@ def store(imported_store, tmp_path):
     store = SavedStore(tmp_path / "store")
     shutil.copytree(imported_store.data, store.data)
     return store
+
+
+@pytest.fixture(scope="module")
+def service(request, tmp_path_factory):
+    """A kind of target. Choose with ``parametrize("service", target_kinds.kinds(...), indirect=True)``."""
+    from tests.faults.backups.target_kinds import started
+
+    with started(request.param, tmp_path_factory.mktemp(request.param)) as running:
+        yield running

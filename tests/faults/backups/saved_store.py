@@ -23,6 +23,8 @@ class SavedStore:
     url: str = ""
     section: dict[str, Any] = field(default_factory=dict)
     """Further settings of the section ``backup``."""
+    environ: dict[str, str] = field(default_factory=dict)
+    """Variables of all commands, such as the credentials of the target."""
 
     def __post_init__(self) -> None:
         self.data, self.target, self.key = (self.folder / name for name in ("data", "target", "backup.key"))
@@ -39,11 +41,13 @@ class SavedStore:
 
     def run(self, *words: object, status: int = 0, environ: dict[str, str] | None = None) -> str:
         """Run ``bleepstore WORDS`` with a configuration that names target and key. Returns all output."""
-        return run(*words, "--config", self.configure(), status=status, environ=environ)
+        return run(
+            *words, "--config", self.configure(), status=status, environ=self.environ | (environ or {})
+        )
 
     def json(self, *words: object, status: int = 0) -> Any:
         """Like :meth:`run`, with ``--json``."""
-        done = run_command(*words, "--config", self.configure(), "--json", env=environment())
+        done = run_command(*words, "--config", self.configure(), "--json", env=environment() | self.environ)
         assert done.returncode == status, done.stdout + done.stderr
         return json.loads(done.stdout)
 

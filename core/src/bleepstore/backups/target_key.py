@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterable
 from pathlib import Path
 
-FOLDER_URL = "file://"
+from bleepstore.storage.folder_urls import folder_of
 
 
 def why_misplaced(key: Path, store_folders: Iterable[Path], url: str) -> str:
@@ -14,7 +14,7 @@ def why_misplaced(key: Path, store_folders: Iterable[Path], url: str) -> str:
     for folder in store_folders:
         if _is_inside(key, folder):
             return f"{key} is in the data directory {folder}, and would be lost with it: move it elsewhere"
-    if url.startswith(FOLDER_URL) and _is_inside(key, Path(url.removeprefix(FOLDER_URL))):
+    if (target := folder_of(url)) is not None and _is_inside(key, target):
         return f"{key} is in the target {url}, whose readers could then decrypt it: move it elsewhere"
     return ""
 

@@ -20,7 +20,13 @@ from bleepstore.config.expansion import Expansion
 from bleepstore.config.file import KeyPath, dotted, read_file
 from bleepstore.config.notification_targets import TARGETS, minio_targets
 from bleepstore.config.setting_values import Place, RawValue, convert, nearest
-from bleepstore.config.storage_urls import BackendMissing, read_url, section_beside_url, with_urls
+from bleepstore.config.storage_urls import (
+    BackendMissing,
+    read_url,
+    section_beside_url,
+    target_section,
+    with_urls,
+)
 from bleepstore.config.tree import USER_SETTINGS, SettingsTree
 from bleepstore.config.validation import Where, check_settings
 from bleepstore.notifications import TargetSpec
@@ -319,11 +325,13 @@ def _check_urls(settings: Settings, choices: Choices, where: Where) -> Iterator[
     for section, name in choices.url_settings:
         if url := getattr(settings.sections.get(section), name, ""):
             try:
-                read_url(url, choices.url_backends, settings.plugins.disabled)
+                spec, values = read_url(url, choices.url_backends, settings.plugins.disabled)
             except BackendMissing as error:
                 yield f"{where(section, name)}: {error}"
             except ValueError as error:
                 raise ConfigError(f"{where(section, name)}: {error}") from None
+            else:
+                target_section(spec, values, settings, section)
 
 
 def _how_to_install(part: Part) -> str:

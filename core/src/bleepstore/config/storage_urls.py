@@ -9,15 +9,15 @@ from __future__ import annotations
 import logging
 import re
 import time
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import field, fields, make_dataclass
 from functools import cache
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from bleepstore.config.setting_values import field_types
 from bleepstore.optional.parts import part_with
 from bleepstore.settings import ConfigError, Settings, settable
+from bleepstore.storage.folder_urls import folder_in
 
 if TYPE_CHECKING:
     from bleepstore.plugin import StorageSpec
@@ -38,7 +38,7 @@ def with_urls(specs: Iterable[StorageSpec]) -> list[StorageSpec]:
 def section_beside_url(spec: StorageSpec) -> type:
     """The section of a backend, without the settings that its URL gives."""
     assert spec.url is not None
-    return _without(spec.section, (spec.url.host, spec.url.path, spec.url.read_only))
+    return _without(spec.url.section or spec.section, (spec.url.host, spec.url.path, spec.url.read_only))
 
 
 @cache
@@ -93,15 +93,16 @@ def read_url(
     spec = schemes[scheme]
     assert spec.url is not None
     if not spec.url.host:
-        if host or not path.strip("/"):
-            raise ValueError(f"expected three slashes and an absolute path, such as {scheme}:///mnt/backups")
-        return spec, {spec.url.path: Path(path)}
+        return spec, {spec.url.path: folder_in(url)}
     if not re.fullmatch(r"[\w.-]+", host) or "?" in path:
         raise ValueError(
             f"expected {scheme}://{spec.url.host.upper()}/PREFIX. The address of the service and its "
             "credentials are separate settings"
         )
-    return spec, {spec.url.host: host, spec.url.path: path.strip("/")}
+    prefix = path.strip("/")
+    if re.search(r"[%#\\]|//|(^|/)\.\.?(/|$)", prefix) or not prefix.isprintable():
+        raise ValueError("the prefix may not have %, #, \\, //, control characters, or the segments . and ..")
+    return spec, {spec.url.host: host, spec.url.path: prefix}
 
 
 def backend_at(hook: Any, settings: Settings, url: str, section: str, *, writes: bool) -> StorageBackend:
@@ -113,18 +114,26 @@ def backend_at(hook: Any, settings: Settings, url: str, section: str, *, writes:
         spec, values = read_url(url, installed, settings.plugins.disabled)
     except ValueError as error:
         raise ConfigError(str(error)) from None
+    built = target_section(spec, values, settings, section, writes=writes)
+    log = logging.getLogger(f"bleepstore.{spec.name}")
+    return spec.build(Context(settings=settings, section=built, log=log, clock=_clock))
+
+
+def target_section(
+    spec: StorageSpec, of_url: Mapping[str, Any], settings: Settings, section: str, *, writes: bool = True
+) -> Any:
+    """The settings of a URL and those of ``SECTION.BACKEND`` together. Raises ConfigError."""
     assert spec.url is not None
     assert spec.section is not None
+    values = dict(of_url)
     if (further := settings.sections.get(f"{section}.{spec.name}")) is not None:
         values |= {one.name: getattr(further, one.name) for one in fields(further)}
     if spec.url.read_only:
         values[spec.url.read_only] = not writes
     try:
-        built = spec.section(**values)
+        return (spec.url.section or spec.section)(**values)
     except (TypeError, ValueError) as error:
         raise ConfigError(f"{section}.{spec.name}: {error}") from None
-    log = logging.getLogger(f"bleepstore.{spec.name}")
-    return spec.build(Context(settings=settings, section=built, log=log, clock=_clock))
 
 
 def _clock() -> int:

@@ -54,7 +54,7 @@ class CloudBackend(NativeBackend):
     # --- hooks ------------------------------------------------------------------------------------------
 
     def connect(self) -> None:
-        """Create the client, unless there is one. :meth:`claim` and :meth:`start` begin with it."""
+        """Create the client, unless there is one. The methods that read the marker begin with it."""
         return
 
     @abstractmethod
@@ -94,6 +94,11 @@ class CloudBackend(NativeBackend):
         except BlobMissing:
             return False
         return True
+
+    async def read_owner(self) -> str | None:
+        """Connect, and return the store id in the marker, if there is one."""
+        await self.calls.run(self.place, self.connect)
+        return str(self.marker.get("store")) if await self.has_marker() else None
 
     async def claim(self, store_id: str) -> None:
         """Write another store id to the marker, if there is one."""

@@ -230,6 +230,15 @@ class NativeBackend(StorageBackend, ABC):
             return False
         return not (self.repeats_tokens and is_rewritten(blob, found.modified))
 
+    async def read_owner(self) -> str | None:
+        """Connect without writing, and return the id of the store in the bookkeeping, if there is one.
+
+        Reads and listings must work after it, and :meth:`start` may follow. A backend with a
+        :class:`~bleepstore.plugin.StorageUrl` must implement it. Raises StoreMismatch if another program has
+        written the bookkeeping. Since API 2.6.
+        """
+        raise Unsupported("the backend cannot be a target of backups")
+
     async def claim(self, store_id: str) -> None:
         """Take over the objects of a store whose metadata is lost. Called before :meth:`start`.
 

@@ -40,7 +40,7 @@ from bleepstore.storage.native import (
 
 from bleepstore_backend_aws import names, uploading
 from bleepstore_backend_aws.bucket import ALL_HONOURED, AwsBucket
-from bleepstore_backend_aws.client import MIB, Upstream, expecting
+from bleepstore_backend_aws.client import MIB, Upstream
 from bleepstore_backend_aws.copying import AwsCopy
 from bleepstore_backend_aws.encryption import ALGORITHMS, SSE_C
 from bleepstore_backend_aws.multipart import AwsAssembly, AwsPart, AwsPartCopy, arguments
@@ -72,8 +72,7 @@ class AwsBackend(AwsBucket):
         return self.upstream.read(names.STORE)
 
     def write_marker(self, content: bytes, *, expect: str | None) -> None:
-        arguments = {**self.upstream.at(names.STORE), **expecting(expect)}
-        self.upstream.client.put_object(**arguments, Body=content, ContentType="application/json")
+        self.upstream.write(names.STORE, content, expect)
 
     def new_marker(self, store_id: str) -> dict[str, Any]:
         self.honoured = self._probe()
@@ -86,6 +85,10 @@ class AwsBackend(AwsBucket):
         try:
             marker: dict[str, Any] = json.loads(content)
         except ValueError as error:
+            if (line := super().decode_marker(content))["version"].isdecimal():
+                raise StoreMismatch(
+                    f"{self.place}: belongs to store {line['store']}; change storage.aws.prefix"
+                ) from error
             raise StoreMismatch(
                 f"{self.place}: {self.prefix}{names.STORE} is not BleepStore's; change storage.aws.prefix"
             ) from error

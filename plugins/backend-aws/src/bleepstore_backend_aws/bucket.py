@@ -35,6 +35,7 @@ class AwsBucket(CloudBackend):
         calls = Calls("aws", section.threads, self._faults, long=max(section.threads // 4, 1))
         super().__init__(f"bucket {section.bucket}", section.prefix, calls)
         self.part = max(section.part_mib * MIB, SMALLEST_PART)
+        self.section_name = section.PATH
         self.lacked_room = False
         """Whether the last write failed because the service was full."""
         self.budget = Budget(section.memory_mib * MIB, section.spool_dir)

@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import functools
+import hashlib
 import threading
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import boto3
 from bleepstore.storage import BackendFailed
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError
 
-if TYPE_CHECKING:
-    from bleepstore_backend_aws.settings import AwsSettings
+from bleepstore_backend_aws.settings import AwsBackupSettings, AwsSettings
 
-CONNECT_SECONDS = 3
 SLOW_SECONDS = 60
 """Timeout in seconds of calls that process a whole large object."""
 MIB = 1 << 20
@@ -37,13 +37,19 @@ class Upstream:
         self.single_writer = section.conditions == "single_writer"
         self._locks = [threading.Lock() for _ in range(64)]
         self._section = section
+        keys: dict[str, Any] = {}
+        if isinstance(section, AwsBackupSettings) and section.secret_key:
+            keys = {
+                "aws_access_key_id": section.access_key,
+                "aws_secret_access_key": section.secret_key.reveal(),
+            }
         try:
             self._session = boto3.Session(
-                profile_name=section.profile or None, region_name=section.region or None
+                profile_name=section.profile or None, region_name=section.region or None, **keys
             )
             self.client: Any = _client(self._session, section, section.timeout)
         except (BotoCoreError, ValueError) as error:
-            raise BackendFailed(f"storage.aws: {error}") from error
+            raise BackendFailed(f"{section.PATH}: {error}") from error
 
     @functools.cached_property
     def slow_client(self) -> Any:
@@ -58,6 +64,12 @@ class Upstream:
         """The content of a small object."""
         with contextlib.closing(self.client.get_object(**self.at(name))["Body"]) as body:
             return bytes(body.read())
+
+    def write(self, name: str, content: bytes, expect: str | None = None) -> None:
+        """Write bookkeeping. A bucket with a default retention requires Content-MD5 (see "PutObject")."""
+        md5 = base64.b64encode(hashlib.md5(content, usedforsecurity=False).digest()).decode()
+        arguments = {**self.at(name), **expecting(expect), "ContentType": "application/json"}
+        self.client.put_object(**arguments, Body=content, ContentMD5=md5)
 
     def pages(self, begins: str, **arguments: Any) -> Iterator[Mapping[str, Any]]:
         """The pages of a listing of all names that have this beginning."""
@@ -114,7 +126,7 @@ def _client(session: boto3.Session, section: AwsSettings, silence: float) -> Any
             signature_version="s3v4",
             s3={"addressing_style": addressing},
             retries={"mode": "standard", "total_max_attempts": section.attempts},
-            connect_timeout=CONNECT_SECONDS,
+            connect_timeout=section.connect_timeout,
             read_timeout=silence,
             max_pool_connections=section.threads,
             tcp_keepalive=True,

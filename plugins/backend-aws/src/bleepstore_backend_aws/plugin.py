@@ -8,12 +8,16 @@ from bleepstore.kms import KeyProvider
 from bleepstore.plugin import Context, KeyProviderSpec, StorageSpec, StorageUrl, hookimpl
 from bleepstore.storage import StorageBackend
 
-from bleepstore_backend_aws.settings import AwsKmsSettings, AwsSettings
+from bleepstore_backend_aws.settings import AwsBackupSettings, AwsKmsSettings, AwsSettings
 
 
 def build(context: Context) -> StorageBackend:
     from bleepstore_backend_aws.backend import AwsBackend
 
+    if isinstance(context.section, AwsBackupSettings):
+        from bleepstore_backend_aws.backup_target import AwsBackupTarget
+
+        return AwsBackupTarget(context.section)
     return AwsBackend(context.section)
 
 
@@ -31,7 +35,7 @@ class AwsPlugin:
 
     @hookimpl
     def bleepstore_storage_backends(self) -> Iterable[StorageSpec]:
-        url = StorageUrl(scheme="s3", host="bucket", path="prefix")
+        url = StorageUrl(scheme="s3", host="bucket", path="prefix", section=AwsBackupSettings)
         return (StorageSpec(name="aws", build=build, section=AwsSettings, url=url),)
 
     @hookimpl

@@ -63,15 +63,17 @@ def probe(upstream: Upstream) -> Honoured:
         etag = token_of(client.put_object(**there, Body=b"abc")["ETag"])
         bad = {"IfMatch": quoted("0" * 32)}
         absent = {"IfNoneMatch": "*"}
-        put = all(_refused(client.put_object, **there, Body=b"x", **condition) for condition in (bad, absent))
-        complete = all(_refused(_complete, client, there, condition) for condition in (bad, absent))
-        delete = _refused(client.delete_object, **there, **bad)
+        put = all(
+            is_refused(client.put_object, **there, Body=b"x", **condition) for condition in (bad, absent)
+        )
+        complete = all(is_refused(_complete, client, there, condition) for condition in (bad, absent))
+        delete = is_refused(client.delete_object, **there, **bad)
         if not put or not complete or not delete:  # a request changed it that should have failed
             client.put_object(**there, Body=b"abc")
         client.put_object(**other, Body=b"abc")
         copies = ({"CopySourceIfMatch": quoted("0" * 32)}, bad, absent)
         copy = all(
-            _refused(client.copy_object, **other, CopySource=source, **condition) for condition in copies
+            is_refused(client.copy_object, **other, CopySource=source, **condition) for condition in copies
         )
         return Honoured(
             put=put,
@@ -104,7 +106,7 @@ def remove_abandoned(upstream: Upstream, older_than: float) -> None:
             client.delete_object(**bucket, Key=key)
 
 
-def _refused(call: Callable[..., Any], *args: Any, **kwargs: Any) -> bool:
+def is_refused(call: Callable[..., Any], *args: Any, **kwargs: Any) -> bool:
     """Whether the service refuses a call whose precondition is false. 501 means that it does not know it."""
     try:
         call(*args, **kwargs)

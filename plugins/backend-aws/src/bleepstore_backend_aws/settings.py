@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Literal
+from typing import ClassVar, Literal
 
 from bleepstore.secret import Secret
 from bleepstore.settings import REQUIRED, Duration, setting
@@ -14,6 +14,9 @@ from bleepstore.settings import REQUIRED, Duration, setting
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AwsSettings:
     """Section ``storage.aws``. The README describes where credentials come from."""
+
+    PATH: ClassVar[str] = "storage.aws"
+    """The name of the section in errors."""
 
     bucket: str = setting(REQUIRED, "The bucket in which objects are stored. It must exist.")
     region: str = setting("", "Region of the bucket; by default the one that AWS's own tools use.")
@@ -42,6 +45,40 @@ class AwsSettings:
     attempts: int = setting(3, "Maximum number of attempts of a call that fails.")
     timeout: int = setting(5, "Timeout of one attempt in seconds: how long the service may send nothing.")
 
+    @property
+    def connect_timeout(self) -> int:
+        """Seconds. The HTTP library also applies it while it sends a body."""
+        return 3
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AwsBackupSettings(AwsSettings):
+    """Section ``backup.aws``."""
+
+    PATH: ClassVar[str] = "backup.aws"
+
+    conditions: Literal["upstream", "single_writer"] = setting(
+        "upstream",
+        "'upstream': write only if the service honours If-None-Match. 'single_writer': look for each file "
+        "before it is written; safe only if one server alone writes there.",
+    )
+    timeout: int = setting(
+        60, "Timeout of one attempt in seconds: how long the service may send or take nothing."
+    )
+    access_key: str | None = setting(
+        None, "Access key id. By default, credentials come from the same places as for AWS's own tools."
+    )
+    secret_key: Secret | None = setting(None, "Secret access key.")
+
+    def __post_init__(self) -> None:
+        """Raises ValueError."""
+        _check_access(self)
+
+    @property
+    def connect_timeout(self) -> int:
+        """Parallel uploads on a slow uplink stall each other for many seconds."""
+        return self.timeout
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AwsKmsSettings:
@@ -58,9 +95,13 @@ class AwsKmsSettings:
 
     def __post_init__(self) -> None:
         """Raises ValueError."""
-        if self.endpoint_url and not re.fullmatch(r"https?://[^\s@/][^\s@]*", self.endpoint_url):
-            raise ValueError("endpoint_url: expected an http:// or https:// address without a password")
-        if bool(self.access_key) != bool(self.secret_key):
-            raise ValueError("set access_key and secret_key together")
-        if self.timeout <= 0:
-            raise ValueError("timeout: must be longer than 0s")
+        _check_access(self)
+
+
+def _check_access(section: AwsBackupSettings | AwsKmsSettings) -> None:
+    if section.endpoint_url and not re.fullmatch(r"https?://[^\s@/][^\s@]*", section.endpoint_url):
+        raise ValueError("endpoint_url: expected an http:// or https:// address without a password")
+    if bool(section.access_key) != bool(section.secret_key):
+        raise ValueError("set access_key and secret_key together")
+    if section.timeout <= 0:
+        raise ValueError("timeout: must be longer than 0s")

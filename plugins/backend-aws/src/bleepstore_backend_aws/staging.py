@@ -166,9 +166,8 @@ class AwsBody(AwsObject):
             await asyncio.wait(self._sending, return_when=asyncio.FIRST_COMPLETED)
             self._look()
         if self._number >= MAX_PARTS:
-            raise Unsupported(
-                f"{self.blob_name}: needs more than {MAX_PARTS} parts; increase storage.aws.part_mib"
-            )
+            setting = f"{self.backend.section_name}.part_mib"
+            raise Unsupported(f"{self.blob_name}: needs more than {MAX_PARTS} parts; increase {setting}")
         self._number += 1
         spool, self._spool = self._spool, Spool(self.backend.budget)
         part = self.backend.calls.run(self.blob_name, self._send, self._number, spool)
@@ -266,15 +265,16 @@ async def keep(staged: AwsStaged, spool: Spool, data: bytes) -> None:
     """Append to a spool. If it writes to a file, do that in a thread. Raises OutOfSpace."""
     if spool.keep(data):
         return
-    writing = asyncio.get_running_loop().run_in_executor(None, _spill, staged.name, spool, data)
+    writing = asyncio.get_running_loop().run_in_executor(None, _spill, staged, spool, data)
     await staged.wait_for(writing)
     spool.release()
 
 
-def _spill(name: str, spool: Spool, data: bytes) -> None:
+def _spill(staged: AwsStaged, spool: Spool, data: bytes) -> None:
     try:
         spool.spill(data)
     except OSError as error:
+        folder = f"{staged.backend.section_name}.spool_dir"
         raise OutOfSpace(
-            f"{name}: cannot write a temporary file in storage.aws.spool_dir: {error.strerror}"
+            f"{staged.name}: cannot write a temporary file in {folder}: {error.strerror}"
         ) from error

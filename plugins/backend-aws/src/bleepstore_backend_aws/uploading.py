@@ -39,7 +39,7 @@ class Upload:
         self._backend = backend
         self._upstream = backend.upstream
         self._place = self._upstream.at(blob_name)
-        self._note = self._upstream.at(WRITES + write)
+        self._note = WRITES + write
         self._target = target
         self._id = ""
         self._noted = 0.0
@@ -56,7 +56,7 @@ class Upload:
         if self._noted and now - self._noted < LEASE_SECONDS / 4:
             return
         text = json.dumps({"key": self._place["Key"], "upload": self._id})
-        self._upstream.client.put_object(**self._note, Body=text.encode(), ContentType="application/json")
+        self._upstream.write(self._note, text.encode())
         self._noted = now
 
     def send(self, number: int, body: Body, digest: bytes) -> str:
@@ -82,7 +82,7 @@ class Upload:
     def forget(self) -> None:
         """Delete the record."""
         if self._noted:
-            self._upstream.client.delete_object(**self._note)
+            self._upstream.client.delete_object(**self._upstream.at(self._note))
 
 
 # --- calls ------------------------------------------------------------------------------------------

@@ -16,7 +16,6 @@ from requests.adapters import HTTPAdapter
 if TYPE_CHECKING:
     from bleepstore_backend_azure.settings import AzureSettings
 
-CONNECT_SECONDS = 3
 SLOW_SECONDS = 60
 """Timeout in seconds of calls that process a whole large blob."""
 SINGLE = 1 << 30
@@ -82,9 +81,9 @@ def connect(section: AzureSettings, environ: Mapping[str, str] | None = None) ->
             url = section.endpoint or f"https://{account}.blob.core.windows.net"
             return ContainerClient(url, section.container, _credential(account, environ), **options)
     except ValueError as error:
-        raise BackendFailed(f"storage.azure: {error}") from error
+        raise BackendFailed(f"{section.PATH}: {error}") from error
     raise BackendFailed(
-        "storage.azure: set account, or the environment variable AZURE_STORAGE_CONNECTION_STRING"
+        f"{section.PATH}: set account, or the environment variable AZURE_STORAGE_CONNECTION_STRING"
     )
 
 
@@ -115,6 +114,6 @@ def _options(section: AzureSettings) -> dict[str, Any]:
         "max_single_put_size": SINGLE,
         "max_single_get_size": SINGLE,
         "transport": RequestsTransport(
-            session=session, connection_timeout=CONNECT_SECONDS, read_timeout=section.timeout
+            session=session, connection_timeout=section.connect_timeout, read_timeout=section.timeout
         ),
     }

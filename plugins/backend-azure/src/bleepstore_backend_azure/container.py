@@ -31,6 +31,7 @@ class AzureContainer(CloudBackend):
         super().__init__(f"container {section.container}", section.prefix, calls)
         self.block = section.block_mib * MIB
         self.buffers = Buffers(self.block, section.memory_mib * MIB)
+        self.section_name = section.PATH
         self._section = section
         self._room = names.MAX_LENGTH - len(names.order(self.prefix)) // 2
         self._container: ContainerClient | None = None

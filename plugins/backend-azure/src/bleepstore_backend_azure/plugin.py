@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from bleepstore.plugin import Context, StorageSpec, StorageUrl, hookimpl
 from bleepstore.storage import StorageBackend
 
-from bleepstore_backend_azure.settings import AzureSettings
+from bleepstore_backend_azure.settings import AzureBackupSettings, AzureSettings
 
 
 def build(context: Context) -> StorageBackend:
@@ -24,7 +24,7 @@ class AzurePlugin:
 
     @hookimpl
     def bleepstore_storage_backends(self) -> Iterable[StorageSpec]:
-        url = StorageUrl(scheme="az", host="container", path="prefix")
+        url = StorageUrl(scheme="az", host="container", path="prefix", section=AzureBackupSettings)
         return (StorageSpec(name="azure", build=build, section=AzureSettings, url=url),)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import ClassVar
 
 from bleepstore.settings import REQUIRED, setting
 
@@ -10,6 +11,9 @@ from bleepstore.settings import REQUIRED, setting
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AzureSettings:
     """Section ``storage.azure``. The README describes where credentials come from."""
+
+    PATH: ClassVar[str] = "storage.azure"
+    """The name of the section in errors."""
 
     container: str = setting(REQUIRED, "The container in which objects are stored. It must exist.")
     account: str = setting("", "Name of the storage account; by default $AZURE_STORAGE_ACCOUNT.")
@@ -26,3 +30,24 @@ class AzureSettings:
     )
     attempts: int = setting(3, "Maximum number of attempts of a call that fails.")
     timeout: int = setting(5, "Timeout of one attempt in seconds: how long the service may send nothing.")
+
+    @property
+    def connect_timeout(self) -> int:
+        """Seconds. The HTTP library also applies it while it sends a body."""
+        return 3
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AzureBackupSettings(AzureSettings):
+    """Section ``backup.azure``."""
+
+    PATH: ClassVar[str] = "backup.azure"
+
+    timeout: int = setting(
+        60, "Timeout of one attempt in seconds: how long the service may send or take nothing."
+    )
+
+    @property
+    def connect_timeout(self) -> int:
+        """Parallel uploads on a slow uplink stall each other for many seconds."""
+        return self.timeout

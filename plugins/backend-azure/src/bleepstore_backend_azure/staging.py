@@ -46,9 +46,8 @@ class AzureStaged(ThreadedStaged[AzureContainer]):
     def check_blocks(self, count: int) -> None:
         """Raises Unsupported if a blob cannot have this number of blocks."""
         if count > MAX_BLOCKS:
-            raise Unsupported(
-                f"{self.blob_name}: needs more than {MAX_BLOCKS} blocks; increase storage.azure.block_mib"
-            )
+            setting = f"{self.backend.section_name}.block_mib"
+            raise Unsupported(f"{self.blob_name}: needs more than {MAX_BLOCKS} blocks; increase {setting}")
 
     def commit_private(self, ids: list[str], md5: bytes | None) -> None:
         """Commit blocks of the private blob, with headers and metadata. Runs in a thread."""

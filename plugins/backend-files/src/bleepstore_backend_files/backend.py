@@ -57,6 +57,9 @@ class FilesBackend(WatchedBackend):
     async def start(self, store_id: str, *, fresh: bool) -> None:
         await self.calls.run(self.place, self.folder.mounts.start, store_id, fresh=fresh)
 
+    async def read_owner(self) -> str | None:
+        return await self.calls.run(self.place, self.folder.mounts.owner)
+
     async def claim(self, store_id: str) -> None:
         await self.calls.run(self.place, self.folder.mounts.claim, store_id)
 

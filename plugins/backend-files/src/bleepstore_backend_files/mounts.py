@@ -43,7 +43,7 @@ class Mounts:
         """Compare or write the mark. Raises StoreMismatch."""
         if not self._root.is_dir():
             raise StoreMismatch(f"{self._root} is not a folder: create or mount it")
-        owner = self._owner()
+        owner = self.owner()
         if owner not in (None, store_id) and not self._read_only:
             raise StoreMismatch(
                 f"{self._root} is served by the store {owner}: use its data directory, or serve the folder "
@@ -58,7 +58,7 @@ class Mounts:
         if owner is None and not self._read_only and not self._losses():
             with contextlib.suppress(OSError):  # maybe only the buckets are writable
                 self._write_mark(store_id)
-        self._store = store_id if self._owner() == store_id else None
+        self._store = store_id if self.owner() == store_id else None
         first = self._settings() if self._record.was_marked() is None else {}
         self._record.update({}, marked=bool(self._store), **first)
 
@@ -75,10 +75,10 @@ class Mounts:
 
     def claim(self, store_id: str) -> None:
         """Write another store id to the mark, if there is one."""
-        if self._owner() is not None and not self._read_only:
+        if self.owner() is not None and not self._read_only:
             self._write_mark(store_id)
 
-    def _owner(self) -> str | None:
+    def owner(self) -> str | None:
         """The id in the mark. A store that only reads may ignore the mark of another user."""
         ignored = (PermissionError,) if self._read_only else ()
         with contextlib.suppress(FileNotFoundError, *ignored), opened(self._root, (RESERVED,)) as walk:
@@ -109,7 +109,7 @@ class Mounts:
 
     def require(self, path: Segments = ()) -> None:
         """Raises NotMounted if the served folder, or a folder on this path, is not the one that had files."""
-        if self._store is not None and self._owner() != self._store:
+        if self._store is not None and self.owner() != self._store:
             raise NotMounted(f"{self._root} is not mounted, or its mark {RESERVED}/store was deleted")
         if not self._root.is_dir():
             raise NotMounted(f"{self._root} is missing")

@@ -20,7 +20,6 @@ from bleepstore_backend_gcp.faults import may_pass
 if TYPE_CHECKING:
     from bleepstore_backend_gcp.settings import GcpSettings
 
-CONNECT_SECONDS = 3
 SLOW_SECONDS = 60
 """Timeout in seconds of calls that process a whole large object."""
 MIN_DELAY = 0.2
@@ -40,7 +39,10 @@ class Attempts:
 
     def __init__(self, section: GcpSettings, *, slow: bool = False) -> None:
         self.retried = False
-        self.timeout = (CONNECT_SECONDS, max(section.timeout, SLOW_SECONDS) if slow else section.timeout)
+        self.timeout = (
+            section.connect_timeout,
+            max(section.timeout, SLOW_SECONDS) if slow else section.timeout,
+        )
         # The SDK waits a random part of a growing delay.
         self.policy = Retry(
             predicate=may_pass,
@@ -98,7 +100,7 @@ def connect(section: GcpSettings, environ: Mapping[str, str] | None = None) -> t
     if endpoint and "://" not in endpoint:
         endpoint = f"http://{endpoint}"
     session: Any = AuthorizedSession(  # type: ignore[no-untyped-call]
-        credentials(endpoint), refresh_timeout=section.timeout
+        credentials(endpoint, section.PATH), refresh_timeout=section.timeout
     )
     for scheme in ("http://", "https://"):
         session.mount(scheme, HTTPAdapter(pool_maxsize=section.threads))
@@ -112,7 +114,7 @@ def connect(section: GcpSettings, environ: Mapping[str, str] | None = None) -> t
         )
     except ValueError as error:
         session.close()
-        raise BackendFailed(f"storage.gcp: {error}") from error
+        raise BackendFailed(f"{section.PATH}: {error}") from error
     # Otherwise the SDK looks up the bucket in another thread, for its traces.
     client._bucket_metadata_cache = None
     return client.bucket(section.bucket), session
@@ -124,7 +126,7 @@ def _read_refusal(answer: Any, **_: Any) -> None:
         answer.content  # noqa: B018
 
 
-def credentials(endpoint: str) -> Any:
+def credentials(endpoint: str, section: str = "storage.gcp") -> Any:
     """Application Default Credentials, or none for ``http://``, so that they are never sent in clear text."""
     if endpoint.startswith("http://"):
         return AnonymousCredentials()  # type: ignore[no-untyped-call]
@@ -133,4 +135,4 @@ def credentials(endpoint: str) -> Any:
     except DefaultCredentialsError as error:
         if endpoint:
             return AnonymousCredentials()  # type: ignore[no-untyped-call]
-        raise BackendFailed(f"storage.gcp: {error}") from error
+        raise BackendFailed(f"{section}: {error}") from error

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import ClassVar
 
 from bleepstore.settings import REQUIRED, setting
 
@@ -10,6 +11,9 @@ from bleepstore.settings import REQUIRED, setting
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GcpSettings:
     """Section ``storage.gcp``. The README describes where credentials come from."""
+
+    PATH: ClassVar[str] = "storage.gcp"
+    """The name of the section in errors."""
 
     bucket: str = setting(REQUIRED, "The bucket in which objects are stored. It must exist.")
     project: str = setting("", "Project of the client; by default the project of the credentials.")
@@ -22,3 +26,25 @@ class GcpSettings:
     )
     timeout: int = setting(5, "Timeout of one attempt in seconds: how long the service may send nothing.")
     deadline: int = setting(6, "Seconds in which a call that fails is retried.")
+
+    @property
+    def connect_timeout(self) -> int:
+        """Seconds. The HTTP library also applies it while it sends a body."""
+        return 3
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class GcpBackupSettings(GcpSettings):
+    """Section ``backup.gcp``."""
+
+    PATH: ClassVar[str] = "backup.gcp"
+
+    timeout: int = setting(
+        60, "Timeout of one attempt in seconds: how long the service may send or take nothing."
+    )
+    deadline: int = setting(30, "Seconds in which a call that fails is retried.")
+
+    @property
+    def connect_timeout(self) -> int:
+        """Parallel uploads on a slow uplink stall each other for many seconds."""
+        return self.timeout

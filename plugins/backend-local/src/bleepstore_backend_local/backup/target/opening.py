@@ -9,15 +9,12 @@ from pathlib import Path
 
 from bleepstore.kms import KeyUnavailable
 from bleepstore.objects.encryption.root_keys import read_key_file
-from bleepstore.storage import StoreMismatch
 from bleepstore.storage.native import NativeBackend
 from bleepstore.terminal import CommandFailed
 
 from bleepstore_backend_local.backup.settings import BackupSettings
-from bleepstore_backend_local.backup.target.files import TargetFailed, TargetFiles
-
-STORE_ID = "backups"
-"""All targets have it in the marker of their backend. So a gateway refuses the place, and the reverse."""
+from bleepstore_backend_local.backup.target.files import TargetFiles
+from bleepstore_backend_local.backup.target.places import start_target
 
 
 def section_of(options: Namespace) -> BackupSettings:
@@ -48,17 +45,14 @@ def keys_of(options: Namespace) -> Sequence[bytes]:
 async def opened_target(
     options: Namespace, url: str, *, writes: bool = False, may_be_new: bool = False
 ) -> AsyncIterator[TargetFiles]:
-    """Raises CommandFailed."""
+    """Without ``writes``, nothing is written. ``may_be_new`` accepts an empty place. Raises CommandFailed."""
     backend = options.storage_at(url, "backup", writes=writes)
     if not isinstance(backend, NativeBackend):
         raise CommandFailed(f"{url}: this backend cannot hold backups, because it has no native layout")
     files = TargetFiles(url, backend, keys_of(options))
     try:
-        with files.failures():
-            try:
-                await backend.start(STORE_ID, fresh=may_be_new)
-            except StoreMismatch as fault:
-                raise TargetFailed(f"{url}: holds no backups ({fault})") from fault
+        checks_mount = not getattr(options, "allow_unmounted", False)
+        await start_target(files, writes=writes, may_be_new=may_be_new, checks_mount=checks_mount)
         yield files
     finally:
         await backend.stop()
