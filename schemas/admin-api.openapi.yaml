@@ -2049,6 +2049,42 @@ components:
         same_disk: {type: [boolean, "null"], description: It is lost with a disk of the store. null if that is unknown.}
         metadata_only: {type: boolean}
         ended: {type: boolean, description: Backups to this place have ended on purpose.}
+    BackupTarget:
+      type: object
+      description: The backups that the server makes. Only if a node that answers has backup.to.
+      required: [url, every_seconds, pause_seconds, newest, running, checked, findings, failure]
+      additionalProperties: false
+      properties:
+        url: {type: string}
+        every_seconds: {type: number, description: The setting backup.every.}
+        pause_seconds: {type: number, description: The time between two runs. A large database can lengthen it.}
+        newest:
+          type: [object, "null"]
+          required: [number, time, current_at, metadata_only]
+          additionalProperties: false
+          properties:
+            number: {type: integer}
+            time: {$ref: "#/components/schemas/Time"}
+            current_at: {type: string, description: When this backup was last known to have all changes of the store.}
+            metadata_only: {type: boolean}
+        running:
+          type: [object, "null"]
+          required: [began, node, sent_bytes]
+          additionalProperties: false
+          properties:
+            began: {$ref: "#/components/schemas/Time"}
+            node: {type: [string, "null"], description: null without a cluster.}
+            sent_bytes: {type: integer, description: Of the files that are complete. 0 for a run of a command.}
+        checked: {type: [string, "null"], description: The last check of the files of the target.}
+        findings: {type: [string, "null"], description: What that check has found.}
+        failure:
+          type: [object, "null"]
+          description: null unless the last run has failed.
+          required: [began, cause]
+          additionalProperties: false
+          properties:
+            began: {$ref: "#/components/schemas/Time"}
+            cause: {type: string}
     Status:
       type: object
       required: [safe, protected, protection, objects, bytes, last_backup, last_scrub, nodes, problems]
@@ -2079,6 +2115,8 @@ components:
             backup_elsewhere:
               $ref: "#/components/schemas/Backup"
             lack: {type: [string, "null"], description: Why the store is not protected.}
+            target:
+              $ref: "#/components/schemas/BackupTarget"
         folder:
           type: object
           description: Only if the store serves a folder. Such a store is never protected.

@@ -118,10 +118,18 @@ class BackupSchedule:
     every: int
     started: int
     """When the server has started."""
+    command: str = ""
+    """A command line that makes a backup now."""
+    mark: str | None = None
+    """For a folder in a cluster: a text that is equal on the nodes that see the same folder."""
     confirmed: int = 0
     """When the server has last found the store unchanged since its newest backup, without a run."""
     sent_bytes: int = 0
     """Of the run that is in progress."""
+
+    def pause_after(self, run: BackupRun | None) -> int:
+        """``every``, but at least 20 times as long as the run took to copy and hash the database."""
+        return max(self.every, 0 if run is None else 20 * run.copy_time)
 
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)

@@ -10,15 +10,18 @@ import asyncio
 import contextlib
 import os
 import pickle
+import shlex
 import subprocess
 import sys
 from collections.abc import AsyncIterator, Iterable, Sequence
 from dataclasses import is_dataclass, replace
+from pathlib import Path
 from typing import Any
 
 from bleepstore import settings as settings_module
 from bleepstore.exchange import Services
 from bleepstore.interprocess import shared_memory
+from bleepstore.monitoring.printed_commands import PrintedCommands
 from bleepstore.settings import Settings
 from bleepstore.sqlite import directory_locks, packing
 
@@ -37,6 +40,14 @@ def placed_settings(services: Services) -> Settings:
     """The settings with the paths of the store, which ``create_app`` can get as an argument."""
     placed = getattr(services.application, "engine_sections", {})
     return replace(services.settings, sections={**services.settings.sections, **placed})
+
+
+def backup_command(settings: Settings, url: str, key_file: Path | None = None) -> str:
+    """The command line for a backup at a URL. It names the key, unless the configuration file does."""
+    if key_file is None and ":" not in settings.sources.get("backup.key_file", ""):
+        key_file = getattr(settings.sections.get("backup"), "key_file", None)
+    key = () if key_file is None else ("--key-file", str(key_file.absolute()))
+    return PrintedCommands.of(settings).complete(f"`bleepstore backup DIR {shlex.join((url, *key))}`")[1:-1]
 
 
 class ChildCommands:
@@ -114,4 +125,4 @@ def _pickled_settings(services: Services) -> bytes:
         with contextlib.suppress(pickle.PicklingError, AttributeError, TypeError):
             sections[name] = settings_digest([section]), pickle.dumps(section)
     rest = pickle.dumps(replace(settings, sections={}))
-    return pickle.dumps((settings_digest(()), rest, sections))
+    return pickle.dumps((sys.argv[:1], settings_digest(()), rest, sections))

@@ -184,6 +184,7 @@ def _banner(loaded: Configuration, port: int, console: ConsolePort, folder: Sequ
         *([f"  console     {shown}"] if (shown := console.url or console.problem) else ()),
         *(f"  data        {place}" for place in _data(settings)[: 1 if folder else None]),
         *folder,
+        *_backup_lines(settings),
         *(
             ["  for tests   requests can be made to fail, and buckets can be aged"]
             if server.for_tests
@@ -204,6 +205,12 @@ def _banner(loaded: Configuration, port: int, console: ConsolePort, folder: Sequ
         "",
         "Press Ctrl-C to stop.",
     ]
+
+
+def _backup_lines(settings: Settings) -> list[str]:
+    section: Any = settings.sections.get("backup")  # a plugin for an earlier release may have this name
+    is_scheduled = hasattr(section, "include_keys") and section.to
+    return [f"  backups     {section.to}, every {section.every}"] if is_scheduled else []
 
 
 def _data(settings: Settings) -> list[str]:

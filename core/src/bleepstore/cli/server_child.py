@@ -66,9 +66,10 @@ def main() -> int:
     parent = os.getppid()
     _lower_priority()
     try:
-        sent = pickle.load(sys.stdin.buffer)  # noqa: S301 - from the parent process
+        program, *sent = pickle.load(sys.stdin.buffer)  # noqa: S301 - from the parent process
     except (EOFError, pickle.UnpicklingError):
         return INTERRUPTED
+    sys.argv[: len(program)] = program  # printed commands name the program of the server
     threading.Thread(target=_exit_with_parent, args=(parent,), daemon=True).start()
     try:
         settings = _settings(*sent)

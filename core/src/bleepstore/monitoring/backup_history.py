@@ -5,13 +5,16 @@ A backup of any node has the whole store. So the runs of all nodes are judged to
 
 from __future__ import annotations
 
+import re
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import pairwise
 from pathlib import PurePath
 
 from bleepstore.admin_calls import iso
+from bleepstore.monitoring.backup_targets import Target, cause_of, findings, targets_of
+from bleepstore.monitoring.shared_status import JUDGED
 from bleepstore.problems import BackupRun, NodeStatus, Problem
 from bleepstore.terminal import format_duration
 
@@ -39,11 +42,13 @@ def is_ahead(moment: int) -> bool:
 class BackupHistory:
     """The recorded runs of one store."""
 
-    def __init__(self, runs: Iterable[BackupRun]) -> None:
+    def __init__(self, runs: Iterable[BackupRun], scheduled: Collection[str] = ()) -> None:
+        """``scheduled``: the places for which a server has a schedule."""
         known = (run for run in runs if not (is_ahead(run.began) or _was_stopped(run)))
         self.runs = sorted(known, key=lambda run: run.began)
         self.complete = [run for run in self.runs if run.outcome == "complete"]
         self._ends = [run for run in self.runs if run.outcome == "ended"]
+        self._of_servers = {*scheduled, *(run.place for run in self.runs if run.every)}
 
     def has_ended(self, run: BackupRun) -> bool:
         """Whether the operator has ended the backups to the place of a run since it began."""
@@ -54,7 +59,8 @@ class BackupHistory:
         failed = {}
         for place, runs in self._failed_runs().items():
             backups = [other for other in self.complete if other.place == place]
-            if not backups and runs[-1].began - runs[0].began < MIN_INTERVAL:
+            is_brief = runs[-1].began - runs[0].began < MIN_INTERVAL
+            if not backups and is_brief and place not in self._of_servers:
                 backups = self.complete  # it may be a mistyped name, or a folder with a date
             if left := [run for run in runs if all(other.finished < run.began for other in backups)]:
                 failed[place] = left
@@ -72,15 +78,21 @@ class BackupHistory:
 
         Places do not count, because disks are rotated and folders are named by date. But frequent backups on
         the store's disk must not hide that those on other disks have stopped. If the operator ends the place
-        of the latest backup, the schedule ends.
+        of the latest backup, the schedule ends. The schedule of a server is known, and need not be learned.
         """
-        for runs in ([run for run in self.complete if run.same_disk is False], self.complete):
+        complete = [run for run in self.complete if run.place not in self._of_servers]
+        for runs in ([run for run in complete if run.same_disk is False], complete):
             start = 0
             for end in self._ends:
                 earlier = [run for run in runs if run.began <= end.began]
                 if earlier and _ends(end, earlier[-1]):
                     start = end.began
             yield [run for run in runs if run.began > start and not self.has_ended(run)]
+
+    def last_backups(self) -> list[BackupRun]:
+        """For each URL, the last run that has made or confirmed a backup, also one with damaged objects."""
+        last = {run.place: run for run in self.runs if run.number and not self.has_ended(run)}
+        return sorted(last.values(), key=lambda run: run.began)
 
     def latest(self) -> set[BackupRun]:
         """The runs that describe the present protection."""
@@ -93,6 +105,7 @@ class BackupHistory:
         failures = sorted(self.failures().values(), key=lambda runs: runs[-1].began)[-MAX_FAILED:]
         last = {run.place: run for run in self.complete}
         needed.update(sorted(last.values(), key=lambda run: run.began)[-MAX_PLACES:])
+        needed.update(self.last_backups()[-MAX_PLACES:])
         for runs in failures:
             needed.update((runs[0], runs[-1], last.get(runs[0].place, runs[0])))
         first_attempts = [runs[0] for place, runs in self._failed_runs().items() if place not in last]
@@ -121,21 +134,44 @@ def with_backup_problems(nodes: Sequence[NodeStatus]) -> Sequence[NodeStatus]:
 
     Each keeps only its latest runs, because the result must fit into shared memory.
     """
-    history = BackupHistory(run for node in nodes for run in node.backups)
-    unrecorded = max(filter(None, map(unrecorded_backup, nodes)), default=0)
-    problems = {runs[-1]: _failed(runs) for runs in history.failures().values()}
-    running = {run for run in history.runs if run.outcome == "running"}
-    for runs in history.schedules():
-        if runs and (problem := _overdue(runs, unrecorded, is_running=bool(running))) is not None:
-            problems[runs[-1]] = problem
-            break
-    latest, judged = history.latest() | running, []
+    scheduled = {node.backup_schedule.place for node in nodes if node.backup_schedule}
+    history = BackupHistory((run for node in nodes for run in node.backups), scheduled)
+    targets = {target.place: target for target in targets_of(nodes, history.runs)}
+    problems = list(_problems_of_runs(nodes, history, targets))
+    of_targets = [pair for target in targets.values() for pair in target.problems(now())]
+    latest = history.latest().union(*(target.runs for target in targets.values()))
+    latest.update(run for run in history.runs if run.outcome == "running")
+    judged = []
     for node in nodes:
         own_last = BackupHistory(node.backups).complete[-1:]
         backups = tuple(run for run in node.backups if run in latest or run in own_last)
-        added = (problems[run] for run in node.backups if run in problems)
-        judged.append(replace(node, problems=(*node.problems, *added), backups=backups))
+        kept = (problem for problem in node.problems if problem.state != JUDGED)
+        added = [problem for run, problem in problems if run in node.backups]
+        added += [problem for name, problem in of_targets if name == node.node]
+        judged.append(replace(node, problems=(*kept, *added), backups=backups))
     return judged
+
+
+def _problems_of_runs(
+    nodes: Sequence[NodeStatus], history: BackupHistory, targets: Mapping[str, Target]
+) -> Iterator[tuple[BackupRun, Problem]]:
+    """The runs of a server's schedule count only while a server has this schedule."""
+    for place, runs in history.failures().items():
+        if place in targets:
+            yield runs[-1], targets[place].failure(runs[0], runs[-1])
+        elif not runs[-1].every:
+            yield runs[-1], _failed(runs)
+    for run in history.last_backups():
+        if run.findings and (run.place in targets or not run.every):
+            problem = findings(run)
+            ending = "" if run.place in targets else f" {_how_to_end(run)}"
+            yield run, replace(problem, remedy=problem.remedy + ending)
+    unrecorded = max(filter(None, map(unrecorded_backup, nodes)), default=0)
+    is_running = any(run.outcome == "running" and not run.every for run in history.runs)
+    for runs in history.schedules():
+        if runs and (overdue := _overdue(runs, unrecorded, is_running=is_running)) is not None:
+            yield runs[-1], overdue
+            break
 
 
 def _was_stopped(run: BackupRun) -> bool:
@@ -159,12 +195,16 @@ def _failed(runs: Sequence[BackupRun]) -> Problem:
     last = runs[-1]
     # A command that was refused for its destination would be refused again.
     is_folder = PurePath(last.place).is_absolute() and not last.place.startswith("//")
-    remedy = f"Correct the cause, and run `{last.command}`." if is_folder else "Back up to a folder."
+    is_target = re.match(r"(?!https?:|ssh:|sftp:|rsync:|smb:|nfs:|ftps?:)\w+://", last.place) is not None
+    remedy = (
+        f"Correct the cause, and run `{last.command}`." if is_folder or is_target else "Back up to a folder."
+    )
+    cause = cause_of(last) if is_target else last.failure.rstrip(".")
     return Problem(
         kind="backup-failed",
         subject=last.place,
         severity="warning",
-        text=f"The backup to {last.place} of {iso(last.began)} has failed: {last.failure.rstrip('.')}.",
+        text=f"The backup to {last.place} of {iso(last.began)} has failed: {cause}.",
         remedy=f"{remedy} {_how_to_end(last)}",
         since=runs[0].finished or runs[0].began,
     )

@@ -10,9 +10,9 @@ import os
 import re
 import shlex
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from itertools import takewhile
+from itertools import pairwise, takewhile
 from pathlib import Path
 
 from bleepstore.problems import BackupRun
@@ -43,6 +43,9 @@ class PrintedCommands:
     endpoint: str = ""
     """Only if the configuration file does not have the address."""
     backup: str = BACKUP
+    """The folder of the last backup."""
+    target: Sequence[str] = ()
+    """The URL of a later backup, and the option for its key. ``salvage`` cannot read it."""
 
     @classmethod
     def of(cls, settings: Settings, runs: Iterable[BackupRun] = ()) -> PrintedCommands:
@@ -51,7 +54,10 @@ class PrintedCommands:
         sources = (settings.sources[name] for name in _ADDRESS if name in settings.sources)
         is_in_file = all(source != "command line" and source not in os.environ for source in sources)
         endpoint = "" if is_in_file else settings.server.url
-        return cls(directory=_directory(settings), config=file, endpoint=endpoint, backup=_last_backup(runs))
+        backup, target = _last_backups(runs)
+        return cls(
+            directory=_directory(settings), config=file, endpoint=endpoint, backup=backup, target=target
+        )
 
     def complete(self, text: str) -> str:
         """The text with complete commands. Completing it again changes nothing."""
@@ -76,6 +82,8 @@ class PrintedCommands:
         given = len(list(takewhile(lambda word: not word.startswith("-"), rest)))
         if needed is None or given < needed:  # it is only mentioned
             return words
+        if name == ["restore"] and BACKUP in rest and self.target:
+            rest = [*(self.target[0] if word == BACKUP else word for word in rest), *self.target[1:]]
         if name in (["restore"], ["salvage"]):
             rest = [self.backup if word == BACKUP else word for word in rest]
         directory = [DIRECTORY] if self.directory is None else [self.directory] if self.directory else []
@@ -98,12 +106,17 @@ def _directory(settings: Settings) -> str:
     return str(database.parent.absolute()) if is_together else ""
 
 
-def _last_backup(runs: Iterable[BackupRun]) -> str:
-    """The place of the last complete backup that has not ended, or the placeholder."""
+def _last_backups(runs: Iterable[BackupRun]) -> tuple[str, Sequence[str]]:
+    """The values of ``backup`` and ``target``, from the complete backups that have not ended."""
     from bleepstore.monitoring.backup_history import BackupHistory
 
     history = BackupHistory(runs)
-    return next((run.place for run in reversed(history.complete) if not history.has_ended(run)), BACKUP)
+    usable = [run for run in reversed(history.complete) if not history.has_ended(run)]
+    folder = next((run.place for run in usable if not run.number), BACKUP)
+    if not usable or not usable[0].number:
+        return folder, ()
+    key = next((pair for pair in pairwise(shlex.split(usable[0].command)) if pair[0] == "--key-file"), ())
+    return folder, (usable[0].place, *key)
 
 
 def _program() -> str:

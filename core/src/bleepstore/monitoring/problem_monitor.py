@@ -20,7 +20,7 @@ from bleepstore.interprocess.status_files import BACKUP_RUNS
 from bleepstore.metadata import MetadataBusy, MetadataEngine, MetadataUnavailable
 from bleepstore.monitoring.alert_settings import alert_urls
 from bleepstore.monitoring.replaced_code import find_replaced_code
-from bleepstore.monitoring.shared_status import ASKED, FAILED, SharedStatus, shortened
+from bleepstore.monitoring.shared_status import ASKED, FAILED, JUDGED, SharedStatus, shortened
 from bleepstore.plugin import ProblemCheck
 from bleepstore.problems import BACKED_UP, BackupRun, NodeStatus, Problem
 from bleepstore.storage import DiskStatus, StorageBackend, StorageFault
@@ -69,6 +69,8 @@ class ProblemMonitor:
         """When each problem of this node was first reported, by id."""
         self._logged: dict[tuple[str, str], Problem] = {}
         """The problems of the last round, by node and id."""
+        self._of_backups: Sequence[Problem] = ()
+        """The problems that the last round has found in the backups of this node."""
 
     async def close(self) -> None:
         await cancel_all(self._running.values())
@@ -135,10 +137,12 @@ class ProblemMonitor:
         else:
             own, answers = await asyncio.gather(self.own_status(), cluster.statuses())
             own, *others = cluster.with_shares([own, *map(self._with_times, answers)])
-        if any(node.backups for node in (own, *others)):
+        if self._of_backups or any(node.backups or node.backup_schedule for node in (own, *others)):
             from bleepstore.monitoring.backup_history import with_backup_problems
 
-            own, *others = with_backup_problems((own, *others))
+            checked, (own, *others) = own.problems, with_backup_problems((own, *others))
+            own, *others = (self._with_times(node) if node.answers else node for node in (own, *others))
+            self._of_backups = [replace(one, state=JUDGED) for one in own.problems if one not in checked]
         self._log_changes((own, *others))
         self._shared.write(begun, (own, *others))
         count = sum(len(node.problems) for node in (own, *others))
@@ -164,13 +168,15 @@ class ProblemMonitor:
             id: one.since or self._since.get(id) or services.clock() for id, one in problems.items()
         }
         runs = _backup_runs(services)
+        in_folder = _time(storage.get("backed_up_timestamp_seconds") or _gateway_backup(services))
+        at_urls = (run.began for run in runs if run.number and run.outcome == "complete")
         dated = [replace(problem, since=self._since[problem.id]) for problem in problems.values()]
         return NodeStatus(
             node=services.metadata.node,
-            problems=shortened(self._with_commands(dated, runs)),
+            problems=[*shortened(self._with_commands(dated, runs)), *self._of_backups],
             disk_bytes=size,
             disk_free_bytes=free,
-            last_backup=_time(storage.get("backed_up_timestamp_seconds") or _gateway_backup(services)),
+            last_backup=max(filter(None, (in_folder, *at_urls)), default=None),
             last_scrub=_time(storage.get("scrubbed_timestamp_seconds")),
             storage_bytes=storage_size,
             storage_free_bytes=storage_free,

@@ -9,6 +9,7 @@ from bleepstore.admin_calls import Json, iso
 from bleepstore.exchange import Services
 from bleepstore.metrics import MetricFamily
 from bleepstore.monitoring.backup_history import HOUR, BackupHistory, now, unrecorded_backup
+from bleepstore.monitoring.backup_targets import Target, targets_of
 from bleepstore.problems import NodeStatus
 
 if TYPE_CHECKING:
@@ -38,6 +39,8 @@ class Protection(NamedTuple):
     """The last one on another disk, unless backups to its place have ended."""
     lack: str
     """Why the store is not protected, as a clause. Empty if it is."""
+    target: Target | None = None
+    """Where the server sends its own backups."""
 
 
 def protection_of(services: Services, nodes: Sequence[NodeStatus]) -> Protection:
@@ -48,9 +51,11 @@ def protection_of(services: Services, nodes: Sequence[NodeStatus]) -> Protection
     backups = sorted(_backups(nodes, is_gateway=copies is None), key=lambda backup: -backup.began)
     last = backups[0] if backups else None
     elsewhere = next((backup for backup in backups if backup.same_disk is False and not backup.ended), None)
+    targets = targets_of(nodes, BackupHistory(run for node in nodes for run in node.backups).runs)
+    lack = _lack(copies, nodes, last, elsewhere)
     if served_folder(services) is not None:
-        return Protection(copies, last, elsewhere, "the files of its folder need a backup by another program")
-    return Protection(copies, last, elsewhere, _lack(copies, nodes, last, elsewhere))
+        lack = "the files of its folder need a backup by another program"
+    return Protection(copies, last, elsewhere, lack, targets[0] if targets else None)
 
 
 def served_folder(services: Services) -> WatchedBackend | None:
@@ -69,6 +74,7 @@ def protection_document(protection: Protection) -> Json:
         "backup": _backup_document(protection.backup),
         "backup_elsewhere": _backup_document(protection.backup_elsewhere),
         "lack": protection.lack or None,
+        **({} if protection.target is None else {"target": protection.target.document()}),
     }
 
 
@@ -89,6 +95,8 @@ def protection_families(protection: Protection) -> Iterator[MetricFamily]:
         labels=("disk",),
         samples=[((disk,), backup.began / 1000) for disk, backup in backups.items() if backup is not None],
     )
+    if protection.target is not None:
+        yield from protection.target.families()
 
 
 def _backups(nodes: Sequence[NodeStatus], *, is_gateway: bool) -> Iterator[Backup]:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from datetime import datetime
 
 from bleepstore.cli.admin.output import Json, Shown, styled
-from bleepstore.terminal import format_duration
+from bleepstore.terminal import format_bytes, format_duration
 
 DISKS = {True: "on the same disk", False: "on another disk", None: "not on a permanent disk"}
 
@@ -30,6 +30,8 @@ def protection_rows(status: Json) -> Iterator[tuple[str, str]]:
         yield "last backup", _backup(protection["backup"])
         if protection["backup_elsewhere"] not in (None, protection["backup"]):
             yield "last backup elsewhere", _backup(protection["backup_elsewhere"])
+        if "target" in protection:
+            yield from _target_rows(protection["target"])
     if "folder" not in status:  # files have no checksums to check
         yield "last complete check", ago(status["last_scrub"])
 
@@ -40,6 +42,27 @@ def ago(text: str | None) -> str:
         return "none is known"
     seconds = max(int(time.time() - datetime.fromisoformat(text).timestamp()), 0)
     return f"{text} ({format_duration(seconds)} ago)"
+
+
+def _target_rows(target: Json) -> Iterator[tuple[str, str]]:
+    """The backups that the server makes. The list of problems has failures and findings in full."""
+    every, pause = format_duration(target["every_seconds"]), format_duration(target["pause_seconds"])
+    longer = "" if every == pause else f", not {every}: a copy of the database takes long"
+    yield "backup target", f"{target['url']}, every {pause}{longer}"
+    if (newest := target["newest"]) is None:
+        yield "  newest backup", "none yet"
+    else:
+        is_confirmed = newest["current_at"] > newest["time"]
+        notes = [f"no change until {newest['current_at']}"] * is_confirmed
+        notes += ["metadata only"] * newest["metadata_only"]
+        yield "  newest backup", ", ".join((ago(newest["time"]), f"number {newest['number']}", *notes))
+    if running := target["running"]:
+        node = f" on {running['node']}" if running["node"] else ""
+        text = f"since {ago(running['began'])}{node}, {format_bytes(running['sent_bytes'])} sent"
+        yield "  running" if newest else "  first upload", text
+    if target["failure"]:
+        yield "  failed", ago(target["failure"]["began"])
+    yield "  last check", ago(target["checked"]) + (", found faults" if target["findings"] else "")
 
 
 def _copies(status: Json) -> str:

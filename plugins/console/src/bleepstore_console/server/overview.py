@@ -15,7 +15,7 @@ from bleepstore_console.buckets import may_create, usage
 from bleepstore_console.client_calls import SIGNED_OUT
 from bleepstore_console.sections import deleted_objects, replication_rules
 from bleepstore_console.server.charts import History
-from bleepstore_console.server.server_page import disks, faults, last_backup
+from bleepstore_console.server.server_page import disks, faults, last_backup, last_status
 from bleepstore_console.visitor import Visitor, screen
 
 MAX_BUCKETS = 6
@@ -44,7 +44,7 @@ async def show(visitor: Visitor) -> Response:
         faults=faults(node),
         lagging_rules=await replication_rules.with_warnings(visitor.client),
         disks=disks(node["storage"]["measures"], node["metadata"]["measures"]),
-        backup=last_backup(node),
+        backup=last_backup(node, await last_status(visitor)),
         knows_usage=bool(buckets) or await _may_list_usage(visitor),
         bucket_sizes=buckets,
         largest=[bucket for bucket in buckets[:MAX_BUCKETS] if bucket.size],

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
+from bleepstore.terminal import format_duration
 from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
@@ -31,7 +32,8 @@ class Disk(NamedTuple):
 async def show(visitor: Visitor) -> Response:
     """The server, for administrators. In a cluster, the node that answers."""
     node = await visitor.client.admin("GET", "server")
-    statuses = await _statuses(visitor) if node["nodes"] else {}
+    status = await last_status(visitor)
+    statuses = {one["name"]: one for one in status.get("nodes", ())} if node["nodes"] else {}
     return await visitor.page(
         "server/server.html",
         node=node,
@@ -42,18 +44,34 @@ async def show(visitor: Visitor) -> Response:
         disks_by_node=disks_by_node(node, statuses),
         faults=faults(node),
         lagging_rules=await replication_rules.with_warnings(visitor.client),
-        backup=last_backup(node),
+        backup=last_backup(node, status),
+        target=backup_target(status),
         check=moment(node["storage"]["measures"].get("scrubbed_timestamp_seconds")),
         may_list_tasks=await may_open(TASKS, visitor.client, visitor.session.notes),
     )
 
 
-async def _statuses(visitor: Visitor) -> Mapping[str, Mapping[str, Any]]:
-    """The nodes of the last check by name. Empty for a person who may not call GetStatus."""
+async def last_status(visitor: Visitor) -> Mapping[str, Any]:
+    """The result of the last checks. Empty for a person who may not call GetStatus."""
     with suppress_error(403, 404, 503):  # the banner reports an outage
-        status = await visitor.client.admin("GET", "status", cached="true")
-        return {node["name"]: node for node in status["nodes"]}
+        status: Mapping[str, Any] = await visitor.client.admin("GET", "status", cached="true")
+        return status
     return {}
+
+
+def backup_target(status: Mapping[str, Any]) -> Mapping[str, Any] | None:
+    """The backups that the server makes, for the template."""
+    if (target := (status.get("protection") or {}).get("target")) is None:
+        return None
+    newest, running, failure = (target[name] or {} for name in ("newest", "running", "failure"))
+    times = {
+        "newest_time": newest.get("time"),
+        "running_since": running.get("began"),
+        "failed_at": failure.get("began"),
+        "checked": target["checked"],
+    }
+    parsed = {name: text and datetime.fromisoformat(text) for name, text in times.items()}
+    return {**target, **parsed, "pause": format_duration(target["pause_seconds"])}
 
 
 def disks_by_node(node: Mapping[str, Any], statuses: Mapping[str, Mapping[str, Any]]) -> Mapping[str, Any]:
@@ -67,8 +85,11 @@ def faults(node: Mapping[str, Any]) -> Sequence[str]:
     return [engine["fault"] for engine in (node["storage"], node["metadata"]) if "fault" in engine]
 
 
-def last_backup(node: Mapping[str, Any]) -> datetime | None:
-    return moment(node["storage"]["measures"].get("backed_up_timestamp_seconds"))
+def last_backup(node: Mapping[str, Any], status: Mapping[str, Any]) -> datetime | None:
+    """Only ``status`` has the backups at a URL and those of other nodes, but ``node`` is more recent."""
+    in_folder = moment(node["storage"]["measures"].get("backed_up_timestamp_seconds"))
+    of_any_node = status.get("last_backup") and datetime.fromisoformat(status["last_backup"])
+    return max(filter(None, (in_folder, of_any_node)), default=None)
 
 
 def disks(storage: Mapping[str, float], metadata: Mapping[str, float]) -> Sequence[Disk]:

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import shlex
+import threading
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
+from time import monotonic
 
-from bleepstore.backups.child_command import ChildCommands, placed_settings
+from bleepstore.backups.child_command import ChildCommands, backup_command, placed_settings
 from bleepstore.backups.recorded_runs import record_failure, recorded_runs
 from bleepstore.exchange import Services
 from bleepstore.problems import BackupRun, BackupSchedule, Problem
@@ -18,7 +19,7 @@ from bleepstore.terminal import format_duration
 
 from bleepstore_backend_local.backup.settings import BackupSettings
 from bleepstore_backend_local.backup.target.schedule.child_run import log, run_child
-from bleepstore_backend_local.backup.target.schedule.timing import PAUSE_FACTOR, Timing
+from bleepstore_backend_local.backup.target.schedule.timing import Timing
 
 MAX_SLEEP = 5.0
 """Seconds after which the task looks at the clock, and for runs that an operator has made."""
@@ -29,19 +30,44 @@ class BackupTask:
         self._url, self._every = section.to.rstrip("/"), int(section.every)
         self._commands = ChildCommands()
         self._schedule = BackupSchedule(place=self._url, every=self._every, started=started)
+        self._looking: threading.Thread | None = None
 
     async def problems(self, services: Services) -> Iterable[Problem]:
         """The core judges the runs of all nodes by the schedule, so this check only announces that."""
-        services.problems.backup_schedule = self._schedule
+        self._announce(services)
+        if services.metadata.replicated and self._url.startswith("file://"):
+            await self._look_at_folder()
         return ()
+
+    def _announce(self, services: Services) -> None:
+        if not self._schedule.command:
+            self._schedule.command = backup_command(placed_settings(services), self._url)
+        services.problems.backup_schedule = self._schedule
+
+    async def _look_at_folder(self) -> None:
+        """The file that names the store has a random salt. A mount that hangs holds only one thread."""
+
+        def read_mark() -> None:
+            try:
+                with Path(self._url.removeprefix("file://"), "owner", "store").open("rb") as file:
+                    self._schedule.mark = file.read(44).hex()
+            except OSError:
+                self._schedule.mark = ""
+
+        if self._looking is None or not self._looking.is_alive():
+            self._looking = threading.Thread(target=read_mark, name="bleepstore-backup", daemon=True)
+            self._looking.start()
+            deadline = monotonic() + 1
+            while self._looking.is_alive() and monotonic() < deadline:  # noqa: ASYNC110 - it may never end
+                await asyncio.sleep(0.01)
 
     async def run(self, services: Services) -> None:
         if (directory := services.directory) is None or services.metadata.read_only:
             services.report("backup", "this store cannot be backed up by its server")
             return
-        services.problems.backup_schedule = self._schedule
+        self._announce(services)
         seen = self._last(services, recorded_runs(directory))
-        timing = Timing(self._every, await self._last_of_all_nodes(services, seen), services.clock())
+        timing = Timing(self._schedule, await self._last_of_all_nodes(services, seen), services.clock())
         while True:
             now = services.clock()
             timing.limit(now)
@@ -49,6 +75,7 @@ class BackupTask:
                 seen = last
                 timing.noticed(last, now)
             if now < timing.due:
+                services.report("backup", f"next backup in {format_duration((timing.due - now) / 1000)}")
                 await asyncio.sleep(min((timing.due - now) / 1000, MAX_SLEEP))
             elif timing.may_skip(await _seq(services), now):
                 self._schedule.confirmed = now
@@ -67,7 +94,7 @@ class BackupTask:
         own = (run for run in recorded_runs(directory) if run.every and run.began >= began)
         run, now = self._last(services, own), services.clock()
         if run is None and ending.failure:
-            command = f"bleepstore backup DIR {shlex.quote(self._url)}"
+            command = self._schedule.command
             failed = BackupRun(place=self._url, began=began, every=self._every, command=command)
             record_failure(directory, replace(failed, failure=ending.failure))
         if run is None and not (ending.failure or ending.is_postponed):  # a full disk has no record
@@ -78,12 +105,10 @@ class BackupTask:
             timing.failed(now, run)
         if timing.pause > pause == self._every:
             log.warning(
-                "backups are made every %s, and not by backup.every: the pause is %d times as long as a copy "
+                "backups are made every %s, and not by backup.every: the pause is 20 times as long as a copy "
                 "of the database takes",
                 format_duration(timing.pause / 1000),
-                PAUSE_FACTOR,
             )
-        services.report("backup", f"next backup in {format_duration((timing.due - now) / 1000)}")
 
     def _note_progress(self, sent_bytes: int) -> None:
         self._schedule.sent_bytes = sent_bytes

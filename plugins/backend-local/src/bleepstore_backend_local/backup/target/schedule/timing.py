@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 from bleepstore.backoff import Backoff
-from bleepstore.problems import BackupRun
+from bleepstore.problems import BackupRun, BackupSchedule
 
 MINUTE, HOUR = 60_000, 3_600_000
 MIN_RETRY, MAX_RETRY = 10_000, 15 * MINUTE
-PAUSE_FACTOR = 20
-"""A run copies and hashes the whole database. The next one waits at least this many times as long."""
 
 
 class Timing:
-    def __init__(self, every: int, last: BackupRun | None, now: int) -> None:
+    def __init__(self, schedule: BackupSchedule, last: BackupRun | None, now: int) -> None:
         """``last``: the last run at the target, of any node."""
-        self._every = every
-        self._retries = Backoff(min(every, MIN_RETRY), min(every, MAX_RETRY))
+        self._schedule = schedule
+        self._every = every = schedule.every
+        self._retries = Backoff(min(every, MIN_RETRY), max(min(every, MAX_RETRY), MIN_RETRY // 2))
         self._saved: BackupRun | None = None
         """The last run, if it was complete and had the present settings."""
         self.pause, self.due, self._delay = every, now, 0
@@ -33,9 +32,7 @@ class Timing:
         if run is not None and run.number:
             self._wait_after(run, now)
         else:
-            self._wait(
-                now, max(int(self._retries.next_delay()), PAUSE_FACTOR * (run.copy_time if run else 0))
-            )
+            self._wait(now, int(self._retries.next_delay()))
 
     def noticed(self, run: BackupRun | None, now: int) -> None:
         """An operator has made a run, perhaps with other settings. The next one is not skipped."""
@@ -57,7 +54,7 @@ class Timing:
         self._wait(now, self._every)
 
     def _wait_after(self, run: BackupRun, now: int) -> None:
-        self.pause = max(self._every, PAUSE_FACTOR * run.copy_time)
+        self.pause = self._schedule.pause_after(run)
         self._wait(min(run.finished, now), self.pause)
 
     def _wait(self, start: int, delay: int) -> None:

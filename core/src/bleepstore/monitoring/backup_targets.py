@@ -1,0 +1,197 @@
+"""Judges the backups that the servers make at a URL. See "The schedule" in ``specs/backup-targets.md``."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Sequence
+
+from bleepstore.admin_calls import Json, iso
+from bleepstore.metrics import MetricFamily
+from bleepstore.problems import BackupRun, BackupSchedule, NodeStatus, Problem
+from bleepstore.terminal import format_duration
+
+MINUTE, HOUR = 60_000, 3_600_000
+
+
+class Target:
+    """The schedules and the runs of all nodes for one URL."""
+
+    def __init__(self, place: str, nodes: Sequence[NodeStatus], runs: Sequence[BackupRun]) -> None:
+        """``runs``: those that count, oldest first."""
+        self.place, self._nodes = place, nodes
+        self._schedules = {node.node: one for node in nodes if (one := _schedule_for(place, node))}
+        self.schedule = max(self._schedules.values(), key=lambda schedule: schedule.every)
+        runs = [run for run in runs if run.place == place]
+        self.saved = next((run for run in reversed(runs) if run.number), None)
+        """The last run that has made or confirmed a backup."""
+        self.running = next((run for run in reversed(runs) if run.outcome == "running"), None)
+        last = next((run for run in reversed(runs) if run.outcome != "running"), None)
+        self.failed = last if last is not None and last.outcome == "failed" else None
+        self.pause = self.schedule.pause_after(self.saved)
+
+    @property
+    def runs(self) -> set[BackupRun]:
+        """The runs that describe it."""
+        return set(filter(None, (self.saved, self.running, self.failed)))
+
+    @property
+    def current_at(self) -> int:
+        """The last time at which the newest backup was known to have the state of the store."""
+        if self.saved is None:
+            return 0
+        return max(self.saved.began, self.saved.newest, *(one.confirmed for one in self._schedules.values()))
+
+    def node_of(self, run: BackupRun | None) -> str:
+        """The node of a run, or one that has the schedule."""
+        return next((node.node for node in self._nodes if run in node.backups), min(self._schedules))
+
+    def failure(self, first: BackupRun, last: BackupRun) -> Problem:
+        """``first``, ``last``: of the runs that have failed since the last complete one."""
+        state = "There is no backup there yet."
+        if self.saved is not None:
+            state = f"The newest backup there is of {iso(self.saved.newest)}."
+        command = self._schedules.get(self.node_of(last), self.schedule).command
+        return Problem(
+            kind="backup-failed",
+            subject=self.place,
+            severity="warning",
+            text=f"The backup to {self.place} of {iso(last.began)} has failed: {cause_of(last)}. {state}",
+            remedy=f"Correct the cause. The server tries again; to try now, run `{command}`.",
+            since=first.finished or first.began,
+        )
+
+    def problems(self, now: int) -> Iterator[tuple[str, Problem]]:
+        """Each with its node. A failure has its own problem, and says how old the newest backup is."""
+        if self.failed is None and (problem := self._overdue(now)) is not None:
+            yield self._node_for_remedy(), problem
+        if self.saved is not None and (problem := self._not_shared()) is not None:
+            yield self._node_for_remedy(), problem
+
+    def _node_for_remedy(self) -> str:
+        node = self.node_of(self.saved)
+        return node if node in self._schedules else min(self._schedules)
+
+    def _overdue(self, now: int) -> Problem | None:
+        # After a start the run begins at once. A node that has fallen silent took its records along.
+        silent = (one.since for node in self._nodes if not node.answers for one in node.problems)
+        due = max(*(one.started for one in self._schedules.values()), *silent, 0) + MINUTE
+        if self.saved is None:
+            if self.running is not None:
+                return None  # a first upload can take days, and the server notices if it hangs
+            state = "none has succeeded yet"
+        else:
+            grace = max(self.pause // 2, MINUTE) + (max(self.pause, HOUR) if self.running else 0)
+            due = max(due, max(self.current_at, self.saved.finished) + self.pause + grace)
+            state = f"the newest one is of {iso(self.saved.newest)}"
+        if now < due:
+            return None
+        every = format_duration(self.pause / 1000)
+        return Problem(
+            kind="backup-overdue",
+            subject=self.place,
+            severity="warning",
+            text=f"A backup to {self.place} is due every {every}, but {state}.",
+            remedy=self._overdue_remedy(),
+            since=due,
+        )
+
+    def _overdue_remedy(self) -> str:
+        if self.running is not None:
+            return f"Wait for the run that began at {iso(self.running.began)}. The target may be too slow."
+        command = self._schedules[self._node_for_remedy()].command
+        if others := [node.node for node in self._nodes if node.answers and node.node not in self._schedules]:
+            return (
+                "Any node can get this task, so each needs this release and the same section `backup`: "
+                f"change {', '.join(sorted(others))}. Until then, run `{command}`."
+            )
+        return f"Read the log of the server, and run `{command}`."
+
+    def _not_shared(self) -> Problem | None:
+        marks = {node: one.mark for node, one in self._schedules.items() if one.mark is not None}
+        own = marks.get(self.node_of(self.saved))
+        if not own or not (others := sorted(node for node, mark in marks.items() if mark != own)):
+            return None
+        return Problem(
+            kind="backup-not-shared",
+            subject=self.place,
+            severity="warning",
+            text=(
+                f"{self.place} is another folder on {', '.join(others)} than on {self.node_of(self.saved)}, "
+                "which has made the newest backup. So the backups will be spread over the nodes."
+            ),
+            remedy="Mount one shared folder at this path on all nodes, or set backup.to to a bucket.",
+        )
+
+    def document(self) -> Json:
+        """The member ``target`` of ``protection`` in GetStatus."""
+        saved, running = self.saved, self.running
+        sent = max(schedule.sent_bytes for schedule in self._schedules.values())
+        return {
+            "url": self.place,
+            "every_seconds": self.schedule.every / 1000,
+            "pause_seconds": self.pause / 1000,
+            "newest": saved
+            and {
+                "number": saved.number,
+                "time": iso(saved.newest),
+                "current_at": iso(self.current_at),
+                "metadata_only": saved.metadata_only,
+            },
+            "running": running
+            and {"began": iso(running.began), "node": self.node_of(running) or None, "sent_bytes": sent},
+            "checked": iso(saved.checked) if saved and saved.checked else None,
+            "findings": (saved and saved.findings) or None,
+            "failure": self.failed and {"began": iso(self.failed.began), "cause": cause_of(self.failed)},
+        }
+
+    def families(self) -> Iterator[MetricFamily]:
+        """The metrics. A time is 0 until its event has happened."""
+        saved = self.saved or BackupRun(place=self.place, began=0)
+        for name, value, text in (
+            ("newest_timestamp_seconds", saved.newest / 1000, "The time of the newest backup"),
+            ("current_timestamp_seconds", self.current_at / 1000, "When all changes were last known to be"),
+            ("checked_timestamp_seconds", saved.checked / 1000, "The last check of the files"),
+            ("pause_seconds", self.pause / 1000, "The time between two backups"),
+            ("running", int(self.running is not None), "1 during a run"),
+            ("failed", int(self.failed is not None), "1 if the last run has failed"),
+        ):
+            yield MetricFamily(
+                name=f"bleepstore_backup_target_{name}",
+                help=f"{text} at the target.",
+                labels=("target",),
+                samples=[((self.place,), value)],
+            )
+
+
+def targets_of(nodes: Sequence[NodeStatus], runs: Sequence[BackupRun]) -> list[Target]:
+    """One target, unless the settings of the nodes differ. Then the one that is in use comes first."""
+    places = sorted({node.backup_schedule.place for node in nodes if node.backup_schedule})
+    targets = [Target(place, nodes, runs) for place in places]
+    return sorted(targets, key=lambda target: -max((run.began for run in target.runs), default=0))
+
+
+def findings(run: BackupRun) -> Problem:
+    """The problem of a run whose check has found something."""
+    words = shlex.split(run.command)
+    options = words[words.index(run.place) + 1 :] if run.place in words else []
+    command = shlex.join((*words[:1], "backups", "check", run.place, *options))
+    return Problem(
+        kind="backup-damaged",
+        subject=run.place,
+        severity="warning",
+        text=f"The check of the backups at {run.place} has found faults. {run.findings}",
+        remedy=(
+            f"Check the disks of the target and who can write there, and run `{command}`. The problem ends "
+            "when the daily check finds nothing."
+        ),
+        since=run.checked,
+    )
+
+
+def cause_of(run: BackupRun) -> str:
+    return run.failure.removeprefix(f"{run.place}: ").rstrip(".")
+
+
+def _schedule_for(place: str, node: NodeStatus) -> BackupSchedule | None:
+    schedule = node.backup_schedule
+    return schedule if schedule is not None and schedule.place == place else None
