@@ -10,9 +10,11 @@ from pathlib import Path
 
 from bleepstore.config.data_directory import FILES, FOLDER_RECORD, has_folder_record
 from bleepstore.config.served_folder import (
+    ServedFolder,
     check_outside,
     check_places,
     configured_folder,
+    folder_in,
     recorded_folder,
     serve_command,
 )
@@ -20,7 +22,15 @@ from bleepstore.settings import Settings
 from bleepstore.storage.disk_files import write_file
 from bleepstore.terminal import CommandFailed, printable
 
-__all__ = ["backup_line", "check_outside", "copy_record", "restores_folder", "start_line"]
+__all__ = [
+    "backup_line",
+    "check_outside",
+    "copy_record",
+    "restores_folder",
+    "restores_record",
+    "start_line",
+    "write_record",
+]
 
 
 def copy_record(source: Path, target: Path) -> None:
@@ -40,22 +50,44 @@ def backup_line(directory: Path) -> str:
 
 def restores_folder(backup: Path, settings: Settings, database: Path) -> bool:
     """Whether a backup is of a store that serves a folder. Raises CommandFailed if it does not fit here."""
-    backend, folder = settings.storage.backend, configured_folder(settings)
-    if not has_folder_record(backup):
-        if backend == FILES and backup.joinpath("metadata.db").exists():
-            raise CommandFailed(
-                f"{backup}: is not the backup of a store that serves a folder: restore it into a new "
-                "directory, with its own configuration"
-            )
-        return False
-    if backend != FILES and "storage.backend" in settings.sources:
+    if has_folder_record(backup):
+        _check_fits(str(backup), recorded_folder(backup), settings, database)
+        return True
+    if backup.joinpath("metadata.db").exists():
+        _check_serves_none(str(backup), settings)
+    return False
+
+
+def restores_record(url: str, record: str, settings: Settings, database: Path) -> bool:
+    """:func:`restores_folder` for a backup at a URL, which has the text of the record or an empty one."""
+    if record:
+        _check_fits(url, folder_in(record.encode()), settings, database)
+    else:
+        _check_serves_none(url, settings)
+    return bool(record)
+
+
+def write_record(directory: Path, record: str) -> None:
+    """Raises OSError."""
+    write_file(directory / FOLDER_RECORD, record.encode())
+
+
+def _check_serves_none(backup: str, settings: Settings) -> None:
+    if settings.storage.backend == FILES:
+        raise CommandFailed(
+            f"{backup}: is not the backup of a store that serves a folder: restore it into a new "
+            "directory, with its own configuration"
+        )
+
+
+def _check_fits(backup: str, recorded: ServedFolder | None, settings: Settings, database: Path) -> None:
+    if (backend := settings.storage.backend) != FILES and "storage.backend" in settings.sources:
         raise CommandFailed(
             f"{backup}: is the backup of a store that serves a folder: restore it without storage.backend: "
             f"{backend}"
         )
-    if folder := folder or recorded_folder(backup):
+    if folder := configured_folder(settings) or recorded:
         check_places(settings, database, folder)
-    return True
 
 
 def start_line(directory: Path, settings: Settings) -> str:

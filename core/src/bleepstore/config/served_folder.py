@@ -53,8 +53,13 @@ def configured_folder(settings: Settings) -> ServedFolder | None:
 
 def recorded_folder(directory: Path) -> ServedFolder | None:
     """The folder of the last server of a data directory or backup. ``None``: no record can be read."""
+    return folder_in(first_bytes(directory / FOLDER_RECORD, MAX_SMALL_FILE))
+
+
+def folder_in(content: bytes) -> ServedFolder | None:
+    """The folder that the content of a record names."""
     with contextlib.suppress(ValueError, KeyError, TypeError, AttributeError, RecursionError):
-        record = json.loads(first_bytes(directory / FOLDER_RECORD, MAX_SMALL_FILE))
+        record = json.loads(content)
         if record["path"].startswith("/") and "\0" not in record["path"]:
             return ServedFolder(Path(record["path"]), record["read_only"] is not False)
     return None

@@ -7,6 +7,7 @@ import sqlite3
 from pathlib import Path
 
 from bleepstore.auth.users.iam_records import UserRecord
+from bleepstore.auth.users.key_file import KeyFile
 from bleepstore.sqlite.schema import connect
 
 
@@ -19,6 +20,11 @@ def source_keys(database: Path) -> set[str]:
     """The names of the keys in ``auth.key_file`` that users need. Raises sqlite3.Error."""
     keys = (key for user in _users(database) for key in user.keys if key.active)
     return {key.made_from for key in keys if key.sealed or not key.configured}
+
+
+def users_key_file(configured: Path | None, directory: Path) -> Path | None:
+    """Where a server with this ``auth.key_file`` and this data directory now looks for those keys."""
+    return KeyFile(configured, directory).path
 
 
 def _users(database: Path) -> list[UserRecord]:

@@ -1243,6 +1243,8 @@ _shtab_bleepstore_rescan_defaults_added=0
 _shtab_bleepstore_restore_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  "--at[with a URL\: the last backup at or before this time\: 10\:05 (today), 2h (ago), 2026-01-31T10\:05 or 2026-01-31T10\:05Z (default\: the newest)]:TIME:"
+  "--number[with a URL\: the backup with this number in \`bleepstore backups\`]:N:"
   "--key-file[with a URL\: the key of the backups (default\: backup.key_file)]:FILE:_files"
   "--missing[bring back only the files and data keys that the existing store lacks, also while its server runs]"
   "*--disk[create the store with this further disk, and spread the files (repeatable)]:FOLDER:_files -/"

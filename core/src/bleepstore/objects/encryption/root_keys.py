@@ -79,6 +79,10 @@ def key_file_text(path: Path) -> str:
         content = path.read_bytes()
     except OSError as error:
         raise KeyUnavailable(f"{path}: {error.strerror}") from None
+    return decode_key_file(content)
+
+
+def decode_key_file(content: bytes) -> str:
     return content.decode("utf-16" if content[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig", "replace")
 
 
@@ -157,6 +161,11 @@ class LocalProvider(KeyProvider):
 def fingerprint_in(wrapped: bytes) -> str:
     """The fingerprint of the root key that has wrapped a data key, as hex digits. It is not secret."""
     return wrapped[:_FINGERPRINT].hex()
+
+
+def fingerprint_of(root: bytes) -> str:
+    """That of :func:`fingerprint_in` for the data keys that a root key wraps."""
+    return _fingerprint(root).hex()
 
 
 def _fingerprint(root: bytes) -> bytes:

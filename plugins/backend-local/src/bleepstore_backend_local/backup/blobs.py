@@ -232,21 +232,27 @@ def fault_of_file(path: Path, blob: Blob) -> str:
 
 
 async def in_groups(work: Callable[[Blob], Awaitable[T]], blobs: Sequence[Blob]) -> list[T]:
-    """The results for all blobs, :data:`AT_ONCE` at a time. An error is raised after its group has ended."""
-    results: list[T] = []
-    for at in range(0, len(blobs), AT_ONCE):
-        for result in await asyncio.gather(*map(work, blobs[at : at + AT_ONCE]), return_exceptions=True):
-            if isinstance(result, BaseException):
-                raise result
-            results.append(result)
-    return results
+    """The results for all blobs, :data:`AT_ONCE` at a time. After an error, no further work begins."""
+    results, errors, waiting = dict[int, T](), list[BaseException](), enumerate(blobs)
+
+    async def take_turns() -> None:
+        try:
+            while not errors and (turn := next(waiting, None)):
+                results[turn[0]] = await work(turn[1])
+        except BaseException as error:  # it is raised when the other work has ended
+            errors.append(error)
+
+    await asyncio.gather(*(take_turns() for _ in blobs[:AT_ONCE]))
+    if errors:
+        raise errors[0]
+    return [results[at] for at in range(len(blobs))]
 
 
 async def copy_blob(source: StorageBackend, target: StorageBackend, blob: Blob) -> None:
     """Copy a blob with its label, and check each block. Raises StorageFault."""
-    place = Target(bucket="", key="", label=await source.read_label(blob.name))
     reader = await source.open(blob)
     try:
+        place = Target(bucket="", key="", label=await source.read_label(blob.name))
         staged = await target.stage(blob.name, size=blob.size, target=place)
         try:
             async for piece in reader:

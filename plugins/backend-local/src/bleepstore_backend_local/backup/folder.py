@@ -151,12 +151,13 @@ def summary(database: Path) -> Contents:
         return Contents(*connection.execute(query).fetchone())
 
 
-def key_reminders(database: Path) -> list[str]:
+def key_reminders(database: Path, *, has_root_key: bool = False) -> list[str]:
     """Lines about the keys that the encrypted objects of a backup need. Raises sqlite3.Error."""
     with contextlib.closing(connect(database, read_only=True)) as connection:
         if connection.execute("SELECT feature_level FROM state").fetchone()[0] < ENCRYPTION_LEVEL:
             return []
         providers = [name for (name,) in connection.execute("SELECT DISTINCT provider FROM keys ORDER BY 1")]
+    providers = [name for name in providers if name != "local" or not has_root_key]
     lost = "not in the backup. If a key is lost, the objects that it protects are lost."
     known = {
         "": "There is no root key: anyone with the backup can read its encrypted objects.",

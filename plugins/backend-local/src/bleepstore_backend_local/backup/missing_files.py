@@ -20,21 +20,30 @@ from bleepstore.sqlite.backup_files import check_backup_files
 from bleepstore.sqlite.copying import garbage_kept
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.sqlite.snapshot import why_read_only
-from bleepstore.storage import ENDINGS, Blob, BlobMissing, DiskUnavailable, StorageFault, Unavailable
+from bleepstore.storage import (
+    ENDINGS,
+    Blob,
+    BlobMissing,
+    DiskUnavailable,
+    StorageBackend,
+    StorageFault,
+    Unavailable,
+)
 from bleepstore.storage.disk_files import is_present
 from bleepstore.terminal import DONE, FOUND, CommandFailed, Line, counted, format_bytes, print_outcome
 
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.backup.blobs import BATCH, in_groups
 from bleepstore_backend_local.backup.folder import OBJECTS, check_owner, id_of_objects, locked, store_id
-from bleepstore_backend_local.backup.missing_keys import RestoredKeys, restore_keys
+from bleepstore_backend_local.backup.missing_keys import RestoredKeys, SavedKeys, keys_in_folder, restore_keys
+from bleepstore_backend_local.backup.restore import NewStore
 from bleepstore_backend_local.backup.spreading import BAD, copy_from_backup, replace_from_backup
 from bleepstore_backend_local.disks.further_disk import DiskMissing
 from bleepstore_backend_local.disks.store_settings import disk_timeout
 
 
 class MissingFiles:
-    def __init__(self, services: Services, store: LocalBackend, backup: LocalBackend) -> None:
+    def __init__(self, services: Services, store: LocalBackend, backup: StorageBackend) -> None:
         """``store``: the disks of this server or node. ``services.storage`` also reads from other nodes."""
         self._services, self._store, self._backup = services, store, backup
         self.checked = self.restored = self.restored_bytes = 0
@@ -109,22 +118,34 @@ class MissingFiles:
         return True
 
 
-async def restore_missing(options: Namespace, database: Path, objects: Path) -> int:
+async def restore_missing_from_folder(options: Namespace, folder: Path, new: NewStore) -> int:
     """Restore, print, and return the exit code. Raises CommandFailed, and the errors of ``failures``."""
-    folder: Path = options.backup
-    _check_places(database, folder)
+    check_store(new.database)
+    check_backup_files(folder)
+    if not is_present(folder / BACKUP_MARKER) or not id_of_objects(folder / OBJECTS):
+        raise CommandFailed(f"{folder}: holds no backup with files (bleepstore restore DIR BACKUP --missing)")
+    if id_of_objects(folder / OBJECTS) != store_id(new.database):
+        raise CommandFailed(f"{folder}: holds the backup of another store")
+    with locked(folder, shared=True):
+        keys = keys_in_folder(folder, new.settings.encryption)
+        return await restore_missing(options, new, LocalBackend(folder / OBJECTS), keys)
+
+
+async def restore_missing(options: Namespace, new: NewStore, backup: StorageBackend, saved: SavedKeys) -> int:
+    """Like :func:`restore_missing_from_folder`, after the checks of the store and the backup."""
+    database, objects = new.database, new.objects
+    assert objects is not None
     labels = options.settings.sections["storage.local"].labels
     store = LocalBackend(objects, labels=labels, disk_timeout=disk_timeout(options.settings))
     async with contextlib.AsyncExitStack() as stack:
-        stack.enter_context(locked(folder, shared=True))
         stack.enter_context(garbage_kept(database))
         services: Services = await stack.enter_async_context(options.open_store(shared=True))
         await store.attach(services.metadata.store_id)
         stack.push_async_callback(store.stop)
         await _check_disks(store)
         await store.abandoned()  # removes the unfinished files of an interrupted run
-        keys = await restore_keys(services, folder)
-        files = MissingFiles(services, store, LocalBackend(folder / OBJECTS))
+        keys = await restore_keys(services, saved)
+        files = MissingFiles(services, store, backup)
         damage = await RecordedDamage.of(services, database)
         async with Line(as_json=options.json).ticking(files.progress):
             await files.run(damage.blobs, read_all=False)
@@ -137,18 +158,13 @@ async def restore_missing(options: Namespace, database: Path, objects: Path) -> 
     return FOUND if holders or keys.lacking else DONE
 
 
-def _check_places(database: Path, folder: Path) -> None:
-    """Raises CommandFailed, MetadataFailed, OSError."""
+def check_store(database: Path) -> None:
+    """Raises CommandFailed if this process cannot add files to the store, and OSError."""
     if not is_present(database):
         raise CommandFailed(f"{database}: there is no store: to create it, run restore without --missing")
     check_owner(database)
     if (reason := why_read_only(database)) is not None:
         raise CommandFailed(reason)
-    check_backup_files(folder)
-    if not is_present(folder / BACKUP_MARKER) or not id_of_objects(folder / OBJECTS):
-        raise CommandFailed(f"{folder}: holds no backup with files (bleepstore restore DIR BACKUP --missing)")
-    if id_of_objects(folder / OBJECTS) != store_id(database):
-        raise CommandFailed(f"{folder}: holds the backup of another store")
 
 
 async def _check_disks(store: LocalBackend) -> None:

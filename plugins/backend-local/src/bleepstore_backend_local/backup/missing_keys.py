@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import shlex
+from collections.abc import AsyncGenerator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from bleepstore.exchange import Services
 from bleepstore.metadata.commands import PutDataKey
+from bleepstore.settings import EncryptionSettings
 from bleepstore.sqlite.damaged_keys import check_data_keys, key_tests
 from bleepstore.sqlite.foreign_schema import check_schema
 from bleepstore.sqlite.key_rows import KeyRow
@@ -17,6 +20,8 @@ from bleepstore.storage.disk_files import is_present
 from bleepstore_backend_local.backup.folder import DATABASE, unless_damaged
 from bleepstore_backend_local.backup.saved_keys import keys_of_backup
 
+NO_COPY = "this backup has no intact copy, so try another one"
+
 
 class RestoredKeys(NamedTuple):
     restored: list[str]
@@ -25,25 +30,41 @@ class RestoredKeys(NamedTuple):
     lines: list[str]
 
 
-async def restore_keys(services: Services, folder: Path) -> RestoredKeys:
-    """Raises MetadataFailed, MetadataUnavailable, MetadataBusy, OSError, sqlite3.Error."""
-    result = RestoredKeys([], [], [])
-    broken = [row for row in await check_data_keys(services) if row.is_broken]
-    saved: dict[str, KeyRow] = {}
-    if broken and is_present(folder / DATABASE):
+SavedKeys = AsyncGenerator[tuple[str, Sequence[KeyRow]]]
+"""The data keys of one backup after the other, each with the options of ``salvage`` that name its backup."""
+
+
+async def keys_in_folder(folder: Path, settings: EncryptionSettings) -> SavedKeys:
+    rows: Sequence[KeyRow] = ()
+    if is_present(folder / DATABASE):
         check_schema(folder / DATABASE)
         with unless_damaged():
-            saved = {row.key.id: row for row in await keys_of_backup(folder, services.settings.encryption)}
-    for row in broken:
-        id = row.key.id
-        if obstacle := await _obstacle(services, row, saved.get(id), folder):
-            if row.is_fault:
-                result.lacking.append(id)
-                result.lines.append(f"The data key {id} is {row.state}, and is not restored: {obstacle}.")
-            continue
-        await services.metadata.apply(PutDataKey(**services.stamp(), key=saved[id].key))
-        result.restored.append(id)
-        result.lines.append(f"The data key {id} is restored.")
+            rows = await keys_of_backup(folder, settings)
+    yield shlex.join(["--backup", str(folder)]), rows
+
+
+async def restore_keys(services: Services, backups: SavedKeys) -> RestoredKeys:
+    """Reads only as many backups as are needed.
+
+    Raises MetadataFailed, MetadataUnavailable, MetadataBusy, OSError, sqlite3.Error.
+    """
+    result = RestoredKeys([], [], [])
+    broken = {row.key.id: row for row in await check_data_keys(services) if row.is_broken}
+    obstacles = dict.fromkeys(broken, NO_COPY)
+    async with contextlib.aclosing(backups):
+        while NO_COPY in obstacles.values() and (backup := await anext(backups, None)):
+            for saved in backup[1]:
+                if obstacles.get(id := saved.key.id) == NO_COPY:
+                    obstacles[id] = await _obstacle(services, broken[id], saved, backup[0])
+                    if not obstacles[id]:
+                        await services.metadata.apply(PutDataKey(**services.stamp(), key=saved.key))
+    for id, row in broken.items():
+        if not obstacles[id]:
+            result.restored.append(id)
+            result.lines.append(f"The data key {id} is restored.")
+        elif row.is_fault:
+            result.lacking.append(id)
+            result.lines.append(f"The data key {id} is {row.state}, and is not restored: {obstacles[id]}.")
     if result.restored:
         result.lines.append(
             "If the root key was replaced after the backup, put the earlier one in the last line of its "
@@ -52,17 +73,16 @@ async def restore_keys(services: Services, folder: Path) -> RestoredKeys:
     return result
 
 
-async def _obstacle(services: Services, row: KeyRow, saved: KeyRow | None, folder: Path) -> str:
+async def _obstacle(services: Services, row: KeyRow, saved: KeyRow, backup: str) -> str:
     """Why the key of the backup cannot replace that of the store, or an empty text."""
     assert isinstance(services.metadata, SqliteReads)
     tests = key_tests(services, services.metadata)
-    if saved is not None and saved.state == "unchecked":  # the store can also ask its key service
+    if saved.state == "unchecked":  # the store can also ask its key service
         saved = await tests.test(saved)
-    if saved is None or saved.is_broken or (saved.state == "unchecked" and saved.checksum == row.checksum):
-        return "this backup has no intact copy, so try another one"
+    if saved.is_broken or (saved.state == "unchecked" and saved.checksum == row.checksum):
+        return NO_COPY
     if row.state == "missing":
-        command = shlex.join(["salvage", "DIR", "NEW", "--backup", str(folder)])
-        return f"stop the server and run `bleepstore {command}`"
+        return f"stop the server and run `bleepstore salvage DIR NEW {backup}`"
     if saved.state == "unchecked":
         return "its copy in the backup cannot be checked: give the configuration with its root key"
     if not row.key.provider and await tests.decrypts(row.key, newest=True):

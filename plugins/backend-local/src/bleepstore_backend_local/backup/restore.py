@@ -5,7 +5,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import shlex
+import shutil
+from argparse import Namespace
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
 
@@ -44,6 +47,7 @@ from bleepstore_backend_local.backup.folder import (
     copy_file,
     key_reminders,
     locked,
+    places_of,
     store_id,
     summary,
 )
@@ -57,22 +61,110 @@ from bleepstore_backend_local.blobs.root_files import DISK_LIST
 
 RESCAN = "Before you start the gateway, update it from the cloud: "
 SESSIONS_ENDED = "All sessions have ended: clients must request new temporary credentials."
+NOT_OF_GATEWAY = "is not the backup of a gateway: restore it with storage.backend: local"
 SHOWN = 20
 """Maximum number of users in the output."""
 
 
-def _check_free(database: Path, objects: Path | None, settings: Settings) -> None:
-    """Raises CommandFailed if there is a store that was used, or a file with data of one."""
-    if is_present(database):
-        if not is_unused(database, objects, configured_buckets(settings)):
-            raise CommandFailed(
-                f"{database}: there is a store already: restore into a new directory, or bring back only its "
-                "lost files with --missing"
-            )
-    elif why := why_no_new_store(database.parent, objects):
-        raise CommandFailed(why)
-    elif left := files_with_data(database):  # SQLite would apply a log to the restored database
-        raise CommandFailed(f"{left[0]}: is of a database that is gone: move {database}-* away first")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NewStore:
+    """The store that a restore creates, and the steps that are the same for a folder and for a URL."""
+
+    database: Path
+    objects: Path | None
+    """``None`` if the backup has only metadata."""
+    settings: Settings
+    disks: Sequence[Path]
+    complete: Callable[[str], str]
+    serves_folder: bool
+
+    @classmethod
+    def of(cls, options: Namespace, *, serves_folder: bool) -> NewStore:
+        """Raises CommandFailed if the options do not fit this kind of store."""
+        database, objects = places_of(options.settings)
+        objects = None if serves_folder else objects
+        if objects is None and (options.missing or options.disk):
+            reason = "This backup has only metadata" if serves_folder else "A gateway has no files"
+            raise CommandFailed(f"--missing and --disk need storage.backend: local. {reason}")
+        if serves_folder and is_present(database.parent / OBJECTS):
+            raise CommandFailed(f"{database.parent}: holds a local store: restore into a new directory")
+        return cls(
+            database=database,
+            objects=objects,
+            settings=options.settings,
+            disks=options.disk,
+            complete=options.complete,
+            serves_folder=serves_folder,
+        )
+
+    @property
+    def directory(self) -> Path:
+        return self.database.parent
+
+    @property
+    def work_folder(self) -> Path:
+        """A restore from a URL rebuilds the database in it."""
+        return self.database.with_name(f"{self.database.name}.restoring")
+
+    def check_free(self) -> None:
+        """Raises CommandFailed if there is a store that was used, or a file with data of one."""
+        database = self.database
+        if is_present(database):
+            if not is_unused(database, self.objects, configured_buckets(self.settings)):
+                raise CommandFailed(
+                    f"{database}: there is a store already: restore into a new directory, or bring back only "
+                    "its lost files with --missing"
+                )
+        elif why := why_no_new_store(database.parent, self.objects):
+            raise CommandFailed(why)
+        elif left := files_with_data(database):  # SQLite would apply a log to the restored database
+            raise CommandFailed(f"{left[0]}: is of a database that is gone: move {database}-* away first")
+
+    @contextlib.asynccontextmanager
+    async def locked(self, store: str) -> AsyncIterator[None]:
+        """Create the directory, and keep servers out of it. ``store``: the id of the backup."""
+        if self.objects is not None:
+            check_disks(self.objects, store, self.disks)
+        make_folder(self.directory)
+        with await directory_locks.admit(lock_path(self.database), directory_locks.new_token()):
+            self.check_free()
+            yield
+            lock_path(self.database).unlink()
+
+    @contextlib.asynccontextmanager
+    async def started(self, store: str) -> AsyncIterator[LocalBackend]:
+        """The backend with all its disks."""
+        assert self.objects is not None
+        if self.disks or is_present(self.objects / DISK_LIST):
+            async with started(self.objects, store):
+                await asyncio.to_thread(attach_disks, self.objects, self.disks)
+        async with started(self.objects, store) as target:
+            yield target
+
+    def put_database(self, backup: Path, bring: Callable[[Path, Path], object] = copy_file) -> list[str]:
+        """Bring the database, make it safe to run, and give it its name. Returns lines for the operator."""
+        new = self.database.with_name(f"restored-{self.database.name}")
+        for path in new.parent.glob(f"{new.name}*"):  # SQLite would apply the journal of an interrupted run
+            path.unlink()
+        bring(backup, new)
+        foreign = check_schema(new)  # again, because other people may be able to change the backup
+        with contextlib.closing(connect(new, read_only=False)) as connection:
+            dropped = drop_objects(connection, foreign)
+            precautions = after_restore(connection)
+        # Other records stay: losses until they are acknowledged, and damaged objects because files are
+        # reused.
+        Problems(self.directory).resolve(DAMAGED_METADATA)
+        (self.directory / TESTED_KEYS).unlink(missing_ok=True)
+        if is_present(self.work_folder):
+            shutil.rmtree(self.work_folder)
+        new.replace(self.database)
+        sync_folder(self.directory)
+        lines = [f"The new store leaves out {item}, which this release does not create." for item in dropped]
+        return [*map(self.complete, (*lines, *precautions.lines()))]
+
+    def rescan_lines(self) -> list[str]:
+        is_gateway = self.objects is None and not self.serves_folder
+        return [RESCAN + self.complete("`bleepstore rescan --fix`")[1:-1]] if is_gateway else []
 
 
 def _check_backup(folder: Path, *, for_gateway: bool) -> None:
@@ -85,9 +177,7 @@ def _check_backup(folder: Path, *, for_gateway: bool) -> None:
             f"`bleepstore salvage {shlex.quote(str(folder))} NEW`"
         )
     if for_gateway and is_present(folder / OBJECTS):
-        raise CommandFailed(
-            f"{folder}: is not the backup of a gateway: restore it with storage.backend: local"
-        )
+        raise CommandFailed(f"{folder}: {NOT_OF_GATEWAY}")
     if not for_gateway and not is_present(folder / OBJECTS):
         raise CommandFailed(
             f"{folder}: has no {OBJECTS}/. For a gateway, give its configuration with --config"
@@ -96,108 +186,64 @@ def _check_backup(folder: Path, *, for_gateway: bool) -> None:
         check_names(backup)
 
 
-async def restore(
-    folder: Path,
-    database: Path,
-    objects: Path | None,
-    settings: Settings,
-    *,
-    disks: Sequence[Path] = (),
-    verify: bool = False,
-    as_json: bool = False,
-    complete: Callable[[str], str] = str,
-    serves_folder: bool = False,
-) -> int:
-    """Create a store from a backup. Returns the exit code. ``objects``: ``None`` for a gateway.
+async def restore(folder: Path, new: NewStore, *, verify: bool = False, as_json: bool = False) -> int:
+    """Create a store from a backup in a folder. Returns the exit code.
 
     The database is written last. So a server refuses to start after an interrupted restore, and the same
     command continues it. Raises CommandFailed, OSError, sqlite3.Error, MetadataFailed, MetadataUnavailable,
     BackendFailed, StoreMismatch.
     """
-    backup, code, changes = folder / DATABASE, DONE, ""
+    backup, objects, settings, code, changes = folder / DATABASE, new.objects, new.settings, DONE, ""
     check_backup_files(folder)
     if not is_present(backup):
         raise CommandFailed(f"{folder}: holds no finished backup (bleepstore restore DIR BACKUP)")
-    _check_free(database, objects, settings)
+    new.check_free()
     is_plain_copy = objects is None and not is_present(folder / BACKUP_MARKER)  # from SQLite's VACUUM INTO
     with contextlib.nullcontext() if is_plain_copy else locked(folder, shared=True):
         await asyncio.to_thread(_check_backup, folder, for_gateway=objects is None)
         notes, rules = read_notes(folder), await due_rules(backup, settings.lifecycle)
-        if objects is not None:
-            check_disks(objects, store_id(backup), disks)
-        make_folder(database.parent)
-        with await directory_locks.admit(lock_path(database), directory_locks.new_token()):
-            _check_free(database, objects, settings)
-            remove_store(database, objects)
-            copy_record(folder, database.parent)
+        async with new.locked(store_id(backup)):
+            remove_store(new.database, objects)
+            copy_record(folder, new.directory)
             if objects is not None:
-                code, changes = await _copy_files(folder, objects, disks, verify=verify, as_json=as_json)
-            advice = await asyncio.to_thread(_put_database, backup, database)
-            lock_path(database).unlink()
+                code, changes = await _copy_files(folder, new, verify=verify, as_json=as_json)
+            advice = await asyncio.to_thread(new.put_database, backup)
         contents = await asyncio.to_thread(summary, backup)
         keys, states = await check_restored_keys(folder, settings.encryption), kept_states(folder)
         code = FOUND if keys.faulty else code
         unused = UnusedFiles() if objects is None else await unused_files(backup, objects)
         facts = {**contents._asdict(), "intact": code == DONE, "unused_files": unused.files}
         print_outcome(
-            {"directory": str(database.parent), **facts},
-            f"{database.parent}: {contents}{changes}",
-            *map(complete, (*keys.lines, *unused.lines())),
+            {"directory": str(new.directory), **facts},
+            f"{new.directory}: {contents}{changes}",
+            *map(new.complete, (*keys.lines, *unused.lines())),
             *([states_line(states)] if states else ()),
-            *([complete(start_line(database.parent, settings))] if serves_folder else ()),
-            *([RESCAN + complete("`bleepstore rescan --fix`")[1:-1]] * (not objects and not serves_folder)),
+            *([new.complete(start_line(new.directory, settings))] if new.serves_folder else ()),
+            *new.rescan_lines(),
             *await asyncio.to_thread(key_reminders, backup),
-            *files_to_bring_back(notes.needed_files, backup, database.parent, settings),
-            *map(complete, advice),
+            *files_to_bring_back(notes.needed_files, backup, new.directory, settings),
+            *advice,
             *rules,
-            SESSIONS_ENDED,
-            *_restored_keys(await asyncio.to_thread(active_keys, backup)),
+            *await asyncio.to_thread(access_lines, backup),
             as_json=as_json,
         )
     return code
 
 
-async def _copy_files(
-    folder: Path, objects: Path, disks: Sequence[Path], *, verify: bool, as_json: bool
-) -> tuple[int, str]:
+async def _copy_files(folder: Path, new: NewStore, *, verify: bool, as_json: bool) -> tuple[int, str]:
     """Returns the exit code, and a summary of the copied files."""
     backup, source, notes = folder / DATABASE, LocalBackend(folder / OBJECTS), read_notes(folder)
     verify |= notes.has_more_damage
-    async with _started_with_disks(objects, store_id(backup), disks) as target:
+    async with new.started(store_id(backup)) as target:
         copy = (BlobCopy if target.disk_set() is None else SpreadingCopy)(
             backup, source, target, verify=verify, suspects=notes.damaged_blobs, as_json=as_json
         )
         return await copy.run(), copy.changes
 
 
-@contextlib.asynccontextmanager
-async def _started_with_disks(
-    objects: Path, store: str, disks: Sequence[Path]
-) -> AsyncIterator[LocalBackend]:
-    if disks or is_present(objects / DISK_LIST):
-        async with started(objects, store):
-            await asyncio.to_thread(attach_disks, objects, disks)
-    async with started(objects, store) as target:
-        yield target
-
-
-def _put_database(backup: Path, database: Path) -> list[str]:
-    """Copy the database, make it safe to run, and give it its name. Returns lines for the operator."""
-    new = database.with_name(f"restored-{database.name}")
-    for path in new.parent.glob(f"{new.name}*"):  # SQLite would apply the journal of an interrupted run
-        path.unlink()
-    copy_file(backup, new)
-    foreign = check_schema(new)  # again, because other people may be able to change the backup
-    with contextlib.closing(connect(new, read_only=False)) as connection:
-        dropped = drop_objects(connection, foreign)
-        precautions = after_restore(connection)
-    # Other records stay: losses until they are acknowledged, and damaged objects because files are reused.
-    Problems(database.parent).resolve(DAMAGED_METADATA)
-    (database.parent / TESTED_KEYS).unlink(missing_ok=True)
-    new.replace(database)
-    sync_folder(database.parent)
-    lines = [f"The new store leaves out {item}, which this release does not create." for item in dropped]
-    return [*lines, *precautions.lines()]
+def access_lines(database: Path) -> list[str]:
+    """What a restore changes for clients. Raises sqlite3.Error."""
+    return [SESSIONS_ENDED, *_restored_keys(active_keys(database))]
 
 
 def _restored_keys(users: Mapping[str, Sequence[str]]) -> Iterator[str]:

@@ -26,6 +26,7 @@ from bleepstore.sqlite.key_rows import (
 )
 from bleepstore.sqlite.key_tests import KeyTests
 from bleepstore.sqlite.schema import connect
+from bleepstore.storage import StorageBackend
 from bleepstore.storage.disk_files import is_present, sync_file, sync_folder
 
 from bleepstore_backend_local.backend import LocalBackend
@@ -38,20 +39,32 @@ class KeyReport(NamedTuple):
     """The ids of the keys that are damaged, or that have changed and cannot be checked."""
 
 
-def _tests(database: sqlite3.Connection, folder: Path, settings: EncryptionSettings) -> KeyTests:
-    return KeyTests(query_of(database), [LocalBackend(folder / OBJECTS)], settings)
+def _tests(
+    database: sqlite3.Connection,
+    folder: Path,
+    settings: EncryptionSettings,
+    blobs: StorageBackend | None = None,
+) -> KeyTests:
+    return KeyTests(query_of(database), [blobs or LocalBackend(folder / OBJECTS)], settings)
 
 
-async def keys_of_backup(folder: Path, settings: EncryptionSettings | None = None) -> list[KeyRow]:
-    """With ``settings``, the keys that no checksum proves are tested. Raises sqlite3.Error."""
+async def keys_of_backup(
+    folder: Path, settings: EncryptionSettings | None = None, blobs: StorageBackend | None = None
+) -> list[KeyRow]:
+    """With ``settings``, the keys that no checksum proves are tested. Raises sqlite3.Error.
+
+    ``blobs``: where the blobs are, if they are not in ``folder``.
+    """
     with contextlib.closing(connect(folder / DATABASE, read_only=True)) as database:
         rows = await read_keys(query_of(database), None)
-        return rows if settings is None else await _tests(database, folder, settings).tested(rows)
+        return rows if settings is None else await _tests(database, folder, settings, blobs).tested(rows)
 
 
-async def check_restored_keys(folder: Path, settings: EncryptionSettings) -> KeyReport:
+async def check_restored_keys(
+    folder: Path, settings: EncryptionSettings, blobs: StorageBackend | None = None
+) -> KeyReport:
     """Raises sqlite3.Error."""
-    rows = await keys_of_backup(folder, settings)
+    rows = await keys_of_backup(folder, settings, blobs)
     lines = [
         f"The data key {row.key.id} is {row.state} in the backup, so its objects cannot be read: restore "
         "another backup, or take only the key from one with `bleepstore restore DIR OTHER --missing`."

@@ -1,12 +1,13 @@
-"""Copies the blobs of a backup to a new store with several disks."""
+"""Copies the blobs of a backup to a store that may have several disks."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
-from bleepstore.storage import Aside, BackendFailed, Blob, BlobMissing, Damaged
+from bleepstore.storage import Aside, BackendFailed, Blob, BlobMissing, Damaged, StorageBackend
 
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.backup.blobs import BlobCopy, copy_blob, fault_of_file, fault_of_row, in_groups
@@ -19,6 +20,20 @@ BAD = (Damaged, BackendFailed)
 class SpreadingCopy(BlobCopy):
     """Each file is checked, and written like that of an upload. :meth:`run` also raises StorageFault."""
 
+    def __init__(
+        self,
+        database: Path,
+        backup: StorageBackend,
+        target: LocalBackend,
+        *,
+        verify: bool,
+        suspects: Collection[str],
+        as_json: bool,
+    ) -> None:
+        # It links no files, so the base class needs no other folder.
+        super().__init__(database, target, target, verify=verify, suspects=suspects, as_json=as_json)
+        self._backup = backup
+
     async def run(self) -> int:
         await self._target.abandoned()  # removes the unfinished files of an interrupted restore
         return await super().run()
@@ -30,9 +45,9 @@ class SpreadingCopy(BlobCopy):
         try:
             await (await self._target.open(blob, 0, 0)).close()
         except BlobMissing:
-            fault = await copy_from_backup(self._source, self._target, blob)
+            fault = await copy_from_backup(self._backup, self._target, blob)
         except BAD:
-            fault = await replace_from_backup(self._source, self._target, blob)
+            fault = await replace_from_backup(self._backup, self._target, blob)
         else:
             return 0
         if fault:
@@ -40,13 +55,13 @@ class SpreadingCopy(BlobCopy):
         return 0 if fault else blob.size + trailer_size(blob.size)
 
     async def _bring_again(self, blob: Blob) -> bool:
-        if await replace_from_backup(self._source, self._target, blob):
+        if await replace_from_backup(self._backup, self._target, blob):
             return False
         del self._faults[blob.name]
         return True
 
 
-async def copy_from_backup(backup: LocalBackend, store: LocalBackend, blob: Blob) -> str:
+async def copy_from_backup(backup: StorageBackend, store: LocalBackend, blob: Blob) -> str:
     """Copy a blob that the store lacks. Returns why the backup does not have it, or an empty text.
 
     Raises StorageFault if the store cannot be written.
@@ -55,13 +70,13 @@ async def copy_from_backup(backup: LocalBackend, store: LocalBackend, blob: Blob
         return fault
     try:
         await copy_blob(backup, store, blob)
-    except BAD:
+    except (*BAD, BlobMissing):
         if not (fault := await _fault_in_backup(backup, blob)):
-            raise
+            await copy_blob(backup, store, blob)  # the fault was temporary, or the store raises it again
     return fault
 
 
-async def replace_from_backup(backup: LocalBackend, store: LocalBackend, blob: Blob) -> str:
+async def replace_from_backup(backup: StorageBackend, store: LocalBackend, blob: Blob) -> str:
     """:func:`copy_from_backup` for a damaged file. It is quarantined only if the backup has an intact one."""
     if fault := await _fault_in_backup(backup, blob):
         return fault
@@ -73,8 +88,8 @@ async def replace_from_backup(backup: LocalBackend, store: LocalBackend, blob: B
     return ""
 
 
-def _why_not_opened(backup: LocalBackend, blob: Blob) -> str:
-    if fault := fault_of_row(blob):
+def _why_not_opened(backup: StorageBackend, blob: Blob) -> str:
+    if (fault := fault_of_row(blob)) or not isinstance(backup, LocalBackend):
         return fault
     path = backup.path(blob.name)
     try:
@@ -88,11 +103,13 @@ def _why_not_opened(backup: LocalBackend, blob: Blob) -> str:
         return f"{path}: {error.strerror}"
 
 
-async def _fault_in_backup(backup: LocalBackend, blob: Blob) -> str:
+async def _fault_in_backup(backup: StorageBackend, blob: Blob) -> str:
     if fault := await asyncio.to_thread(_why_not_opened, backup, blob):
         return fault
     try:
         await backup.verify(blob)
+    except BlobMissing as fault:
+        return f"it is not in the backup: {fault}"
     except BAD as fault:
         return f"the copy in the backup is damaged: {fault}"
     return ""

@@ -8,9 +8,25 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from bleepstore.backups.needed_files import KEY_FILE
+from bleepstore.objects.encryption.root_keys import decode_key_file
 from bleepstore.settings import Settings
 
+from bleepstore_backend_local.backup.target.points import Point
+
 ROOT_KEY_FILE, ROOT_KEY = "encryption.root_key_file", "encryption.root_key"
+
+
+def saved_secret(point: Point, name: str) -> bytes:
+    """Empty if the point lacks it."""
+    return base64.b64decode(point.secrets.get(name, ""))
+
+
+def saved_root_keys(point: Point) -> bytes:
+    """The content of one file with all root keys of a point, in the order in which the server used them."""
+    file, value = saved_secret(point, ROOT_KEY_FILE), saved_secret(point, ROOT_KEY).strip()
+    if not value:
+        return file
+    return b"".join(line + b"\n" for line in (*decode_key_file(file).encode().splitlines(), value))
 
 
 def read_secrets(needed: Mapping[str, str], settings: Settings) -> dict[str, str]:

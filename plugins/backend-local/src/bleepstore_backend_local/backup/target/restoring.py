@@ -1,43 +1,192 @@
-"""``bleepstore restore NEW URL``: creates a store from a backup at a target."""
+"""``bleepstore restore NEW URL``: creates a store from a backup at a target.
+
+The database is rebuilt in a work folder of the new directory, and gets its name after the blobs and the keys.
+"""
 
 from __future__ import annotations
 
 import asyncio
-import tempfile
+import contextlib
+import shlex
 from argparse import Namespace
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from bleepstore.sqlite.moved_database import BACKUP_MARKER
-from bleepstore.sqlite.scan import Scan
-from bleepstore.storage import ENDINGS
-from bleepstore.terminal import CommandFailed
+from bleepstore.backups.due_rules import due_rules
+from bleepstore.backups.folder_records import restores_record, start_line, write_record
+from bleepstore.backups.found_damage import describe_holder, record_damaged_blobs
+from bleepstore.backups.needed_files import files_to_bring_back
+from bleepstore.metadata import Holder
+from bleepstore.sqlite.unused_store import remove_store
+from bleepstore.storage.disk_files import is_present, make_folder, sync_file
+from bleepstore.terminal import DONE, FOUND, CommandFailed, Line, counted, print_outcome
 
-from bleepstore_backend_local.backup.blobs import copy_blob, started
-from bleepstore_backend_local.backup.folder import DATABASE, OBJECTS, failures
-from bleepstore_backend_local.backup.restore import restore
-from bleepstore_backend_local.backup.target.database_files import rebuild
-from bleepstore_backend_local.backup.target.opening import opened_target
-from bleepstore_backend_local.backup.target.ownership import find_points
-from bleepstore_backend_local.backup.target.saved_blobs import SavedBlobs
+from bleepstore_backend_local.backup.blobs import remove_others
+from bleepstore_backend_local.backup.folder import DATABASE, id_of_objects, key_reminders, places_of, summary
+from bleepstore_backend_local.backup.restore import NOT_OF_GATEWAY, NewStore, access_lines
+from bleepstore_backend_local.backup.saved_keys import check_restored_keys, keys_of_backup
+from bleepstore_backend_local.backup.target.choosing import describe_point
+from bleepstore_backend_local.backup.target.downloading import (
+    PointBlobs,
+    PointCopy,
+    check_apart,
+    download_database,
+    opened_backup,
+)
+from bleepstore_backend_local.backup.target.files import TargetFiles
+from bleepstore_backend_local.backup.target.points import Point
+from bleepstore_backend_local.backup.target.restored_keys import KeyFiles
+from bleepstore_backend_local.backup.unused_files import UnusedFiles, unused_files
+
+OWN_FILES = "own-files"
+"""In the work folder: the first disk was empty, so all its files are from interrupted restores."""
+NOT_SAVED = (
+    "The configuration is not in the backup, and neither are the keys of the first account and of other "
+    "configured accounts: give them to the server again."
+)
 
 
-def restore_from_url(options: Namespace, database: Path, objects: Path | None) -> int:
-    """Restore, print, and return the exit code. Raises CommandFailed."""
-    with failures(database.parent), tempfile.TemporaryDirectory(prefix="bleepstore-") as folder:
-        return asyncio.run(_restore(options, Path(folder), database, objects))
+async def restore_from_url(options: Namespace) -> int:
+    """Restore, print, and return the exit code. Raises CommandFailed, and the errors of ``failures``."""
+    database, _ = places_of(options.settings)
+    check_apart(options.backup, database.parent)
+    NewStore.of(options, serves_folder=False).check_free()
+    async with opened_backup(options, options.backup) as (files, point):
+        serves_folder = restores_record(files.url, point.folder_record, options.settings, database)
+        return await Restore(options, files, point, NewStore.of(options, serves_folder=serves_folder)).run()
 
 
-async def _restore(options: Namespace, folder: Path, database: Path, objects: Path | None) -> int:
-    async with opened_target(options, options.backup) as files:
-        if (point := (await find_points(files)).newest) is None:
-            raise CommandFailed(f"{files.url}: holds no backup that can be read")
-        await rebuild(files, point, folder / DATABASE)
-        (folder / BACKUP_MARKER).touch()
-        if not point.metadata_only:
-            async with started(folder / OBJECTS, point.store) as backup:
-                blobs = {blob.name: blob async for blob in Scan(folder / DATABASE).blobs(ENDINGS)}
-                for blob in blobs.values():
-                    await copy_blob(SavedBlobs(files), backup, blob)
-    return await restore(
-        folder, database, objects, options.settings, as_json=options.json, complete=options.complete
-    )
+class Restore:
+    def __init__(self, options: Namespace, files: TargetFiles, point: Point, new: NewStore) -> None:
+        self._options, self._files, self._point, self._new = options, files, point, new
+        self._blobs, self._keys = PointBlobs(files, point), KeyFiles(point, new.directory, new.settings)
+        self._changes, self._faulty_blobs = "", list[str]()
+        self._damaged: Sequence[Holder] = ()
+
+    async def run(self) -> int:
+        new, point = self._new, self._point
+        self._check_fits()
+        if not self._options.json:
+            Line().say(f"{self._files.url}: restoring {describe_point(point)}")
+        async with new.locked(point.store):
+            saved = await self._download_database()
+            rules = await due_rules(saved, new.settings.lifecycle)
+            remove_store(new.database, new.objects)
+            if new.serves_folder:
+                write_record(new.directory, point.folder_record)
+            if new.objects is not None:
+                await self._download_blobs(saved, new.objects)
+            self._keys.write()
+            data_keys = await check_restored_keys(
+                new.work_folder, self._keys.settings.encryption, self._blobs
+            )
+            has_root_key = self._keys.has_root_keys(await keys_of_backup(new.work_folder))
+            reminders = await asyncio.to_thread(key_reminders, saved, has_root_key=has_root_key)
+            advice = await asyncio.to_thread(new.put_database, saved, _move)
+        if self._faulty_blobs:
+            async with self._options.open_store(settings=self._keys.settings, shared=True) as services:
+                await record_damaged_blobs(services, self._faulty_blobs, "the backup had no intact data")
+        is_intact = not (self._faulty_blobs or data_keys.faulty)
+        warnings = [*map(new.complete, data_keys.lines), *reminders]
+        await self._print(warnings, [*advice, *rules], is_intact=is_intact)
+        return DONE if is_intact else FOUND
+
+    def _check_fits(self) -> None:
+        new, url = self._new, self._files.url
+        if new.objects is None and not self._point.metadata_only:
+            raise CommandFailed(f"{url}: {NOT_OF_GATEWAY}")
+        if new.objects is not None and self._point.metadata_only:
+            raise CommandFailed(
+                f"{url}: has only metadata. For a gateway, give its configuration with --config"
+            )
+        owner = "" if new.objects is None or is_present(new.database) else id_of_objects(new.objects)
+        if owner not in ("", self._point.store):
+            raise CommandFailed(f"{new.objects}: has files of another store: restore into a new directory")
+
+    async def _download_database(self) -> Path:
+        folder = self._new.work_folder
+        make_folder(folder)
+        for path in folder.glob(f"{DATABASE}*"):
+            path.unlink()
+        try:
+            return await download_database(self._files, self._point, folder)
+        except CommandFailed:
+            with contextlib.suppress(OSError):
+                folder.rmdir()
+            raise
+
+    async def _download_blobs(self, saved: Path, objects: Path) -> None:
+        is_continued = await asyncio.to_thread(
+            _has_only_own_files, objects, self._new.work_folder / OWN_FILES
+        )
+        async with self._new.started(self._point.store) as target:
+            if is_continued:  # the interrupted restore may have had another point
+                await remove_others(saved, await asyncio.to_thread(objects.resolve))
+            copy = PointCopy(saved, self._blobs, target, self._options)
+            await copy.run()
+        self._changes, self._faulty_blobs, self._damaged = copy.changes, [*copy.faulty_blobs], copy.damaged
+
+    async def _print(self, warnings: Sequence[str], advice: Sequence[str], *, is_intact: bool) -> None:
+        new, point, keys = self._new, self._point, self._keys
+        contents = await asyncio.to_thread(summary, new.database)
+        unused = UnusedFiles() if new.objects is None else await unused_files(new.database, new.objects)
+        needed = {name: path for name, path in point.needed_files.items() if name != "backup.key_file"}
+        start, take_over = self._start_command(), self._command("backup", "--take-over")
+        print_outcome(
+            {"directory": str(new.directory), **contents._asdict(), "intact": is_intact}
+            | {"unused_files": unused.files, "url": self._files.url, "number": point.number}
+            | {"time": point.time, "damaged": [*map(describe_holder, self._damaged)]}
+            | {"key_files": {name: str(path) for name, path in keys.paths.items()}}
+            | {"start_command": start, "take_over_command": take_over},
+            f"{new.directory}: {contents} from {describe_point(point)}{self._changes}",
+            *self._damage_lines(),
+            *map(new.complete, unused.lines()),
+            *keys.lines,
+            *warnings,
+            NOT_SAVED,
+            *files_to_bring_back(needed, new.database, new.directory, keys.settings),
+            *advice,
+            *await asyncio.to_thread(access_lines, new.database),
+            *new.rescan_lines(),
+            f"{'The backup has no files. Mount their folder, then start' if new.serves_folder else 'Start'} "
+            "the server:",
+            f"  {start}",
+            "If the original store no longer runs, let this one continue its backups:",
+            f"  {take_over}",
+            as_json=self._options.json,
+        )
+
+    def _damage_lines(self) -> Iterator[str]:
+        if objects := {describe_holder(holder) for holder in self._damaged}:
+            yield f"{counted(len(objects), 'object')} cannot be read. If the target gets the files back, run:"
+            yield f"  {self._command('restore', '--missing')}"
+
+    def _start_command(self) -> str:
+        new = self._new
+        text = start_line(new.directory, new.settings) if new.serves_folder else "`bleepstore serve`"
+        return self._keys.variables + new.complete(text).split("`")[1]
+
+    def _command(self, name: str, option: str) -> str:
+        """A command line for the new store and the target."""
+        key_file = self._options.key_file
+        words = [
+            name,
+            self._files.url,
+            *(("--key-file", str(key_file.absolute())) if key_file else ()),
+            option,
+        ]
+        return self._keys.variables + self._new.complete(f"`bleepstore {shlex.join(words)}`")[1:-1]
+
+
+def _has_only_own_files(objects: Path, mark: Path) -> bool:
+    """Whether an interrupted restore has begun with an empty folder. If this one does, it leaves the mark."""
+    if id_of_objects(objects) or any(objects.glob("blobs/*/*")):
+        return is_present(mark)
+    mark.touch()
+    return False
+
+
+def _move(source: Path, target: Path) -> None:
+    with source.open("r+b") as file:
+        sync_file(file.fileno())
+    source.replace(target)

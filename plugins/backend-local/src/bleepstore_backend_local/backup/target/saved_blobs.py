@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import AsyncGenerator, AsyncIterator
+from weakref import WeakValueDictionary
 
 from bleepstore.storage import (
     Blob,
@@ -44,6 +45,8 @@ class SavedBlobs(StorageBackend):
 
     def __init__(self, files: TargetFiles) -> None:
         self._files = files
+        self._readers = WeakValueDictionary[str, SavedBlob]()
+        """The readers that are still in use have the labels of their blobs."""
 
     async def start(self, store_id: str, *, fresh: bool) -> None:
         """The target is already open."""
@@ -58,6 +61,8 @@ class SavedBlobs(StorageBackend):
         raise ReadOnly(f"{self._files.url}: a backup cannot be changed")
 
     async def read_label(self, name: str) -> bytes | None:
+        if (reader := self._readers.get(name)) is not None:
+            return reader.label
         with contextlib.suppress(*FILE_FAULTS):
             reader = await self.open(Blob(name=name, size=0))
             await reader.close()
@@ -66,7 +71,7 @@ class SavedBlobs(StorageBackend):
 
     async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> SavedBlob:
         """A span is read from the beginning of its file."""
-        pieces = self._files.read(blob_file(blob.name))
+        pieces = self._read(blob_file(blob.name))
         stream = FileStream(blob_file(blob.name), pieces)
         try:
             label = await stream.take(int.from_bytes(await stream.take(2)))
@@ -74,7 +79,12 @@ class SavedBlobs(StorageBackend):
             await pieces.aclose()
             raise
         end = blob.size if length is None else min(start + length, blob.size)
-        return SavedBlob(pieces, stream, label or None, range(start, end), blob.size)
+        reader = SavedBlob(pieces, stream, label or None, range(start, end), blob.size)
+        self._readers[blob.name] = reader
+        return reader
+
+    def _read(self, name: str) -> AsyncGenerator[bytes]:
+        return self._files.read(name)
 
 
 class SavedBlob(BlobReader):

@@ -1,0 +1,117 @@
+"""Brings the database and the blobs of a point to this machine, for restore, export and salvage."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from argparse import Namespace
+from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from bleepstore.sqlite.foreign_schema import check_schema
+from bleepstore.storage import ENDINGS, BackendFailed, Blob
+from bleepstore.terminal import CommandFailed, Line, counted, format_bar, format_bytes
+
+from bleepstore_backend_local.backend import LocalBackend
+from bleepstore_backend_local.backup.blobs import fault_of_row
+from bleepstore_backend_local.backup.folder import DATABASE, check_names
+from bleepstore_backend_local.backup.spreading import SpreadingCopy
+from bleepstore_backend_local.backup.target.choosing import LISTING, chosen_point
+from bleepstore_backend_local.backup.target.database_files import rebuild
+from bleepstore_backend_local.backup.target.files import FILE_FAULTS, TargetFailed, TargetFiles
+from bleepstore_backend_local.backup.target.opening import opened_target
+from bleepstore_backend_local.backup.target.points import Point
+from bleepstore_backend_local.backup.target.saved_blobs import SavedBlobs
+
+
+@contextlib.asynccontextmanager
+async def opened_backup(options: Namespace, url: str) -> AsyncIterator[tuple[TargetFiles, Point]]:
+    """The target, only for reading, and the point that the options name. Raises CommandFailed."""
+    async with opened_target(options, url) as files:
+        yield files, await chosen_point(files, options)
+
+
+def check_apart(url: str, place: Path) -> None:
+    """Raises CommandFailed if a command would write plain data among the encrypted files."""
+    if url.startswith("file:///") and place.resolve().is_relative_to(Path(url[len("file://") :]).resolve()):
+        raise CommandFailed(f"{place}: is inside {url}: name a place outside of the backups")
+
+
+async def download_database(files: TargetFiles, point: Point, folder: Path) -> Path:
+    """Rebuild the database in a folder, and check it. Raises CommandFailed, MetadataFailed, OSError."""
+    database, line = folder / DATABASE, Line()
+    database.touch(mode=0o600)
+
+    def progress() -> str:
+        return f"{format_bar(database.stat().st_size, point.database_size)} of the database"
+
+    try:
+        async with line.ticking(progress):
+            await rebuild(files, point, database)
+    except BaseException as error:
+        database.unlink()
+        if isinstance(error, FILE_FAULTS):
+            raise CommandFailed(
+                f"{files.url}: backup {point.number} cannot be read: {error}. Choose another one with "
+                f"--number: {LISTING}"
+            ) from error
+        raise
+    check_schema(database)
+    if not point.metadata_only:
+        await asyncio.to_thread(check_names, database)
+    return database
+
+
+class PointBlobs(SavedBlobs):
+    """Blames a fault on one file only if the point is still there.
+
+    So a target that is down or unmounted ends the command, and one unreadable file does not.
+    """
+
+    def __init__(self, files: TargetFiles, point: Point) -> None:
+        super().__init__(files)
+        self._point = point
+        self.received = 0
+
+    async def _read(self, name: str) -> AsyncGenerator[bytes]:
+        try:
+            async with contextlib.aclosing(super()._read(name)) as pieces:
+                async for piece in pieces:
+                    self.received += len(piece)
+                    yield piece
+        except (TargetFailed, *FILE_FAULTS) as fault:
+            if await self._files.size(self._point.file) is None:
+                raise TargetFailed(
+                    f"{self._files.url}: backup {self._point.number} has disappeared. It has expired, or the "
+                    "target is no longer mounted: run the command again"
+                ) from fault
+            if isinstance(fault, TargetFailed):
+                raise BackendFailed(f"{name} cannot be read: {fault.__cause__}") from fault
+            raise
+
+
+class PointCopy(SpreadingCopy):
+    """Copies the blobs of a point to a new store, with a progress bar."""
+
+    def __init__(self, database: Path, blobs: PointBlobs, target: LocalBackend, options: Namespace) -> None:
+        # No blob is a suspect, because each file is authenticated while it is read.
+        super().__init__(database, blobs, target, verify=options.verify, suspects=(), as_json=options.json)
+        self._saved = blobs
+        self._total = self._done = self._received_before = 0
+
+    async def run(self) -> int:
+        if Line().shown:
+            async for blob in self._scan.blobs(ENDINGS):
+                self._total += 0 if fault_of_row(blob) else blob.size
+        return await super().run()
+
+    async def _take(self, pool: ThreadPoolExecutor, blobs: Sequence[Blob]) -> None:
+        await super()._take(pool, blobs)
+        self._done += sum(blob.size for blob in blobs)
+        self._received_before = self._saved.received
+
+    def _progress(self) -> str:
+        done = min(self._done + self._saved.received - self._received_before, self._total)
+        sizes = f"{format_bytes(done)} of {format_bytes(self._total)}"
+        return f"{format_bar(done, self._total)} {sizes}, {counted(len(self._faults), 'fault')}"
