@@ -21,8 +21,8 @@ ON_ROOT = Destination("root", "/", same_disk=False)
         ("sftp://me:hidden@nas/backups", "rsync"),
         ("//nas-1/share", "mount"),
         (r"\\nas\share", "mount"),
-        ("s3://bucket/backups", "bleepstore export"),
-        ("https://host/bucket?signature=hidden", "aws s3 sync"),
+        ("s3:bucket/backups", "s3://BUCKET/PREFIX"),
+        ("https://host/bucket?signature=hidden", "backup.aws.endpoint_url"),
     ],
 )
 def test_address_is_refused_without_its_secret(text, remedy):

@@ -85,7 +85,7 @@ def test_overdue_backup_is_a_problem_until_backups_have_ended(server, tmp_path):
 
 @pytest.mark.full
 @pytest.mark.parametrize(
-    "address", ["me@nas:/backups", "s3://bucket/backups", "sftp://me:hidden@nas/backups"]
+    "address", ["me@nas:/backups", "https://nas/backups", "sftp://me:hidden@nas/backups"]
 )
 def test_backup_to_an_address_creates_nothing_and_is_a_problem(server, tmp_path, address):
     (cwd := tmp_path / "cwd").mkdir()

@@ -15,6 +15,7 @@ from bleepstore.config.served_folder import (
     check_places,
     configured_folder,
     folder_in,
+    path_below,
     recorded_folder,
     serve_command,
 )
@@ -26,8 +27,11 @@ __all__ = [
     "backup_line",
     "check_outside",
     "copy_record",
+    "path_below",
+    "record_text",
     "restores_folder",
     "restores_record",
+    "served_path",
     "start_line",
     "write_record",
 ]
@@ -37,6 +41,20 @@ def copy_record(source: Path, target: Path) -> None:
     """Copy the record of a data directory or backup to another one, if it exists. Raises OSError."""
     if has_folder_record(source):
         write_file(target / FOLDER_RECORD, (source / FOLDER_RECORD).read_bytes())
+
+
+def record_text(directory: Path) -> str:
+    """The content of the record, or an empty text if the store serves no folder. Raises OSError."""
+    return (
+        (directory / FOLDER_RECORD).read_text(errors="replace") or "{}"
+        if has_folder_record(directory)
+        else ""
+    )
+
+
+def served_path(settings: Settings) -> Path | None:
+    """The served folder, or ``None`` with another backend."""
+    return None if (folder := configured_folder(settings)) is None else folder.path
 
 
 def backup_line(directory: Path) -> str:

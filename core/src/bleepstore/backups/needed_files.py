@@ -36,6 +36,11 @@ def needed_files(
     return files
 
 
+def has_keys_of_users(key_file: Path, database: Path) -> bool:
+    """Whether a file has all keys that the users of a database need. Raises sqlite3.Error. Since API 2.6."""
+    return source_keys(database) <= KeyFile(key_file).names()
+
+
 def files_to_save(files: Mapping[str, str]) -> Iterator[str]:
     """The lines that ``backup`` prints about :func:`needed_files`."""
     if files:

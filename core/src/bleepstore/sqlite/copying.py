@@ -14,10 +14,11 @@ from bleepstore.sqlite.read_horizon import BACKUP, ReadHorizon
 from bleepstore.sqlite.schema import connect
 
 
-def copy_database(database: Path, target: Path, *, of_node: bool = False) -> None:
+def copy_database(database: Path, target: Path, *, of_node: bool = False, durable: bool = True) -> None:
     """Copy everything that was committed before the call into a new file, which needs no write-ahead log.
 
     ``of_node``: the database is that of a cluster's node, and the copy is for a server without a cluster.
+    ``durable``: sync the copy.
     Raises sqlite3.Error, also for a damaged database.
     """
     with contextlib.closing(connect(database, read_only=True)) as source:
@@ -26,6 +27,8 @@ def copy_database(database: Path, target: Path, *, of_node: bool = False) -> Non
             # The copy has a log until its last step. In this mode, SQLite needs no shared mmap for it
             # (https://sqlite.org/wal.html#noshm), which the file system of a backup may lack.
             copy.execute("PRAGMA locking_mode = EXCLUSIVE").fetchone()
+            if not durable:
+                copy.execute("PRAGMA synchronous = OFF")
             source.backup(copy)
             if findings := find_damage(copy):
                 raise sqlite3.DatabaseError(f"the database is damaged: {findings[0]}")

@@ -235,6 +235,13 @@ class Scan:
                 async for name, length in _rows(connection, table, f"t.blob, t.{size}", absent, endings):
                     yield InlineBlob(name=name, size=length, whole=False)
 
+    async def damaged_inline(self, limit: int) -> Sequence[str]:
+        """The faulty ones of :meth:`inline_blobs`. It is faster, but holds a snapshot: use it on a copy."""
+        absent = "t.inline AND NOT EXISTS (SELECT 1 FROM inline i WHERE i.blob = t.blob)"
+        queries = [f"SELECT blob FROM {table} t WHERE {absent}" for table in _SIZES]
+        queries.append("SELECT blob FROM inline WHERE crc32(CAST(data AS BLOB)) IS NOT crc LIMIT ?")
+        return [str(name) for (name,) in await self.rows(" UNION ALL ".join(queries), (limit,))]
+
     async def known(self, blobs: Sequence[str]) -> set[str]:
         """Which blobs any row references. In one statement, for the same reason as in :meth:`holders`."""
         return {blob for (blob,) in await self.rows(_KNOWN, (json.dumps(list(blobs)),))}

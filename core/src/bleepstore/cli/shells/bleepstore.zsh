@@ -400,7 +400,7 @@ _shtab_bleepstore_alerts_test_defaults_added=0
 _shtab_bleepstore_backup_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--verify[read all data in DEST, and copy damaged files again]"
+  "--verify[with a folder\: read all data in DEST, and copy damaged files again]"
   "--keep-days[keep the previous state this long if much is removed from it\; 0\: never (default\: 30)]:DAYS:"
   "--allow-unmounted[write to DEST although its disk seems not to be mounted]"
   "--ended[copy nothing, and record that backups to DEST and the folders in it have ended on purpose]"
@@ -408,7 +408,7 @@ _shtab_bleepstore_backup_options=(
   "--take-over[with a URL\: continue the backups that another copy of this store has made there]"
   "--json[print JSON]"
   ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
-  ":a URL (s3\:\/\/, gs\:\/\/, az\:\/\/, file\:\/\/), or a folder\: a new one, or an earlier backup to update:_files -/"
+  ":a URL (s3\:\/\/, gs\:\/\/, az\:\/\/, file\:\/\/), or a folder\: a new one, or an earlier backup to update (default\: backup.to):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session

@@ -15,18 +15,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bleepstore.backups import folder_records
-from bleepstore.backups.found_damage import record_damaged_blobs
 from bleepstore.backups.needed_files import files_to_save, needed_files
 from bleepstore.exchange import Services
-from bleepstore.metadata import MetadataUnavailable
-from bleepstore.problems import BACKED_UP as GATEWAY_BACKED_UP
-from bleepstore.problems import Problems
 from bleepstore.sqlite.backup_files import check_backup_files
 from bleepstore.sqlite.claims import claimed_by_command
 from bleepstore.sqlite.copying import copy_database, first_damage, garbage_kept
-from bleepstore.sqlite.foreign_schema import check_schema, drop_objects, foreign_objects
-from bleepstore.sqlite.integrity import damaged_metadata
-from bleepstore.sqlite.schema import connect
+from bleepstore.sqlite.foreign_schema import check_schema
+from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.sqlite.snapshot import SnapshotEngine, why_read_only
 from bleepstore.sqlite.unused_store import lock_path
 from bleepstore.storage.disk_files import is_present, sync_folder
@@ -41,9 +36,15 @@ from bleepstore.terminal import (
     print_outcome,
 )
 
-from bleepstore_backend_local.backend import BACKED_UP, LocalBackend
+from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.backup.blobs import remove_others, started, unshare_lock
-from bleepstore_backend_local.backup.destination import Destination, place_warnings
+from bleepstore_backend_local.backup.destination import (
+    FILE_URL,
+    Destination,
+    only_metadata,
+    place_of,
+    place_warnings,
+)
 from bleepstore_backend_local.backup.earlier import keep_good_data
 from bleepstore_backend_local.backup.folder import (
     DATABASE,
@@ -60,14 +61,19 @@ from bleepstore_backend_local.backup.folder import (
 )
 from bleepstore_backend_local.backup.gathering import GatheringCopy, Incomplete
 from bleepstore_backend_local.backup.notes import Notes, read_notes, write_notes
-from bleepstore_backend_local.backup.run_record import add_destination_options, end_backups, run_recorded
+from bleepstore_backend_local.backup.restorable_copy import damage_behind, make_restorable, salvage_remedy
+from bleepstore_backend_local.backup.run_record import (
+    add_destination_options,
+    end_backups,
+    note_time,
+    record_damage,
+    run_recorded,
+)
 from bleepstore_backend_local.backup.safeguards import Safeguards, add_keep_option, states_named_if_full
 from bleepstore_backend_local.backup.settings import add_key_option, is_url
 from bleepstore_backend_local.blobs.blob_paths import is_blob_name
 from bleepstore_backend_local.blobs.root_files import LOCK
 from bleepstore_backend_local.disks.store_settings import disk_timeout
-
-ONLY_METADATA = "This is only the metadata of a gateway. The objects are in the cloud."
 
 
 class Source(NamedTuple):
@@ -97,8 +103,8 @@ class Copied(NamedTuple):
 
 def configure(parser: ArgumentParser) -> None:
     text = "a URL (s3://, gs://, az://, file://), or a folder: a new one, or an earlier backup to update"
-    parser.add_argument("destination", metavar="DEST", help=text)
-    text = "read all data in DEST, and copy damaged files again"
+    parser.add_argument("destination", metavar="DEST", nargs="?", help=f"{text} (default: backup.to)")
+    text = "with a folder: read all data in DEST, and copy damaged files again"
     parser.add_argument("--verify", action="store_true", help=text)
     add_keep_option(parser)
     add_destination_options(parser)
@@ -106,21 +112,56 @@ def configure(parser: ArgumentParser) -> None:
     text = "with a URL: continue the backups that another copy of this store has made there"
     parser.add_argument("--take-over", action="store_true", help=text)
     add_json_option(parser)
+    parser.set_defaults(arrange=_arrange)
+
+
+def _arrange(options: Namespace) -> None:
+    """A single argument is DEST, unless it is a data directory."""
+    if options.destination is not None or (single := options.directory) is None:
+        return
+    if not os.path.lexists(Path(single, DATABASE)) or os.path.lexists(Path(single, BACKUP_MARKER)):
+        options.directory, options.destination = None, single
+
+
+def _check_options(options: Namespace) -> None:
+    """Raises CommandFailed for an option that this kind of destination would ignore."""
+    text: str = options.destination
+    if not is_url(text):
+        refused = {
+            "--key-file: a backup in a folder is not encrypted. Name a file:// URL": options.key_file,
+            "--take-over: is only for backups at a URL": options.take_over,
+        }
+    else:
+        refused = {
+            "--verify: is only for a folder. For a URL, run `bleepstore backups check URL`": options.verify,
+            "--keep-days: is only for a folder. For a URL, set backup.keep": options.keep_days is not None,
+            "--allow-unmounted: is only for a folder or a file:// URL": (
+                options.allow_unmounted and not text.startswith(FILE_URL)
+            ),
+        }
+    for message, is_given in refused.items():
+        if is_given:
+            raise CommandFailed(message)
 
 
 def run(options: Namespace) -> int:
     """Back up, print, and return the exit code. Raises CommandFailed."""
     database, objects = places_of(options.settings)
-    if is_url(options.destination) and not options.ended:
+    if options.destination is None:
+        options.destination = getattr(options.settings.sections.get("backup"), "to", "")
+        if not options.destination:
+            raise CommandFailed("DEST is required: name a folder or a URL, or give --config with backup.to")
+    _check_options(options)
+    if is_url(options.destination):
         from bleepstore_backend_local.backup.target.backup_command import back_up_to_url
 
-        return back_up_to_url(options, database, has_blobs=objects is not None)
+        return back_up_to_url(options, database, objects)
     given, options.destination = options.destination, Path(options.destination)
     with failures(options.destination):
         if not is_present(database):
             raise CommandFailed(f"{database}: {NO_STORE}")
         if options.ended:
-            return end_backups(options, given, database)
+            return end_backups(options, place_of(given), database)
         folder_records.check_outside(options.settings, options.destination)
         return run_recorded(options, given, database, objects, partial(_copy, options, database, objects))
 
@@ -130,31 +171,14 @@ def _copy(options: Namespace, database: Path, objects: Path | None, destination:
         try:
             return asyncio.run(_run(options, database, objects, destination))
         except Exception as error:
-            if _may_be_damage(error):
-                _check_store(database, options)
-            raise
-
-
-def _may_be_damage(error: BaseException | None) -> bool:
-    """Whether an error or one of its causes comes from reading a database."""
-    while error is not None and not isinstance(error, sqlite3.Error | UnicodeError | TypeError):
-        error = error.__cause__
-    return error is not None
-
-
-def _check_store(database: Path, options: Namespace) -> None:
-    """If the database of the store is damaged, record the problem and raise CommandFailed."""
-    finding = first_damage(database)
-    if finding is None:
-        return
-    if why_read_only(database) is None:
-        Problems(database.parent).record(damaged_metadata(finding))
-    folder: Path = options.destination
-    earlier = f" --backup {shlex.quote(str(folder))}" if is_present(folder / DATABASE) else ""
-    remedy = f"stop the server and run `bleepstore salvage DIR NEW{earlier}`"
-    if options.settings.metadata.engine != "sqlite":
-        remedy = f"run the backup on another node. If no node has an intact database, {remedy}"
-    raise CommandFailed(f"{database}: is damaged ({finding}), so {folder} was not updated: {remedy}")
+            if (finding := damage_behind(error, database)) is None:
+                raise
+            folder: Path = options.destination
+            earlier = f" --backup {shlex.quote(str(folder))}" if is_present(folder / DATABASE) else ""
+            remedy = salvage_remedy(earlier, is_node=options.settings.metadata.engine != "sqlite")
+            raise CommandFailed(
+                f"{database}: is damaged ({finding}), so {folder} was not updated: {remedy}"
+            ) from error
 
 
 async def _run(options: Namespace, database: Path, objects: Path | None, destination: Destination) -> int:
@@ -190,19 +214,8 @@ async def _run(options: Namespace, database: Path, objects: Path | None, destina
             lost = counted(copied.only_in_backup, "file")
             print_error(options.complete(f"the store has lost {lost} that the backup has: run `{restore}`"))
         if copied.damaged_blobs and not source.is_read_only:
-            try:
-                await _record_damage(options, source.node, copied.damaged_blobs)
-            except (CommandFailed, MetadataUnavailable) as error:
-                print_error(f"the damaged objects are not recorded for `bleepstore status`: {error}")
+            await record_damage(options, source.node, copied.damaged_blobs)
         return copied.code
-
-
-async def _record_damage(options: Namespace, node: Services | None, blobs: Sequence[str]) -> None:
-    if node is not None:
-        await record_damaged_blobs(node, blobs)
-        return
-    async with options.open_store(shared=True) as services:
-        await record_damaged_blobs(services, blobs)
 
 
 def _remove_unfinished(database: Path) -> None:
@@ -243,7 +256,7 @@ async def back_up(
                 await source.node.metadata.current()
             try:
                 await asyncio.to_thread(copy_database, source.database, new, of_node=source.is_node)
-                left_out = _make_restorable(new, source.database)
+                left_out = make_restorable(new, source.database)
                 await safeguards.keep_state_before_loss(new)
             except BaseException:
                 _remove_unfinished(new)
@@ -260,7 +273,7 @@ async def back_up(
         await safeguards.update_states()
     copied = copied._replace(code=FOUND) if safeguards.has_failed else copied
     if copied.code == DONE and not source.is_read_only:
-        _note_time(source, began)
+        note_time(source.database, source.objects, began)
     contents = await asyncio.to_thread(summary, backup)
     print_outcome(
         {"directory": str(folder), **contents._asdict(), "intact": copied.code == DONE}
@@ -293,29 +306,10 @@ def _check_same_store(backup: Path, store: str) -> None:
             raise CommandFailed(f"{backup.parent}: holds the backup of another store")
 
 
-def _make_restorable(new: Path, original: Path) -> list[str]:
-    """Remove the schema objects that ``restore`` would refuse. Returns a line for each.
-
-    Raises CommandFailed if that is not possible.
-    """
-    with contextlib.closing(connect(new, read_only=False)) as connection:
-        refused = [item for item in foreign_objects(connection) if not item.is_harmless]
-        if changed := [item for item in refused if item.is_needed]:
-            raise CommandFailed(
-                f"{original}: has {changed[0]}, so its backup could not be restored: use the release of the "
-                "server, or stop it and run `bleepstore salvage DIR NEW`"
-            )
-        dropped = drop_objects(connection, refused)
-    return [
-        f"The backup leaves out {item} of {original}, which BleepStore did not create." for item in dropped
-    ]
-
-
 async def _copy_blobs(source: Source, folder: Path, new: Path, *, verify: bool, as_json: bool) -> Copied:
     """Copy the blobs of the database ``new``."""
     if source.objects is None:
-        line = folder_records.backup_line(source.directory or source.database.parent)
-        return Copied(DONE, "", [line or ONLY_METADATA], ())
+        return Copied(DONE, "", [only_metadata(source.directory or source.database.parent)], ())
     earlier, notes = folder / DATABASE, read_notes(folder)
     unshare_lock(folder / OBJECTS)
     async with started(folder / OBJECTS, store_id(new)) as target:
@@ -345,13 +339,3 @@ async def _copy_blobs(source: Source, folder: Path, new: Path, *, verify: bool, 
     return Copied(
         code, copy.changes, lines, sorted({holder.blob for holder in copy.damaged}), copy.only_in_backup
     )
-
-
-def _note_time(source: Source, began: float) -> None:
-    path = (
-        source.database.parent / GATEWAY_BACKED_UP if source.objects is None else source.objects / BACKED_UP
-    )
-    with contextlib.suppress(OSError):  # the backup is complete even if its time cannot be stored
-        path.parent.mkdir(mode=0o700, exist_ok=True)
-        path.touch(mode=0o600)
-        os.utime(path, (began, began))

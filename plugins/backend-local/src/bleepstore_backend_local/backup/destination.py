@@ -9,10 +9,12 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from bleepstore.backups import folder_records
 from bleepstore.problems import BackupRun
 from bleepstore.sqlite import mount_points
 from bleepstore.storage import BackendFailed
 from bleepstore.storage.disk_files import is_present
+from bleepstore.storage.folder_urls import folder_of
 from bleepstore.terminal import CommandFailed
 
 from bleepstore_backend_local.backup.file_systems import FileSystem, file_system_of
@@ -22,6 +24,7 @@ from bleepstore_backend_local.disks.timed_calls import in_time
 
 REMOTE = re.compile(r"[^/]*:(?!\d)|[^/]+@[^/]+:|\\\\")
 """URLs, and addresses as scp, rsync, rclone and Windows write them. A time, such as ``03:00``, is not one."""
+FILE_URL = "file://"
 OVERRIDE = "mount the disk, or give --allow-unmounted to write the backup there"
 
 
@@ -47,10 +50,10 @@ def check_local(text: str) -> None:
     place = place_of(text)
     remedy = "mount the other machine (NFS, SMB, sshfs), or back up to a folder and copy it with `rsync -aH`"
     if text.lower().startswith(("s3:", "http:", "https:")):
-        remedy = (
-            "back up to a folder and copy it with `aws s3 sync`, or use `bleepstore export` for the objects"
-        )
-    message = f"{place}: is an address, but a backup is a folder on this machine: {remedy}"
+        remedy = "for S3, name s3://BUCKET/PREFIX, and set backup.aws.endpoint_url if it is not AWS"
+    message = (
+        f"{place}: is an address, but a backup needs a folder on this machine or a storage URL: {remedy}"
+    )
     if os.path.lexists(text):
         message += f". A local folder has this name, and earlier backups went there: ./{Path(place)}"
     raise CommandFailed(message)
@@ -84,7 +87,8 @@ def check_mounted(folder: Path, destination: Destination, runs: Sequence[BackupR
         if not real.is_relative_to(point) or is_mounted:
             continue
         # A later run below this mount point was allowed without the disk. So the override is needed once.
-        if any(Path(later.place).is_relative_to(point) for later in earlier[position + 1 :]):
+        later_places = (folder_of(later.place) or later.place for later in earlier[position + 1 :])
+        if any(Path(place).is_relative_to(point) for place in later_places):
             return
         owner = "store's" if destination.file_system == "store" else "root"
         raise CommandFailed(
@@ -100,6 +104,12 @@ def place_warnings(destination: Destination) -> list[str]:
     if destination.same_disk:
         return ["This backup is on the same disk as the store, and is lost with it. Also make one elsewhere."]
     return []
+
+
+def only_metadata(directory: Path) -> str:
+    """The line that ``backup`` prints for a store without blobs."""
+    gateway = "This is only the metadata of a gateway. The objects are in the cloud."
+    return folder_records.backup_line(directory) or gateway
 
 
 def _is_remote(text: str) -> bool:

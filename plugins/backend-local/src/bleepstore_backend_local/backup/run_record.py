@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import shlex
 import time
 from argparse import ArgumentParser, Namespace
@@ -10,12 +11,17 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from bleepstore.backups.found_damage import record_damaged_blobs
 from bleepstore.backups.recorded_runs import Recording, record_end, recorded_runs, recording
+from bleepstore.exchange import Services
+from bleepstore.metadata import MetadataUnavailable
+from bleepstore.problems import BACKED_UP as GATEWAY_BACKED_UP
 from bleepstore.problems import BackupRun
 from bleepstore.sqlite.snapshot import why_read_only
 from bleepstore.sqlite.wal_damage import check_log_unless_served
-from bleepstore.terminal import DONE, CommandFailed, print_outcome
+from bleepstore.terminal import DONE, CommandFailed, print_error, print_outcome
 
+from bleepstore_backend_local.backend import BACKED_UP
 from bleepstore_backend_local.backup.destination import (
     Destination,
     check_local,
@@ -84,10 +90,30 @@ def _completed(options: Namespace) -> Iterator[None]:
         raise
 
 
-def end_backups(options: Namespace, given: str, database: Path) -> int:
+def note_time(database: Path, objects: Path | None, began: float) -> None:
+    """Store the time of a complete backup, for ``status`` and the metrics."""
+    path = database.parent / GATEWAY_BACKED_UP if objects is None else objects / BACKED_UP
+    with contextlib.suppress(OSError):  # the backup is complete even if its time cannot be stored
+        path.parent.mkdir(mode=0o700, exist_ok=True)
+        path.touch(mode=0o600)
+        os.utime(path, (began, began))
+
+
+async def record_damage(options: Namespace, node: Services | None, blobs: Sequence[str]) -> None:
+    """Record the objects of damaged blobs for ``status``. A single store is open only for this moment."""
+    try:
+        async with (
+            options.open_store(shared=True) if node is None else contextlib.nullcontext(node) as services
+        ):
+            await record_damaged_blobs(services, blobs)
+    except (CommandFailed, MetadataUnavailable) as error:
+        print_error(f"the damaged objects are not recorded for `bleepstore status`: {error}")
+
+
+def end_backups(options: Namespace, place: str, database: Path) -> int:
     """``--ended``. It does not touch the destination. Raises CommandFailed, OSError."""
     check_owner(database)
-    place, runs = place_of(given), recorded_runs(database.parent)
+    runs = recorded_runs(database.parent)
     if not any(Path(run.place).is_relative_to(place) for run in runs):
         raise CommandFailed(f"{place}: no backup to this place is recorded here: {_known_places(runs)}")
     record_end(database.parent, place)

@@ -43,7 +43,7 @@ KEEP_DAYS, MAX_DAYS = 30, 36_500
 
 def add_keep_option(parser: ArgumentParser) -> None:
     text = f"keep the previous state this long if much is removed from it; 0: never (default: {KEEP_DAYS})"
-    parser.add_argument("--keep-days", metavar="DAYS", type=_days, default=KEEP_DAYS, help=text)
+    parser.add_argument("--keep-days", metavar="DAYS", type=_days, help=text)
 
 
 def _days(text: str) -> int:
@@ -93,7 +93,7 @@ class Safeguards:
     def __init__(self, options: Namespace, store: Path) -> None:
         """``store``: the directory of the store's database."""
         self._folder: Path = options.destination
-        self._days: int = options.keep_days
+        self._days: int = KEEP_DAYS if options.keep_days is None else options.keep_days
         self._store, self._encryption = store, options.settings.encryption
         self._line, self._complete = Line(as_json=options.json), options.complete
         self._is_node = options.settings.metadata.engine != "sqlite"

@@ -3,30 +3,52 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import signal
 from argparse import Namespace
-from functools import partial
+from collections.abc import Coroutine, Iterator
 from pathlib import Path
+from typing import Any, TypeVar
 
-from bleepstore.backups.needed_files import files_to_save, needed_files
+from bleepstore.backups.needed_files import files_to_save
 from bleepstore.sqlite.snapshot import why_read_only
 from bleepstore.storage.disk_files import is_present
-from bleepstore.terminal import DONE, FOUND, NO_STORE, CommandFailed, format_bytes, print_outcome
+from bleepstore.terminal import DONE, FOUND, NO_STORE, CommandFailed, Line, format_bytes, print_outcome
 
-from bleepstore_backend_local.backup.destination import place_of
+from bleepstore_backend_local.backup.destination import Destination, only_metadata, place_warnings
 from bleepstore_backend_local.backup.folder import Contents, check_owner, failures
+from bleepstore_backend_local.backup.restorable_copy import damage_behind, salvage_remedy
+from bleepstore_backend_local.backup.run_record import end_backups, note_time, record_damage
+from bleepstore_backend_local.backup.target.files import TargetFiles
 from bleepstore_backend_local.backup.target.local_record import LocalRecord, locked_record
-from bleepstore_backend_local.backup.target.opening import opened_target, section_of
+from bleepstore_backend_local.backup.target.opening import key_file_of, opened_target
 from bleepstore_backend_local.backup.target.points import Point
-from bleepstore_backend_local.backup.target.run import Run, Source
+from bleepstore_backend_local.backup.target.run import Run
+from bleepstore_backend_local.backup.target.safe_places import (
+    check_places,
+    checked_destination,
+    service_of,
+    spelling_of,
+)
+from bleepstore_backend_local.backup.target.source_store import opened_source
 from bleepstore_backend_local.backup.target.status_record import recorded_run
+from bleepstore_backend_local.backup.target.work_files import remove_work_files
+
+T = TypeVar("T")
 
 
-def back_up_to_url(options: Namespace, database: Path, *, has_blobs: bool) -> int:
+class _Terminated(BaseException):
+    """The process has received SIGTERM."""
+
+
+def back_up_to_url(options: Namespace, database: Path, objects: Path | None) -> int:
     """Back up, print, and return the exit code. Raises CommandFailed."""
-    url, directory = place_of(options.destination).rstrip("/"), database.parent
-    with failures(directory):
+    url, directory = spelling_of(options.destination), database.parent
+    with _ended_by_sigterm(), failures(directory):
         if not is_present(database):
             raise CommandFailed(f"{database}: {NO_STORE}")
+        if options.ended:
+            return end_backups(options, url, database)
         check_owner(database)
         if reason := why_read_only(database):
             raise CommandFailed(reason)
@@ -34,35 +56,107 @@ def back_up_to_url(options: Namespace, database: Path, *, has_blobs: bool) -> in
             locked_record(directory, url) as record,
             recorded_run(options, url, record) as note_point,
             failures(directory),
+            _damage_named(options, database),
         ):
-            point = asyncio.run(_back_up(options, database, record, has_blobs=has_blobs))
-            note_point(point)
+            remove_work_files(record.folder)  # of a run that was killed
+            options.storage_at(options.destination, "backup", writes=False)  # it refuses an invalid URL
+            check_places(options.settings, url, key_file_of(options))
+            destination = checked_destination(options, url)
+            point = asyncio.run(_cancelled_by_sigterm(_back_up(options, url, record, destination)))
+            note_point(point, destination)
+            if not point.damaged:
+                note_time(database, objects, point.time / 1000)
     return FOUND if point.damaged else DONE
 
 
-async def _back_up(options: Namespace, database: Path, record: LocalRecord, *, has_blobs: bool) -> Point:
-    may_be_new = options.take_over or not record.fact("had_points")
+async def _back_up(options: Namespace, url: str, record: LocalRecord, destination: Destination) -> Point:
+    may_be_new = options.take_over or not record.had_points(service_of(url, options.settings))
     async with (
-        opened_target(options, options.destination, writes=True, may_be_new=may_be_new) as files,
-        options.open_store(shared=True) as services,
+        opened_source(options) as source,
+        opened_target(options, url, writes=True, may_be_new=may_be_new) as files,
     ):
         options.target_files = files  # the server watches their progress
-        source = Source(
-            services=services,
-            database=database,
-            has_blobs=has_blobs,
-            needed_files=partial(needed_files, database.parent, options.settings, options.configuration_file),
-            includes_keys=section_of(options).include_keys,
-        )
         run = Run(source, files, record)
-        point = await run.run(take_over=options.take_over)
+        async with Line(as_json=options.json).ticking(lambda: run.progress()):
+            point = await run.run(take_over=options.take_over)
+        _print_outcome(options, run, point, files, destination, source.database.parent)
+        if run.faults:
+            await record_damage(options, source.node, [*run.faults])
+    return point
+
+
+def _print_outcome(
+    options: Namespace, run: Run, point: Point, files: TargetFiles, destination: Destination, directory: Path
+) -> None:
+    line = Line(as_json=options.json)
+    for holder in run.holders:
+        line.say(f"{holder.bucket}/{holder.key}: {run.faults[holder.blob]}")
+    for name in run.faults.keys() - {holder.blob for holder in run.holders}:
+        line.say(run.faults[name])
+    lines = [
+        *([only_metadata(directory)] if point.metadata_only else ()),
+        *run.left_out,
+        *place_warnings(destination),
+        *map(options.complete, run.keys.lines),
+        *files_to_save(
+            {name: path for name, path in run.keys.needed_files.items() if name != "backup.key_file"}
+        ),
+    ]
+    if run.found.newest is None:
+        lines.append(
+            f"Keep a copy of the key {key_file_of(options).absolute()} elsewhere, not on this machine or at "
+            "the target. Without it, no backup can be restored."
+        )
+    contents = f"{Contents(point.objects, point.object_bytes)}{', metadata only' * point.metadata_only}"
     sent = "the store has not changed" if run.is_unchanged else f"{format_bytes(files.sent_bytes)} sent"
     print_outcome(
         {"url": files.url, "number": point.number, "objects": point.objects, "bytes": point.object_bytes}
-        | {"sent_bytes": files.sent_bytes, "unchanged": run.is_unchanged, "intact": not point.damaged},
-        f"{files.url}: backup {point.number} has {Contents(point.objects, point.object_bytes)}; {sent}",
-        *run.sending.faults.values(),
-        *files_to_save(point.needed_files),
+        | {"sent_bytes": files.sent_bytes, "unchanged": run.is_unchanged, "intact": not point.damaged}
+        | {"base": point.base, "same_disk": destination.same_disk, "metadata_only": point.metadata_only}
+        | {"keys": sorted(point.secrets), "missing_keys": run.keys.lacking, "damaged_keys": run.keys.damaged},
+        f"{files.url}: backup {point.number} has {contents}; {sent}",
+        *lines,
         as_json=options.json,
     )
-    return point
+
+
+@contextlib.contextmanager
+def _damage_named(options: Namespace, database: Path) -> Iterator[None]:
+    try:
+        yield
+    except Exception as error:
+        if (finding := damage_behind(error, database)) is None:
+            raise
+        remedy = salvage_remedy(is_node=options.settings.metadata.engine != "sqlite")
+        raise CommandFailed(f"{database}: is damaged ({finding}), so no backup was made: {remedy}") from error
+
+
+async def _cancelled_by_sigterm(work: Coroutine[Any, Any, T]) -> T:
+    """``asyncio.run`` does the same for Ctrl-C. A second signal ends the process at once."""
+    loop, task, is_terminated = asyncio.get_running_loop(), asyncio.current_task(), False
+    assert task is not None
+
+    def cancel() -> None:
+        nonlocal is_terminated
+        is_terminated = True
+        loop.remove_signal_handler(signal.SIGTERM)
+        task.cancel()
+
+    with contextlib.suppress(ValueError, RuntimeError):  # only the main thread gets signals
+        loop.add_signal_handler(signal.SIGTERM, cancel)
+    try:
+        return await work
+    except asyncio.CancelledError:
+        if is_terminated:
+            raise _Terminated from None
+        raise
+
+
+@contextlib.contextmanager
+def _ended_by_sigterm() -> Iterator[None]:
+    """After the cleanup, the parent sees the signal as the cause of the end."""
+    try:
+        yield
+    except _Terminated:
+        signal.raise_signal(signal.SIGTERM)
+        raise SystemExit(128 + signal.SIGTERM) from None  # the first process of a container ignores it

@@ -11,6 +11,7 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import zlib
+from array import array
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from io import BufferedRandom
 from itertools import chain
@@ -27,29 +28,37 @@ PIECE = 1024 * 1024
 
 
 class Hashes(NamedTuple):
-    """Those of one database."""
+    """Those of one database. The hashes of its pages are in a file, because 20 GB have 80 MB of them."""
 
     sha256: str
-    pages: bytes
+    pages: Path
     size: int
 
-    def changed_pages(self, base: bytes) -> list[int]:
-        """The numbers of the pages that differ from those of a base."""
-        starts = range(0, len(self.pages), PAGE_HASH)
-        return [
-            n for n, at in enumerate(starts) if self.pages[at : at + PAGE_HASH] != base[at : at + PAGE_HASH]
-        ]
+    def changed_pages(self, base: Path) -> Sequence[int]:
+        """The numbers of the pages whose hashes differ from those in the file of a base. Raises OSError."""
+        changed, first = array("I"), 0
+        with base.open("rb") as file:
+            for own in _pieces_of(self.pages):
+                other, starts = file.read(len(own)), range(0, len(own), PAGE_HASH)
+                changed.extend(
+                    number
+                    for number, at in enumerate(starts, first)
+                    if own[at : at + PAGE_HASH] != other[at : at + PAGE_HASH]
+                )
+                first += len(starts)
+        return changed
 
 
 def hashes_of(database: Path) -> Hashes:
-    whole, pages, size = hashlib.sha256(), bytearray(), 0
-    for piece in _pieces_of(database):
-        whole.update(piece)
-        size += len(piece)
-        view = memoryview(piece)
-        for at in range(0, len(piece), PAGE):
-            pages += hashlib.sha256(view[at : at + PAGE]).digest()[:PAGE_HASH]
-    return Hashes(whole.hexdigest(), bytes(pages), size)
+    """The hashes of the pages are written next to the database. Raises OSError."""
+    whole, pages, size = hashlib.sha256(), database.with_suffix(".hashes"), 0
+    with _private(pages) as file:
+        for piece in _pieces_of(database):
+            whole.update(piece)
+            size += len(piece)
+            view, starts = memoryview(piece), range(0, len(piece), PAGE)
+            file.write(b"".join([hashlib.sha256(view[at : at + PAGE]).digest()[:PAGE_HASH] for at in starts]))
+    return Hashes(whole.hexdigest(), pages, size)
 
 
 def _pieces_of(path: Path) -> Iterator[bytes]:

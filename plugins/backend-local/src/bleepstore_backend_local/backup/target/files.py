@@ -56,7 +56,8 @@ class TargetFiles:
         self.url, self.backend, self._keys = url, backend, keys
         self.key = keys[0]
         """The key of new files. A target has one key: that of its first file."""
-        self.sent_bytes = 0
+        self.sent_bytes = self.written_bytes = 0
+        """Those of the finished files; and of all files, for a progress bar."""
         self.steps = 0
         """Grows with each request and each piece. While it grows, a run does not hang."""
         self._has_written = False
@@ -96,6 +97,7 @@ class TargetFiles:
                 header = header or piece[:HEADER]
                 with self.failures():
                     await staged.write(piece)
+                self.written_bytes += len(piece)
             with self.failures():
                 await staged.seal()
                 try:

@@ -1,25 +1,38 @@
 """What a node knows about one target. It is in ``DIR/backups/``, because it must not change the store.
 
 The record saves listings and downloads. Without it, the next run lists the target and begins a new base.
+
+::
+
+    lock             one command at a time works on the target
+    record.db        facts, and names of blobs. A damaged one is replaced
+    runs             the ids of the runs that may have written a point, and the services that had points
+    base.ID.hashes   a hash of each page of the newest base
+    copy.*           the work files of a run
 """
 
 from __future__ import annotations
 
 import contextlib
 import hashlib
+import os
 import sqlite3
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+from bleepstore.sqlite.integrity import find_damage, is_damage
 from bleepstore.sqlite.schema import connect
-from bleepstore.storage.disk_files import lock, make_folder, open_lock
+from bleepstore.storage.disk_files import lock, make_folder, open_lock, write_file
+from bleepstore.storage.folder_urls import folder_of
 from bleepstore.terminal import CommandFailed
+
+from bleepstore_backend_local.backup.target.safe_places import spelling_of
 
 FOLDER = "backups"
 MAX_RUNS = 10_000
 _TABLES = """
     CREATE TABLE IF NOT EXISTS facts (name TEXT PRIMARY KEY, value);
-    CREATE TABLE IF NOT EXISTS runs (id TEXT NOT NULL);
+    CREATE TABLE IF NOT EXISTS unsent (name BLOB PRIMARY KEY, size INTEGER NOT NULL) WITHOUT ROWID;
     CREATE TABLE IF NOT EXISTS sent (name BLOB PRIMARY KEY) WITHOUT ROWID;
     CREATE TABLE IF NOT EXISTS in_base (name BLOB PRIMARY KEY) WITHOUT ROWID;
     CREATE TABLE IF NOT EXISTS in_copy (name BLOB PRIMARY KEY) WITHOUT ROWID;
@@ -31,7 +44,7 @@ class Busy(CommandFailed):
 
 
 class LocalRecord:
-    """Names of blobs are 16 bytes here. All methods block, and raise sqlite3.Error."""
+    """Names of blobs are 16 bytes here. All methods block, and raise sqlite3.Error and OSError."""
 
     def __init__(self, folder: Path, database: sqlite3.Connection) -> None:
         self.folder, self._database = folder, database
@@ -41,6 +54,7 @@ class LocalRecord:
         """The blobs of the base with the id in the fact ``base``."""
         self.in_copy = Names(database, "in_copy")
         """The blobs of the database that is being saved."""
+        self.unsent = UnsentBlobs(database)
 
     def fact(self, name: str) -> str | bytes | int | None:
         row = self._database.execute("SELECT value FROM facts WHERE name = ?", (name,)).fetchone()
@@ -51,20 +65,71 @@ class LocalRecord:
             self._database.executemany("INSERT OR REPLACE INTO facts VALUES (?, ?)", facts.items())
 
     def has_written(self, run: str) -> bool:
-        return self._database.execute("SELECT 1 FROM runs WHERE id = ?", (run,)).fetchone() is not None
+        return any(line.partition(" ")[0] == run for line in self._runs())
 
     def note_run(self, run: str) -> None:
         """Call this before the point is published. Otherwise a kill would make it look like another's."""
-        with _transaction(self._database):
-            newest = self._database.execute("INSERT INTO runs VALUES (?)", (run,)).lastrowid or 0
-            self._database.execute("DELETE FROM runs WHERE rowid <= ?", (newest - MAX_RUNS,))
+        self._add_line(run)
 
-    def note_base(self, base: str, page_hashes: bytes) -> None:
-        """The database that is being saved is now the base."""
+    def had_points(self, service: str) -> bool:
+        """Whether a point was published at this URL of this service."""
+        return f"published {_digest(service)}" in self._runs()
+
+    def note_published(self, service: str) -> None:
+        if not self.had_points(service):
+            self._add_line(f"published {_digest(service)}")
+
+    def _runs(self) -> list[str]:
+        with contextlib.suppress(FileNotFoundError):
+            return (self.folder / "runs").read_text(errors="replace").splitlines()
+        return []
+
+    def _add_line(self, line: str) -> None:
+        lines = [*self._runs(), line]
+        kept = [*(one for one in lines[:-MAX_RUNS] if one.startswith("published")), *lines[-MAX_RUNS:], ""]
+        write_file(self.folder / "runs", "\n".join(kept).encode())
+
+    def page_hashes(self, base: str) -> Path | None:
+        """The file with the hashes of a base, if it is the last one that this node has written."""
+        path = self.folder / f"base.{base}.hashes"
+        return path if self.fact("base") == base and path.is_file() else None
+
+    def note_base(self, base: str, page_hashes: Path) -> None:
+        """The database that is being saved is now the base. The file of its hashes is moved."""
+        for path in self.folder.glob("base.*"):
+            path.unlink()
+        page_hashes.replace(self.folder / f"base.{base}.hashes")
         with _transaction(self._database):
             self.in_base.clear()
             self._database.execute("INSERT INTO in_base SELECT name FROM in_copy")
-            self.note(base=base, page_hashes=page_hashes)
+            self.note(base=base)
+
+
+class UnsentBlobs:
+    """The names and sizes of the blobs that a run must send."""
+
+    def __init__(self, database: sqlite3.Connection) -> None:
+        self._database = database
+
+    def clear(self) -> None:
+        self._database.execute("DELETE FROM unsent")
+
+    def add(self, blobs: Iterable[tuple[bytes, int]]) -> None:
+        """It leaves out those that the target has."""
+        statement = "INSERT OR IGNORE INTO unsent SELECT ?, ? WHERE ? NOT IN sent"
+        with _transaction(self._database):
+            self._database.executemany(statement, ((name, size, name) for name, size in blobs))
+
+    def totals(self) -> tuple[int, int]:
+        """The number of the blobs, and of their bytes."""
+        count, size = self._database.execute("SELECT count(*), total(size) FROM unsent").fetchone()
+        return count, int(size)
+
+    def __iter__(self) -> Iterator[tuple[bytes, int]]:
+        query, after = "SELECT name, size FROM unsent WHERE name > ? ORDER BY name LIMIT 1000", b""
+        while rows := self._database.execute(query, (after,)).fetchall():
+            yield from rows
+            after = rows[-1][0]
 
 
 class Names:
@@ -84,6 +149,9 @@ class Names:
 
     def without(self, other: Names) -> Iterator[bytes]:
         return (name for (name,) in self._run(f"SELECT name FROM {{}} WHERE name NOT IN {other._table}"))  # noqa: S608 - constants
+
+    def count_without(self, other: Names) -> int:
+        return sum(1 for _ in self.without(other))
 
     def add(self, names: Iterable[bytes]) -> None:
         self._for_each("INSERT OR IGNORE INTO {} VALUES (?)", names)
@@ -113,7 +181,13 @@ def _transaction(database: sqlite3.Connection) -> Iterator[None]:
 
 
 def folder_for(directory: Path, url: str) -> Path:
-    return directory / FOLDER / hashlib.sha256(url.rstrip("/").encode()).hexdigest()[:16]
+    """All spellings of a URL have one record and one lock. So do all services: each run checks the record."""
+    folder = folder_of(url)
+    return directory / FOLDER / _digest(spelling_of(url) if folder is None else os.path.realpath(folder))
+
+
+def _digest(text: str) -> str:
+    return hashlib.sha256(os.fsencode(text)).hexdigest()[:16]
 
 
 @contextlib.contextmanager
@@ -124,7 +198,23 @@ def locked_record(directory: Path, url: str) -> Iterator[LocalRecord]:
     with open_lock(folder / "lock", create=True) as file:
         if not lock(file):
             raise Busy(f"{url}: another backup or check of this store is running")
-        (folder / "record.db").touch(mode=0o600)
-        with contextlib.closing(connect(folder / "record.db", read_only=False)) as database:
-            database.executescript(_TABLES)
+        if not _is_intact(path := folder / "record.db"):
+            for damaged in folder.glob("record.db*"):
+                damaged.unlink()
+        path.touch(mode=0o600)
+        with contextlib.closing(connect(path, read_only=False)) as database:
+            database.executescript(f"BEGIN; {_TABLES} COMMIT;")
             yield LocalRecord(folder, database)
+
+
+def _is_intact(path: Path) -> bool:
+    path.touch(mode=0o600)
+    try:
+        with contextlib.closing(connect(path, read_only=False)) as database:  # it may have to undo a journal
+            return not find_damage(database)
+    except UnicodeError:
+        return False
+    except sqlite3.Error as error:
+        if not is_damage(error):
+            raise
+        return False

@@ -78,7 +78,14 @@ def _wrong_key(files: TargetFiles) -> CommandFailed:
 
 
 async def claim(
-    files: TargetFiles, record: LocalRecord, found: Found, own: StoreState, *, is_node: bool, take_over: bool
+    files: TargetFiles,
+    record: LocalRecord,
+    found: Found,
+    own: StoreState,
+    *,
+    had_points: bool,
+    is_node: bool,
+    take_over: bool,
 ) -> None:
     """Check that the target is that of this store, and choose its key. Raises CommandFailed."""
     owner, newest = await _owner(files, found), found.newest
@@ -87,7 +94,8 @@ async def claim(
             raise CommandFailed(
                 f"{files.url}: holds the backups of another store ({store}): use another prefix"
             )
-    if not take_over and (reason := _why_not(record, found, own, is_new=owner is None, is_node=is_node)):
+    is_gone = had_points and owner is None
+    if not take_over and (reason := _why_not(record, found, own, is_gone=is_gone, is_node=is_node)):
         command = f"bleepstore backup DIR {shlex.quote(files.url)} --take-over"
         raise CommandFailed(f"{files.url}: {reason}, run `{command}`")
     if owner is None:
@@ -118,10 +126,9 @@ async def _owner(files: TargetFiles, found: Found) -> str | None:
     return str(json.loads(document)["store"])
 
 
-def _why_not(record: LocalRecord, found: Found, own: StoreState, *, is_new: bool, is_node: bool) -> str:
+def _why_not(record: LocalRecord, found: Found, own: StoreState, *, is_gone: bool, is_node: bool) -> str:
     """The reason, and the condition for taking the target over."""
     if (newest := found.newest) is None:
-        is_gone = is_new and record.fact("had_points")
         return "had backups, and is empty now. Mount it. If they were deleted" if is_gone else ""
     only_one = "If this is the only running copy of the store"
     if newest.history != own.history:

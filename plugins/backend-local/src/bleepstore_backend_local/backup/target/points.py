@@ -47,7 +47,7 @@ class Point:
     pages: int
     """Number of the pages that differ from the base."""
     damaged: Sequence[str] = ()
-    """Blobs that the database names, and that the store could not read."""
+    """Blobs that the database names, and that the store could not read; also the ids of damaged data keys."""
     has_more_damage: bool = False
     secrets: Mapping[str, str] = field(default_factory=dict, repr=False)
     """The content of key files in base64, by the names of their settings."""

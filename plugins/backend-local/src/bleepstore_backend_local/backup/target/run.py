@@ -2,175 +2,215 @@
 
 from __future__ import annotations
 
-import asyncio
-import contextlib
 import secrets
-import shutil
-from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Sequence
+from functools import partial
 from itertools import chain
 from pathlib import Path
-from time import monotonic
+from time import monotonic, time_ns
 from typing import NamedTuple
 
-from bleepstore.exchange import Services
+from bleepstore.backups.folder_records import record_text
+from bleepstore.metadata import Holder
 from bleepstore.sqlite.copying import copy_database, garbage_kept
 from bleepstore.sqlite.scan import Scan
-from bleepstore.storage import ENDINGS
-from bleepstore.terminal import CommandFailed
+from bleepstore.storage import ENDINGS, Unavailable
+from bleepstore.terminal import CommandFailed, format_bar, format_bytes
 
 from bleepstore_backend_local.backup.folder import summary
 from bleepstore_backend_local.backup.notes import MAX_DAMAGED
+from bleepstore_backend_local.backup.restorable_copy import make_restorable
 from bleepstore_backend_local.backup.target import database_files
 from bleepstore_backend_local.backup.target.database_files import PAGE, Hashes, pieces_of
 from bleepstore_backend_local.backup.target.files import BASES, TargetFiles
-from bleepstore_backend_local.backup.target.key_files import read_secrets
+from bleepstore_backend_local.backup.target.included_keys import IncludedKeys, included_keys
 from bleepstore_backend_local.backup.target.local_record import LocalRecord
-from bleepstore_backend_local.backup.target.ownership import Found, StoreState, claim, find_points
+from bleepstore_backend_local.backup.target.ownership import OWNER, Found, StoreState, claim, find_points
 from bleepstore_backend_local.backup.target.points import Point
+from bleepstore_backend_local.backup.target.safe_places import check_other_server, service_of
 from bleepstore_backend_local.backup.target.sending import Sending, list_sent_blobs
+from bleepstore_backend_local.backup.target.source_store import Source
+from bleepstore_backend_local.backup.target.work_files import in_background, with_work_files
 
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Source:
-    """The store that is saved."""
-
-    services: Services
-    database: Path
-    has_blobs: bool
-    needed_files: Callable[[Path], Mapping[str, str]]
-    """Returns the files that a database needs, by the names of their settings."""
-    includes_keys: bool
+MAX_PASSES, SHORT_PASS = 4, 60.0
+"""Blobs are sent before the copy until one pass takes less than these seconds. The last one holds garbage."""
 
 
 class Base(NamedTuple):
     id: str
     size: int
     weight: int
-    changed_pages: list[int]
+    changed_pages: Sequence[int]
 
 
 class Run:
+    found: Found
+    keys: IncludedKeys
+
     def __init__(self, source: Source, files: TargetFiles, record: LocalRecord) -> None:
         self._source, self._files, self._record = source, files, record
         self._copy, self._packed = record.folder / "copy.db", record.folder / "copy.packed"
-        self.sending = Sending(files, record, source.services.storage)
+        self._sending = None if source.storage is None else Sending(files, record, source.storage)
+        self._service = service_of(files.url, source.settings)
+        self._copy_seconds = 0.0
+        self.progress: Callable[[], str] = lambda: "reading the target"
         self.is_unchanged = False
-        """The newest point already has this state, so nothing was sent."""
+        """The newest point already has this state, so no other was written."""
+        self.faults: dict[str, str] = {}
+        """Why blobs could not be read, by name."""
+        self.holders: Sequence[Holder] = ()
+        """The objects of these blobs."""
+        self.left_out: Sequence[str] = ()
+        """Lines about the parts of the database that other programs have added."""
 
     async def run(self, *, take_over: bool = False) -> Point:
         """Returns the point with the present state. Raises CommandFailed, and the errors of ``failures``."""
-        source, metadata = self._source, self._source.services.metadata
-        self.found = found = await find_points(self._files)
-        await metadata.current()
-        own = StoreState.of(source.database)
-        await claim(self._files, self._record, found, own, is_node=metadata.replicated, take_over=take_over)
-        if found.newest is not None and not take_over and await self._is_saved(found, found.newest, own):
-            self.is_unchanged = True
-            return found.newest
-        if source.has_blobs:
-            await self._know_sent_blobs(found)
-            await self.sending.send(Scan(source.database).blobs(ENDINGS))  # it holds no garbage: it is slow
-        with self._work_files():
-            time = await self._copy_with_blobs()
-            return await self._publish(found, time)
+        source, files, record = self._source, self._files, self._record
+        self.found = found = await find_points(files)
+        await source.catch_up()
+        had_points, own = record.had_points(self._service), StoreState.of(source.database)
+        is_node = source.node is not None
+        await claim(files, record, found, own, had_points=had_points, is_node=is_node, take_over=take_over)
+        await source.catch_up()
+        await check_other_server(files, OWNER, source.database)
+        point = None if take_over else await self._unchanged_point(source.database)
+        if point is None:
+            await self._know_sent_blobs(is_unsure=take_over)
+            await self._send_ahead()
+            point = await with_work_files(record.folder, source.database, partial(self._save, take_over))
+            record.note(sent_as_of=point.run)
+        record.note_published(self._service)
+        return point
 
-    async def _is_saved(self, found: Found, newest: Point, own: StoreState) -> bool:
-        return (
-            (newest.history, newest.seq) == (own.history, own.seq)
-            and not (found.faults or newest.damaged)
-            and newest.secrets == self._keys_and_other_files(self._source.database)[0]
+    async def _unchanged_point(self, database: Path) -> Point | None:
+        """The newest point, if a new one would be the same. Damaged blobs are tried again in each run."""
+        newest = self.found.newest
+        self.keys = await included_keys(self._source, database, {} if newest is None else newest.secrets)
+        own = StoreState.of(database)
+        self.is_unchanged = (
+            newest is not None
+            and not self.found.faults
+            and (newest.history, newest.seq) == (own.history, own.seq)
+            and [*newest.damaged] == self._damaged()[:MAX_DAMAGED]
+            and newest.secrets == self.keys.secrets
+            and newest.folder_record == record_text(self._source.database.parent)
             and await self._files.size(newest.base_file) == newest.base_size
         )
+        return newest if self.is_unchanged else None
 
-    def _keys_and_other_files(self, database: Path) -> tuple[dict[str, str], dict[str, str]]:
-        source = self._source
-        needed = source.needed_files(database)
-        saved = read_secrets(needed, source.services.settings) if source.includes_keys else {}
-        return saved, {name: path for name, path in needed.items() if name not in saved}
+    def _damaged(self) -> list[str]:
+        return [*self.keys.damaged, *sorted(self.faults)]
 
-    async def _know_sent_blobs(self, found: Found) -> None:
-        """Files are deleted only after a new point. So the record is right until another node makes one."""
-        newest = "" if found.newest is None else found.newest.run
-        if not newest or found.faults or self._record.fact("sent_as_of") != newest:
-            self._record.note(sent_as_of=None)
+    async def _know_sent_blobs(self, *, is_unsure: bool) -> None:
+        """The record is right until another node makes a point, or a run ends without one."""
+        newest, known = self.found.newest, self._record.fact("sent_as_of")
+        self._record.note(sent_as_of=None)
+        if self._sending and (newest is None or known != newest.run or self.found.faults or is_unsure):
             await list_sent_blobs(self._files, self._record)
-            self._record.note(sent_as_of=newest)
 
-    @contextlib.contextmanager
-    def _work_files(self) -> Iterator[None]:
-        def remove() -> None:
-            for path in self._record.folder.glob("copy.*"):  # SQLite would apply an old journal
-                path.unlink()
-
-        remove()
-        needed = 2 * self._source.database.stat().st_size
-        if shutil.disk_usage(self._record.folder).free < needed:
-            raise CommandFailed(
-                f"{self._record.folder}: needs {needed:,} free bytes for a copy of the database"
-            )
-        try:
-            yield
-        finally:
-            remove()
-
-    async def _copy_with_blobs(self) -> int:
-        """Returns the time of the copy."""
-        source, metadata = self._source, self._source.services.metadata
-        self._record.in_copy.clear()
-        with garbage_kept(source.database):
-            time = source.services.clock()
-            await metadata.current()
+    async def _send_ahead(self) -> None:
+        """A first upload can take days. Garbage that is held for so long would fill the disk."""
+        for _ in range(MAX_PASSES):
             began = monotonic()
-            await asyncio.to_thread(copy_database, source.database, self._copy, of_node=metadata.replicated)
-            self._copy_seconds = monotonic() - began
-            if source.has_blobs:
-                await self.sending.send(Scan(self._copy).blobs(ENDINGS), self._record.in_copy)
-        return time
+            await self._send_blobs(self._source.database)
+            if monotonic() - began < SHORT_PASS:
+                return
 
-    async def _publish(self, found: Found, time: int) -> Point:
+    async def _send_blobs(self, database: Path) -> None:
+        if (sending := self._sending) is None:
+            return
+        self.progress = lambda: "looking for new files"
+        await sending.find(
+            Scan(database).blobs(ENDINGS), self._record.in_copy if database == self._copy else None
+        )
+        self.progress = sending.progress
+        try:
+            await sending.send()
+        except Unavailable as fault:
+            remedy = "start the missing nodes" if self._source.node else "mount the disk"
+            raise CommandFailed(
+                f"{fault}, so some files cannot be read and no backup was made: {remedy}, and run it again"
+            ) from fault
+
+    async def _save(self, take_over: bool) -> Point:
+        source, is_node = self._source, self._source.node is not None
+        self._record.in_copy.clear()
+        self.progress = lambda: "copying the database"
+        with garbage_kept(source.database):
+            time = time_ns() // 1_000_000
+            await source.catch_up()
+            began = monotonic()
+            await in_background(
+                partial(copy_database, source.database, self._copy, of_node=is_node, durable=False)
+            )
+            self._copy_seconds = monotonic() - began
+            self.left_out = make_restorable(self._copy, source.database)
+            await self._send_blobs(self._copy)
+        await self._find_damage()
+        unchanged = await self._unchanged_point(self._copy)
+        self.is_unchanged = self.is_unchanged and not take_over
+        return unchanged if unchanged and self.is_unchanged else await self._publish(time)
+
+    async def _find_damage(self) -> None:
+        self.progress = lambda: "checking the database"
+        self.faults, began = {} if self._sending is None else self._sending.faults, monotonic()
+        scan = Scan(self._copy)
+        for name in await scan.damaged_inline(MAX_DAMAGED + 1):
+            self.faults[name] = "the inline bytes are not what was written"
+        self._copy_seconds += monotonic() - began
+        self.holders = await scan.holders([*self.faults]) if self.faults else ()
+
+    async def _publish(self, time: int) -> Point:
         record, began = self._record, monotonic()
-        hashes = await asyncio.to_thread(database_files.hashes_of, self._copy)
+        self.progress = lambda: "compressing the database"
+        hashes = await in_background(partial(database_files.hashes_of, self._copy))
         record.note(copy_time=int(1000 * (self._copy_seconds + monotonic() - began)))  # for the schedule
-        base = await self._earlier_base(found, hashes) or await self._new_base(hashes)
-        added, removed = [*record.in_copy.without(record.in_base)], [*record.in_base.without(record.in_copy)]
-        pages, names = base.changed_pages, chain(added, removed)
-        await asyncio.to_thread(database_files.pack_difference, self._packed, self._copy, names, pages)
-        contents, damaged = await asyncio.to_thread(summary, self._copy), sorted(self.sending.faults)
-        saved, needed = self._keys_and_other_files(self._copy)
+        base = await self._earlier_base(hashes) or await self._new_base(hashes)
+        added, removed = (
+            record.in_copy.count_without(record.in_base),
+            record.in_base.count_without(record.in_copy),
+        )
+        names = chain(record.in_copy.without(record.in_base), record.in_base.without(record.in_copy))
+        await in_background(
+            partial(database_files.pack_difference, self._packed, self._copy, names, base.changed_pages)
+        )
+        contents, damaged = await in_background(partial(summary, self._copy)), self._damaged()
         point = Point(
             **StoreState.of(self._copy)._asdict(),
-            number=found.next_number,
+            number=self.found.next_number,
             run=secrets.token_hex(16),
             time=time,
             objects=contents.objects,
             object_bytes=contents.bytes,
-            metadata_only=not self._source.has_blobs,
+            metadata_only=self._sending is None,
             database_size=hashes.size,
             sha256=hashes.sha256,
             base=base.id,
             base_size=base.size,
             weight=base.weight,
-            added=len(added),
-            removed=len(removed),
-            pages=len(pages),
+            added=added,
+            removed=removed,
+            pages=len(base.changed_pages),
             damaged=damaged[:MAX_DAMAGED],
             has_more_damage=len(damaged) > MAX_DAMAGED,
-            secrets=saved,
-            needed_files=needed,
+            secrets=self.keys.secrets,
+            needed_files=self.keys.needed_files,
+            folder_record=record_text(self._source.database.parent),
         )
         record.note_run(point.run)
         if not await self._send_packed(point.file, point.encode()):
             raise CommandFailed(f"{self._files.url}: another backup was finished during this one: try again")
-        record.note(had_points=True, sent_as_of=point.run)
         return point
 
-    async def _earlier_base(self, found: Found, hashes: Hashes) -> Base | None:
+    async def _earlier_base(self, hashes: Hashes) -> Base | None:
         """The base of the newest point, unless a new one saves bytes. Pages differ between nodes."""
-        newest, page_hashes = found.newest, self._record.fact("page_hashes")
-        if newest is None or self._record.fact("base") != newest.base or not isinstance(page_hashes, bytes):
+        newest = self.found.newest
+        if newest is None or (page_hashes := self._record.page_hashes(newest.base)) is None:
             return None
-        weight, pages = newest.weight + found.listed[newest.number].size, hashes.changed_pages(page_hashes)
+        weight, pages = (
+            newest.weight + self.found.listed[newest.number].size,
+            hashes.changed_pages(page_hashes),
+        )
         if weight > newest.base_size or 2 * len(pages) * PAGE > hashes.size:
             return None
         is_there = await self._files.size(newest.base_file) == newest.base_size
@@ -178,11 +218,18 @@ class Run:
 
     async def _new_base(self, hashes: Hashes) -> Base:
         base, names, before = secrets.token_hex(16), self._record.in_copy, self._files.sent_bytes
-        await asyncio.to_thread(database_files.pack_base, self._packed, self._copy, len(names), names)
+        await in_background(
+            partial(database_files.pack_base, self._packed, self._copy, len(names), iter(names))
+        )
         await self._send_packed(f"{BASES}/{base}")
         self._record.note_base(base, hashes.pages)
         return Base(base, self._files.sent_bytes - before, 0, [])
 
     async def _send_packed(self, name: str, head: bytes = b"") -> bool:
-        size = len(head) + self._packed.stat().st_size
+        size, before = len(head) + self._packed.stat().st_size, self._files.written_bytes
+
+        def progress() -> str:
+            return f"{format_bar(self._files.written_bytes - before, size)}  database, {format_bytes(size)}"
+
+        self.progress = progress
         return await self._files.write(name, pieces_of(self._packed, head), size)

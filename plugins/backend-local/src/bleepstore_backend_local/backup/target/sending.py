@@ -2,15 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Sequence
+import asyncio
+import contextlib
+import errno
+from collections.abc import AsyncIterator
 
-from bleepstore.storage import Blob, BlobMissing, Damaged, StorageBackend
+from bleepstore.storage import BackendFailed, Blob, BlobMissing, Damaged, StorageBackend
+from bleepstore.terminal import counted, format_bar, format_bytes
 
-from bleepstore_backend_local.backup.blobs import BATCH, fault_of_row, in_groups
+from bleepstore_backend_local.backup.blobs import AT_ONCE, BATCH, fault_of_row
+from bleepstore_backend_local.backup.notes import MAX_DAMAGED
 from bleepstore_backend_local.backup.target.files import BLOBS, TargetFiles, blob_file
 from bleepstore_backend_local.backup.target.local_record import LocalRecord, Names
 from bleepstore_backend_local.backup.target.saved_blobs import send_blob
 from bleepstore_backend_local.blobs.blob_paths import is_blob_name
+
+LARGE, LARGE_AT_ONCE = 4 * 1024 * 1024, 3
+"""Fewer blobs above this size are sent at the same time, because each has several buffers in its backend."""
 
 
 async def list_sent_blobs(files: TargetFiles, record: LocalRecord) -> None:
@@ -31,39 +39,83 @@ class Sending:
 
     def __init__(self, files: TargetFiles, record: LocalRecord, source: StorageBackend) -> None:
         self._files, self._record, self._source = files, record, source
-        self.blobs = self.bytes = 0
-        """What was sent."""
+        self._large = asyncio.Semaphore(LARGE_AT_ONCE)
+        self._unrecorded: list[bytes] = []
+        self._before = 0
+        self.blobs = self.all_blobs = self.all_bytes = 0
+        """The number of blobs that were sent, and what all calls of :meth:`send` have found to send."""
         self.faults: dict[str, str] = {}
-        """Why the last call of :meth:`send` could not read a blob, by name."""
+        """Why the last call of :meth:`send` could not read a blob, by name. It has one more than
+        ``MAX_DAMAGED`` at most."""
 
-    async def send(self, blobs: AsyncIterator[Blob], seen: Names | None = None) -> None:
-        """``seen`` gets the names of all blobs, also of those that the target already has."""
-        self.faults, batch = {}, dict[str, Blob]()  # by name, because copies of an object share a blob
+    def progress(self) -> str:
+        done = min(self._files.written_bytes - self._before, self.all_bytes)
+        return (
+            f"{format_bar(done, self.all_bytes)}  {format_bytes(done)} of {format_bytes(self.all_bytes)}, "
+            f"{self.blobs:,} of {counted(self.all_blobs, 'file')}"
+        )
+
+    async def find(self, blobs: AsyncIterator[Blob], seen: Names | None = None) -> int:
+        """Note the blobs that the target lacks, and return their size. ``seen`` gets the names of all."""
+        self.faults, batch = {}, list[tuple[bytes, int]]()
+
+        def flush() -> None:
+            self._record.unsent.add(batch)
+            if seen is not None:
+                seen.add(name for name, _ in batch)
+            batch.clear()
+
+        self._record.unsent.clear()
         async for blob in blobs:
             if fault := fault_of_row(blob):
-                self.faults[str(blob.name)] = fault
+                self._note_fault(str(blob.name), fault)
                 continue
-            batch[blob.name] = blob
-            if len(batch) == BATCH:
-                await self._send_batch([*batch.values()], seen)
-                batch.clear()
-        await self._send_batch([*batch.values()], seen)
+            batch.append((bytes.fromhex(blob.name), blob.size))
+            if len(batch) == 10 * BATCH:
+                flush()
+        flush()
+        count, size = self._record.unsent.totals()
+        self._before = self._files.written_bytes - self.all_bytes
+        self.all_blobs, self.all_bytes = self.blobs + count, self.all_bytes + size
+        return size
 
-    async def _send_batch(self, blobs: Sequence[Blob], seen: Names | None) -> None:
-        sent: list[bytes] = []
+    async def send(self) -> None:
+        """Send what :meth:`find` has noted. The first error ends all writes."""
+        blobs = (Blob(name=name.hex(), size=size) for name, size in self._record.unsent)
 
-        async def send(blob: Blob) -> None:
-            try:
-                await send_blob(self._files, self._source, blob)
-            except (BlobMissing, Damaged) as fault:
-                self.faults[blob.name] = str(fault)
-            else:
-                sent.append(bytes.fromhex(blob.name))
-                self.blobs, self.bytes = self.blobs + 1, self.bytes + blob.size
+        async def work() -> None:
+            for blob in blobs:
+                async with self._large if blob.size > LARGE else contextlib.nullcontext():
+                    await self._send(blob)
 
-        if seen is not None:
-            seen.add(bytes.fromhex(blob.name) for blob in blobs)
+        workers = [asyncio.create_task(work(), name="sending") for _ in range(AT_ONCE)]
         try:
-            await in_groups(send, [one for one in blobs if bytes.fromhex(one.name) not in self._record.sent])
+            await asyncio.gather(*workers)
         finally:
-            self._record.sent.add(sent)
+            for worker in workers:
+                worker.cancel()
+            await asyncio.gather(*workers, return_exceptions=True)
+        self._record_sent()
+
+    async def _send(self, blob: Blob) -> None:
+        try:
+            await send_blob(self._files, self._source, blob)
+        except BlobMissing:
+            self._note_fault(blob.name, f"blob {blob.name} is missing")
+        except (Damaged, BackendFailed) as fault:
+            if isinstance(fault, BackendFailed) and getattr(fault.__cause__, "errno", 0) != errno.EIO:
+                raise
+            self._note_fault(blob.name, str(fault))
+        else:
+            self.blobs += 1
+            self._unrecorded.append(bytes.fromhex(blob.name))
+            if len(self._unrecorded) == BATCH:
+                self._record_sent()
+
+    def _record_sent(self) -> None:
+        self._record.sent.add(self._unrecorded)
+        self._unrecorded.clear()
+
+    def _note_fault(self, name: str, fault: str) -> None:
+        if len(self.faults) <= MAX_DAMAGED:
+            self.faults[name] = fault

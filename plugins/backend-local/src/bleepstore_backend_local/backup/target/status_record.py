@@ -9,25 +9,26 @@ import time
 from argparse import Namespace
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from pathlib import Path
 
 from bleepstore.backups.recorded_runs import recording
 from bleepstore.problems import BackupRun
 from bleepstore.terminal import CommandFailed
 
-from bleepstore_backend_local.backup.destination import describe
+from bleepstore_backend_local.backup.destination import Destination
 from bleepstore_backend_local.backup.folder import places_of
 from bleepstore_backend_local.backup.target.local_record import LocalRecord
 from bleepstore_backend_local.backup.target.points import Point
 
 SMALL_DATABASE = 16 * 2**20
 """The time for copying a smaller one shows only how busy the machine was, and does not lengthen the pause."""
-DAMAGED = "it lacks objects that are damaged or missing in the store, which `bleepstore scrub DIR` lists"
+DAMAGED = "it lacks objects or keys that are damaged in the store, which `bleepstore scrub DIR` lists"
 
 
 @contextlib.contextmanager
-def recorded_run(options: Namespace, url: str, record: LocalRecord) -> Iterator[Callable[[Point], None]]:
-    """The block calls the result with the newest point. An exception in the block is a failure."""
+def recorded_run(
+    options: Namespace, url: str, record: LocalRecord
+) -> Iterator[Callable[[Point, Destination], None]]:
+    """The block calls the result with the point and its place. An exception in the block is a failure."""
     database, objects = places_of(options.settings)
     run = BackupRun(
         place=url,
@@ -37,15 +38,15 @@ def recorded_run(options: Namespace, url: str, record: LocalRecord) -> Iterator[
         every=getattr(options, "every", 0),
     )
 
-    def note_point(point: Point) -> None:
+    def note_point(point: Point, destination: Destination) -> None:
         current.run = replace(
             run,
             store=point.store,
             failure=options.complete(DAMAGED) if point.damaged else "",
-            same_disk=_is_on_disk_of_store(url, database, objects),
             number=point.number,
             newest=point.time,
             seq=point.seq,
+            **destination._asdict(),
         )
 
     with recording(database.parent, run) as current:
@@ -72,12 +73,3 @@ def _key_option(options: Namespace) -> str:
     if file is None and not (settings.server.configuration_file and ":" in source):
         file = getattr(settings.sections.get("backup"), "key_file", None)
     return "" if file is None else f" --key-file {shlex.quote(str(file.absolute()))}"
-
-
-def _is_on_disk_of_store(url: str, database: Path, objects: Path | None) -> bool | None:
-    if not url.startswith("file://"):
-        return False
-    try:
-        return describe(Path(url.removeprefix("file://")), database, objects).same_disk
-    except OSError:
-        return None

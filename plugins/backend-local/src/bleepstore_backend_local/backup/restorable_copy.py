@@ -1,0 +1,51 @@
+"""What both kinds of backups do about a database that a restore would refuse."""
+
+from __future__ import annotations
+
+import contextlib
+import sqlite3
+from pathlib import Path
+
+from bleepstore.problems import Problems
+from bleepstore.sqlite.copying import first_damage
+from bleepstore.sqlite.foreign_schema import drop_objects, foreign_objects
+from bleepstore.sqlite.integrity import damaged_metadata
+from bleepstore.sqlite.schema import connect
+from bleepstore.sqlite.snapshot import why_read_only
+from bleepstore.terminal import CommandFailed
+
+
+def damage_behind(error: BaseException, database: Path) -> str | None:
+    """The damage of the store's database, if it may have caused an error. It is recorded as a problem."""
+    cause: BaseException | None = error
+    while cause is not None and not isinstance(cause, sqlite3.Error | UnicodeError | TypeError):
+        cause = cause.__cause__
+    finding = None if cause is None else first_damage(database)
+    if finding is not None and why_read_only(database) is None:
+        Problems(database.parent).record(damaged_metadata(finding))
+    return finding
+
+
+def salvage_remedy(options: str = "", *, is_node: bool) -> str:
+    remedy = f"stop the server and run `bleepstore salvage DIR NEW{options}`"
+    return (
+        f"run the backup on another node. If no node has an intact database, {remedy}" if is_node else remedy
+    )
+
+
+def make_restorable(new: Path, original: Path) -> list[str]:
+    """Remove the schema objects that ``restore`` would refuse. Returns a line for each.
+
+    Raises CommandFailed if that is not possible.
+    """
+    with contextlib.closing(connect(new, read_only=False)) as connection:
+        refused = [item for item in foreign_objects(connection) if not item.is_harmless]
+        if changed := [item for item in refused if item.is_needed]:
+            raise CommandFailed(
+                f"{original}: has {changed[0]}, so its backup could not be restored: use the release of the "
+                "server, or stop it and run `bleepstore salvage DIR NEW`"
+            )
+        dropped = drop_objects(connection, refused)
+    return [
+        f"The backup leaves out {item} of {original}, which BleepStore did not create." for item in dropped
+    ]
