@@ -185,9 +185,9 @@ def cell(figure: Figure | None, _first: Figure | None) -> str:
 def write_report(bench: Bench, stores: list[Store]) -> None:
     latencies = sorted((one for one in bench.found() if one.latency), key=lambda one: one.case)
     bench.notes.append(
-        "The objects are random bytes, and all are in the database. Writes replace objects with random keys. The "
-        "target is a folder on the disk of the store. Two stores make their runs at the same time, and the "
-        "latency is measured alone."
+        "The objects are random bytes, and all are in the database. Writes replace objects with random keys. "
+        "The target is a folder on the disk of the store. Two stores make their runs at the same time, and "
+        "the latency is measured alone."
     )
     names = [store.server.name for store in stores]
     text = f"## Runs\n\n{report.table(bench.figures, names, cell, generator=False)}\n\n"

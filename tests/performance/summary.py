@@ -27,6 +27,7 @@ PROGRAMS = {
     "scale": "requests to stores with up to ten million keys",
     "disks": "one disk and three, and the latency during a drain",
     "folders": "a served folder with up to 100,000 files, next to `rclone serve s3`",
+    "backups": "backups to a URL: bytes sent, memory, and the latency of clients",
     "startup": "time to start, and memory",
 }
 """The programs, with a description of their results."""
@@ -59,6 +60,12 @@ STARTUP = (
 """Goals: the case, the server if it is not the first, and the limit with its unit."""
 FOLDER_LIMITS = {"MB": 100, "%": 5}
 """Goals for a served folder, by unit: its memory, and the share of a processor when it is idle."""
+BACKUP_LIMITS = {
+    "sent after that base": (10, " 200 bytes"),
+    "sent by an unchanged store": (1, ""),
+    "maximum memory": (200, ""),
+}
+"""Goals for backups, by the beginning of the case: the limit, and the end of the names of its stores."""
 MB_PER_MIB = 1.048576
 
 
@@ -117,6 +124,7 @@ def goals(found: dict[str, Found]) -> Iterator[Goal]:
     yield from _startup(found["startup"])
     yield from _drain(found["disks"])
     yield from _folders(found["folders"])
+    yield from _backups(found["backups"])
 
 
 def _goal(ours: Figure, limit: str, result: str, *, reached: bool) -> Goal:
@@ -183,6 +191,17 @@ def _folders(part: Found) -> Iterator[Goal]:
             yield _goal(ours, f"under {limit} {ours.unit}", result, reached=ours.value < limit)
 
 
+def _backups(part: Found) -> Iterator[Goal]:
+    for ours in part.figures:
+        if ours.server == "during a backup" and (before := part.get(ours.case, "without a backup")):
+            ratio = ours.latency["99"] / before.latency["99"]
+            yield _goal(ours, "p99 under 2x during a backup", f"{ratio:.2f}x", reached=ratio < 2)
+        for case, (limit, stores) in BACKUP_LIMITS.items():
+            if ours.case.startswith(case) and ours.server.endswith(stores):
+                goal, result = f"under {limit} {ours.unit} for {ours.server}", f"{ours.value:.3g} {ours.unit}"
+                yield _goal(ours, goal, result, reached=ours.value < limit)
+
+
 def page(found: dict[str, Found]) -> str:
     """The text of README.md. It has no results, so that each figure is on one page."""
     lines = [
@@ -193,7 +212,7 @@ def page(found: dict[str, Found]) -> str:
         "",
         "## BleepStore and other servers",
         "",
-        "`make bench`, `make bench-scale` and `make bench-folders` write these pages "
+        "`make bench`, `make bench-scale`, `make bench-folders` and `make bench-backups` write these pages "
         "([method](../../tests/performance/README.md#method)).",
         "",
         "| page | content | version and commit | processors | data |",

@@ -34,6 +34,7 @@ SHORT = {
     "scale": ["--keys", "1500"],
     "disks": ["--megabytes", "32", "--clients", "1", "--sizes", "128 KiB"],
     "folders": ["--files", "1100", "--large", "2", "--changes", "1", "--servers", "bleepstore", "rclone"],
+    "backups": ["--stores", "1500:200", "200:20000", "--runs", "2", "--writes", "100"],
     "startup": ["--starts", "1", "--idle", "0"],
 }
 ENVIRONMENT = {
@@ -53,6 +54,7 @@ def test_a_benchmark_reports_figures_without_an_error(name: str, tmp_path: Path)
     figures = json.loads((output / f"{name}.json").read_text())["figures"]
     assert figures
     measured = [figure for figure in figures if figure["unit"] != "%" and figure["told"] != "later"]
+    measured = [figure for figure in measured if "sent by an unchanged store" not in figure["case"]]
     assert [figure for figure in measured if figure["errors"] or not figure["value"]] == []
     assert (output / f"{name}.md").read_text().startswith("# ")
     assert ET.parse(output / f"{name}.svg").getroot().tag.endswith("svg")
