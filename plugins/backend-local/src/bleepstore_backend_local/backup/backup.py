@@ -149,6 +149,8 @@ def run(options: Namespace) -> int:
     database, objects = places_of(options.settings)
     if options.destination is None:
         options.destination = getattr(options.settings.sections.get("backup"), "to", "")
+        if not options.destination and not os.path.lexists(database):
+            raise CommandFailed(f"{database}: {NO_STORE}")
         if not options.destination:
             raise CommandFailed("DEST is required: name a folder or a URL, or give --config with backup.to")
     _check_options(options)

@@ -48,6 +48,12 @@ def is_url(text: str) -> bool:
     return re.match(r"(?!https?:|ssh:|sftp:|rsync:|smb:|nfs:|ftps?:)[a-z][a-z0-9]*://", text) is not None
 
 
+def spelling_of(url: str) -> str:
+    """The one name of a target in records and messages. It has no needless slashes."""
+    scheme, _, rest = url.replace("file://localhost/", "file:///", 1).partition("://")
+    return f"{scheme}://{re.sub('/+', '/', rest).rstrip('/')}"
+
+
 def add_key_option(parser: ArgumentParser) -> None:
     text = "with a URL: the key of the backups (default: backup.key_file)"
     parser.add_argument("--key-file", metavar="FILE", type=Path, help=text)

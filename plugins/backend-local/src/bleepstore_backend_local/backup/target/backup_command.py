@@ -13,12 +13,14 @@ from typing import Any, TypeVar
 from bleepstore.backups.needed_files import files_to_save
 from bleepstore.sqlite.snapshot import why_read_only
 from bleepstore.storage.disk_files import is_present
+from bleepstore.storage.folder_urls import folder_of
 from bleepstore.terminal import DONE, FOUND, NO_STORE, CommandFailed, Line, format_bytes, print_outcome
 
-from bleepstore_backend_local.backup.destination import Destination, only_metadata, place_warnings
+from bleepstore_backend_local.backup.destination import Destination, only_metadata, place_of, place_warnings
 from bleepstore_backend_local.backup.folder import Contents, check_owner, failures
 from bleepstore_backend_local.backup.restorable_copy import damage_behind, salvage_remedy
 from bleepstore_backend_local.backup.run_record import end_backups, note_time, record_damage
+from bleepstore_backend_local.backup.settings import spelling_of
 from bleepstore_backend_local.backup.target.files import TargetFiles
 from bleepstore_backend_local.backup.target.local_record import LocalRecord, locked_record
 from bleepstore_backend_local.backup.target.opening import key_file_of, opened_target
@@ -28,7 +30,6 @@ from bleepstore_backend_local.backup.target.safe_places import (
     check_places,
     checked_destination,
     service_of,
-    spelling_of,
 )
 from bleepstore_backend_local.backup.target.source_store import opened_source
 from bleepstore_backend_local.backup.target.status_record import recorded_run
@@ -43,7 +44,8 @@ class _Terminated(BaseException):
 
 def back_up_to_url(options: Namespace, database: Path, objects: Path | None) -> int:
     """Back up, print, and return the exit code. Raises CommandFailed."""
-    url, directory = spelling_of(options.destination), database.parent
+    given, directory = options.destination, database.parent
+    url = spelling_of(given if folder_of(given) else place_of(given))  # an invalid URL may have a password
     with _ended_by_sigterm(), failures(directory):
         if not is_present(database):
             raise CommandFailed(f"{database}: {NO_STORE}")
@@ -59,7 +61,7 @@ def back_up_to_url(options: Namespace, database: Path, objects: Path | None) -> 
             _damage_named(options, database),
         ):
             remove_work_files(record.folder)  # of a run that was killed
-            options.storage_at(options.destination, "backup", writes=False)  # it refuses an invalid URL
+            options.storage_at(given, "backup", writes=False)  # it refuses an invalid URL
             check_places(options.settings, url, key_file_of(options))
             destination = checked_destination(options, url)
             point = asyncio.run(_cancelled_by_sigterm(_back_up(options, url, record, destination)))

@@ -26,7 +26,7 @@ from bleepstore.storage.disk_files import lock, make_folder, open_lock, write_fi
 from bleepstore.storage.folder_urls import folder_of
 from bleepstore.terminal import CommandFailed
 
-from bleepstore_backend_local.backup.target.safe_places import spelling_of
+from bleepstore_backend_local.backup.settings import spelling_of
 
 FOLDER = "backups"
 MAX_RUNS = 10_000

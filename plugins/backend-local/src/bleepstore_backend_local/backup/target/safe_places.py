@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import re
 from argparse import Namespace
 from collections.abc import Iterator
 from pathlib import Path
@@ -18,11 +17,9 @@ from bleepstore.storage.folder_urls import folder_of
 from bleepstore.terminal import CommandFailed
 
 from bleepstore_backend_local.backup.destination import (
-    FILE_URL,
     Destination,
     check_mounted,
     describe,
-    place_of,
 )
 from bleepstore_backend_local.backup.folder import check_outside, places_of
 from bleepstore_backend_local.backup.target.files import TargetFiles
@@ -32,13 +29,6 @@ from bleepstore_backend_local.disks.timed_calls import in_time
 _SERVICE_SETTINGS = ("endpoint_url", "endpoint", "account", "profile")
 _SERVICE_VARIABLES = {"s3": ("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"), "az": ("AZURE_STORAGE_ACCOUNT",)}
 _BACKENDS = {"s3": "aws", "gs": "gcp", "az": "azure"}
-
-
-def spelling_of(url: str) -> str:
-    """The one name of a target in records and messages. It has no password, and no needless slashes."""
-    if url.startswith(f"{FILE_URL}/"):
-        return f"{FILE_URL}{Path('/', url.removeprefix(FILE_URL).lstrip('/'))}"
-    return re.sub(r"^([^/]*//[^/]+/)/+", r"\1", place_of(url)).rstrip("/")
 
 
 def service_of(url: str, settings: Settings) -> str:
