@@ -1,0 +1,66 @@
+"""The parts of a run to a URL that need no process: its work files, and the order of its writes."""
+
+import asyncio
+import shutil
+from types import SimpleNamespace
+
+import pytest
+from bleepstore.storage import Blob
+from bleepstore.terminal import CommandFailed
+from bleepstore_backend_local.backup.target import sending
+from bleepstore_backend_local.backup.target.local_record import locked_record
+from bleepstore_backend_local.backup.target.work_files import with_work_files
+from bleepstore_backend_local.disks.database_room import kept_for_database
+
+pytestmark = pytest.mark.anyio
+
+
+@pytest.fixture
+def disk(tmp_path, monkeypatch):
+    """It has just the room for a copy of the database without its log."""
+    (tmp_path / "metadata.db").write_bytes(bytes(1000))
+    usage = SimpleNamespace(total=10**10, free=kept_for_database(10**10) + 1000)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
+    return usage
+
+
+async def test_copy_is_refused_if_the_log_does_not_fit_above_the_reserve(tmp_path, disk):
+    await with_work_files(tmp_path, tmp_path / "metadata.db", lambda: asyncio.sleep(0))
+    (tmp_path / "metadata.db-wal").write_bytes(b"x")
+    with pytest.raises(CommandFailed, match="free some space"):
+        await with_work_files(tmp_path, tmp_path / "metadata.db", lambda: asyncio.sleep(0))
+
+
+async def test_copy_is_given_up_when_clients_need_its_space(tmp_path, disk):
+    async def work():
+        (tmp_path / "copy.db").touch()
+        disk.free -= 1001
+        await asyncio.Event().wait()
+
+    with pytest.raises(CommandFailed, match="free some space"):
+        await with_work_files(tmp_path, tmp_path / "metadata.db", work)
+    assert not (tmp_path / "copy.db").exists()
+
+
+async def test_slow_blobs_delay_no_others_and_few_large_ones_are_sent_at_once(tmp_path, monkeypatch):
+    sizes = [6 * 2**30] * (sending.LARGE_AT_ONCE + 1) + [100] * 30
+    waiting, small, finish = [], [], asyncio.Event()
+
+    async def send_blob(files, source, blob):
+        (waiting if blob.size > 100 else small).append(blob)
+        if len(small) == 30 and not finish.is_set():
+            assert len(waiting) == sending.LARGE_AT_ONCE
+            finish.set()
+        if blob.size > 100:
+            await finish.wait()
+
+    async def blobs():
+        for number, size in [*enumerate(sizes)] * 2:
+            yield Blob(name=f"{number:032x}", size=size)
+
+    monkeypatch.setattr(sending, "send_blob", send_blob)
+    with locked_record(tmp_path, "file:///target") as record:
+        sender = sending.Sending(SimpleNamespace(written_bytes=0), record, None)
+        assert await sender.find(blobs()) == sum(sizes)
+        await asyncio.wait_for(sender.send(), 60)
+        assert await sender.find(blobs()) == 0
