@@ -6,7 +6,7 @@ import signal
 import pytest
 from bleepstore.backups.recorded_runs import recorded_runs
 
-from tests.faults.backups.saved_store import FILES, SavedStore
+from tests.faults.backups.saved_store import FILES, SavedStore, files_in
 from tests.support.cluster.cluster_nodes import running
 from tests.support.commands import run
 from tests.support.forking import fork
@@ -70,24 +70,24 @@ def test_signal_removes_the_work_files_and_the_next_run_continues(store, number,
         process.send_signal(number)
         assert process.wait(PATIENCE) == code
     assert (store.folder / "run.log").read_text() == ""
-    assert not [*store.data.glob("backups/*/copy.*"), *store.target.glob("bases/*")]
+    assert not [*store.data.glob("backups/*/copy.*"), *files_in(store.target / "bases")]
     assert recorded_runs(store.data)[-1].failure == "the command was interrupted"
     assert store.json("backup", store.data)["sent_bytes"] < len(FILES["photos/large"])
 
 
 def test_node_reads_blobs_of_other_nodes_and_makes_no_backup_without_them(tmp_path):
     store = SavedStore(tmp_path / "store")
-    objects = {f"photos/{number}": bytes([number]) * 100_000 for number in range(3)}
+    objects = {f"photos/{number}": bytes([number]) * 100_000 for number in range(20)}
     with running(tmp_path, None) as (first, second, third):
         first.s3.create_bucket(Bucket="photos")
         for name, content in objects.items():
             first.s3.put_object(Bucket="photos", Key=name.removeprefix("photos/"), Body=content)
-        wait_for(lambda: all(len(node.files()) == 3 for node in (first, second, third)), "three copies")
         words = (store.url, "--key-file", store.key)
         third.stop()
         assert "this node is not running" in third.run("backup", then=words, status=2)
+        lost = third.files()[0]
         for node in (first, second):
-            min(node.data.glob("objects/blobs/*/*"), key=lambda path: path.name).unlink()
+            (node.data / "objects" / lost).unlink(missing_ok=True)
         assert "start the missing nodes" in first.run("backup", then=words, status=2)
         assert not [*store.target.glob("points/*")]
         third.start()

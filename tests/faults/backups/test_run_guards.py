@@ -15,7 +15,8 @@ pytestmark = pytest.mark.full
 
 def refused(store, reason, *words):
     before = files_in(store.target)
-    assert reason in (output := store.back_up(*words, status=2))
+    output = store.back_up(*words, status=2)
+    assert reason in output
     assert files_in(store.target) == before
     return output
 

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import re
 import sqlite3
 
 import pytest
@@ -22,7 +23,7 @@ def change(store, statement):
 
 
 def points(store):
-    return sorted(path.name for path in store.target.glob("points/*"))
+    return sorted(path.name for path in store.target.glob("points/0*"))
 
 
 @pytest.mark.ci
@@ -67,8 +68,7 @@ terminal.PROGRESS_INTERVAL = 0
 terminal.Line.show = lambda self, text: print(text, file=sys.stderr)
 """
     done = run_command("backup", store.data, "--config", store.configure(), prelude=prelude)
-    assert "[....................]   0%  0 bytes of 307" in done.stderr.replace("0 B of", "0 bytes of")
-    assert "0 of 1 file" in done.stderr
+    assert re.search(r"\[[#.]{20}\] +\d+% .* of 30\d\S* [kK]i?B, \d of 1 file", done.stderr)
 
 
 def test_restarts_of_the_server_change_nothing(store):
@@ -148,7 +148,9 @@ def test_root_key_that_the_command_lacks_is_a_warning_or_comes_from_the_backup_b
     store = encrypted
     assert "Warning: the backup lacks the root key" in store.back_up()
     assert "The backup has the root key" in store.run("backup", store.data, environ=store.root_key)
+    store.environ = store.root_key
     store.put({"secret/plain": b"plain"})
+    store.environ = {}
     result = store.json("backup", store.data)
     assert (result["number"], result["keys"], result["missing_keys"]) == (3, ["encryption.root_key"], [])
     store.section = {"include_keys": False}

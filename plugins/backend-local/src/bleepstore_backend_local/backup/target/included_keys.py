@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from bleepstore.backups.needed_files import KEY_FILE, has_keys_of_users
 from bleepstore.objects.encryption.keyring import context_of, root_key_of
-from bleepstore.objects.encryption.root_keys import LOCAL, LocalProvider, parse_key
+from bleepstore.objects.encryption.root_keys import LOCAL, LocalProvider, decode_key_file, parse_key
 from bleepstore.settings import EncryptionSettings
 from bleepstore.sqlite.key_rows import KeyRow, query_of, read_keys
 from bleepstore.sqlite.key_tests import KeyTests
@@ -83,9 +83,7 @@ class _SavedRootKeys(LocalProvider):
         super().__init__(EncryptionSettings())
         self._keys: list[bytes] = []
         for name in (ROOT_KEY_FILE, ROOT_KEY):
-            content = base64.b64decode(secrets.get(name, ""))
-            encoding = "utf-16" if content[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig"
-            for line in content.decode(encoding, "replace").splitlines():
+            for line in decode_key_file(base64.b64decode(secrets.get(name, ""))).splitlines():
                 with contextlib.suppress(ValueError):
                     self._keys.append(parse_key(line.strip()))
 

@@ -17,7 +17,7 @@ from bleepstore.problems import BackupRun, BackupSchedule, Problem
 from bleepstore.sqlite.schema import connect
 from bleepstore.terminal import format_duration
 
-from bleepstore_backend_local.backup.settings import BackupSettings
+from bleepstore_backend_local.backup.settings import BackupSettings, spelling_of
 from bleepstore_backend_local.backup.target.schedule.child_run import log, run_child
 from bleepstore_backend_local.backup.target.schedule.timing import Timing
 
@@ -27,7 +27,7 @@ MAX_SLEEP = 5.0
 
 class BackupTask:
     def __init__(self, section: BackupSettings, started: int) -> None:
-        self._url, self._every = section.to.rstrip("/"), int(section.every)
+        self._url, self._every = spelling_of(section.to), int(section.every)
         self._commands = ChildCommands()
         self._schedule = BackupSchedule(place=self._url, every=self._every, started=started)
         self._looking: threading.Thread | None = None
