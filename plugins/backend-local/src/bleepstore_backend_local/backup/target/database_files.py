@@ -18,6 +18,7 @@ from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
 
+from bleepstore.sqlite.schema import connect
 from bleepstore.storage import Damaged
 
 from bleepstore_backend_local.backup.target.files import FileStream, TargetFiles
@@ -59,6 +60,24 @@ def hashes_of(database: Path) -> Hashes:
             view, starts = memoryview(piece), range(0, len(piece), PAGE)
             file.write(b"".join([hashlib.sha256(view[at : at + PAGE]).digest()[:PAGE_HASH] for at in starts]))
     return Hashes(whole.hexdigest(), pages, size)
+
+
+def content_of(database: Path, hashes: Hashes) -> str:
+    """A hash that ignores the counters which every command raises, also one that changes nothing.
+
+    They are in the table ``state``, and in the first 100 bytes (https://sqlite.org/fileformat.html).
+    """
+    with contextlib.closing(connect(database, read_only=True)) as connection:
+        state = connection.execute(
+            "SELECT store_id, feature_level, counted = seq, gains FROM state"
+        ).fetchone()
+        (page,) = connection.execute("SELECT rootpage FROM sqlite_master WHERE name = 'state'").fetchone()
+    with database.open("rb") as file:
+        content = hashlib.sha256(repr(state).encode() + file.read(PAGE)[100:])
+    with hashes.pages.open("rb") as file:
+        content.update(file.read((page - 1) * PAGE_HASH)[PAGE_HASH:])
+        file.seek(page * PAGE_HASH)
+        return hashlib.file_digest(file, lambda: content).hexdigest()
 
 
 def _pieces_of(path: Path) -> Iterator[bytes]:

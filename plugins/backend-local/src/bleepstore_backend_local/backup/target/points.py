@@ -36,6 +36,8 @@ class Point:
     database_size: int
     sha256: str
     """Of the whole database."""
+    content: str = ""
+    """A hash of the database without its counters. A start of the server changes only these."""
     base: str
     base_size: int
     """The stored size of the base."""

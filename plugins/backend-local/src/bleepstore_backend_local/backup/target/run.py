@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
 from functools import partial
 from itertools import chain
 from pathlib import Path
 from time import monotonic, time_ns
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from bleepstore.backups.folder_records import record_text
 from bleepstore.metadata import Holder
@@ -35,6 +36,8 @@ from bleepstore_backend_local.backup.target.work_files import in_background, wit
 MAX_PASSES, SHORT_PASS = 4, 60.0
 """Blobs are sent before the copy until one pass takes less than these seconds. The last one holds garbage."""
 
+T = TypeVar("T")
+
 
 class Base(NamedTuple):
     id: str
@@ -52,7 +55,7 @@ class Run:
         self._copy, self._packed = record.folder / "copy.db", record.folder / "copy.packed"
         self._sending = None if source.storage is None else Sending(files, record, source.storage)
         self._service = service_of(files.url, source.settings)
-        self._copy_seconds = 0.0
+        self._copy_seconds, self._take_over = 0.0, False
         self.progress: Callable[[], str] = lambda: "reading the target"
         self.is_unchanged = False
         """The newest point already has this state, so no other was written."""
@@ -66,6 +69,8 @@ class Run:
     async def run(self, *, take_over: bool = False) -> Point:
         """Returns the point with the present state. Raises CommandFailed, and the errors of ``failures``."""
         source, files, record = self._source, self._files, self._record
+        self._take_over, self._copy_seconds = take_over, 0.0
+        self.is_unchanged, self.faults, self.holders = False, {}, ()
         self.found = found = await find_points(files)
         await source.catch_up()
         had_points, own = record.had_points(self._service), StoreState.of(source.database)
@@ -73,39 +78,44 @@ class Run:
         await claim(files, record, found, own, had_points=had_points, is_node=is_node, take_over=take_over)
         await source.catch_up()
         await check_other_server(files, OWNER, source.database)
-        point = None if take_over else await self._unchanged_point(source.database)
+        point = await self._unchanged_point(source.database)
         if point is None:
-            await self._know_sent_blobs(is_unsure=take_over)
+            await self._know_sent_blobs()
             await self._send_ahead()
-            point = await with_work_files(record.folder, source.database, partial(self._save, take_over))
+            point = await with_work_files(record.folder, source.database, self._save)
             record.note(sent_as_of=point.run)
         record.note_published(self._service)
         return point
 
-    async def _unchanged_point(self, database: Path) -> Point | None:
-        """The newest point, if a new one would be the same. Damaged blobs are tried again in each run."""
+    async def _unchanged_point(self, database: Path, content: str = "") -> Point | None:
+        """The newest point with the present ``seq``, if a new one would have the same content.
+
+        Damaged blobs are tried again in each run.
+        """
         newest = self.found.newest
         self.keys = await included_keys(self._source, database, {} if newest is None else newest.secrets)
         own = StoreState.of(database)
+        if newest is None or self.found.faults or self._take_over or newest.history != own.history:
+            return None
+        if content and content == newest.content:
+            self._record.note(unchanged_until=f"{newest.run} {own.seq}")
         self.is_unchanged = (
-            newest is not None
-            and not self.found.faults
-            and (newest.history, newest.seq) == (own.history, own.seq)
+            (newest.seq == own.seq or self._record.fact("unchanged_until") == f"{newest.run} {own.seq}")
             and [*newest.damaged] == self._damaged()[:MAX_DAMAGED]
             and newest.secrets == self.keys.secrets
             and newest.folder_record == record_text(self._source.database.parent)
             and await self._files.size(newest.base_file) == newest.base_size
         )
-        return newest if self.is_unchanged else None
+        return replace(newest, seq=own.seq) if self.is_unchanged else None
 
     def _damaged(self) -> list[str]:
         return [*self.keys.damaged, *sorted(self.faults)]
 
-    async def _know_sent_blobs(self, *, is_unsure: bool) -> None:
+    async def _know_sent_blobs(self) -> None:
         """The record is right until another node makes a point, or a run ends without one."""
         newest, known = self.found.newest, self._record.fact("sent_as_of")
         self._record.note(sent_as_of=None)
-        if self._sending and (newest is None or known != newest.run or self.found.faults or is_unsure):
+        if self._sending and (newest is None or known != newest.run or self.found.faults or self._take_over):
             await list_sent_blobs(self._files, self._record)
 
     async def _send_ahead(self) -> None:
@@ -132,39 +142,41 @@ class Run:
                 f"{fault}, so some files cannot be read and no backup was made: {remedy}, and run it again"
             ) from fault
 
-    async def _save(self, take_over: bool) -> Point:
+    async def _save(self) -> Point:
         source, is_node = self._source, self._source.node is not None
         self._record.in_copy.clear()
         self.progress = lambda: "copying the database"
         with garbage_kept(source.database):
             time = time_ns() // 1_000_000
             await source.catch_up()
-            began = monotonic()
-            await in_background(
-                partial(copy_database, source.database, self._copy, of_node=is_node, durable=False)
+            await self._timed(
+                in_background(
+                    partial(copy_database, source.database, self._copy, of_node=is_node, durable=False)
+                )
             )
-            self._copy_seconds = monotonic() - began
             self.left_out = make_restorable(self._copy, source.database)
             await self._send_blobs(self._copy)
-        await self._find_damage()
-        unchanged = await self._unchanged_point(self._copy)
-        self.is_unchanged = self.is_unchanged and not take_over
-        return unchanged if unchanged and self.is_unchanged else await self._publish(time)
+        self.progress = lambda: "checking the database"
+        await self._timed(self._find_damage())
+        hashes = await self._timed(in_background(partial(database_files.hashes_of, self._copy)))
+        self._record.note(copy_time=int(1000 * self._copy_seconds))  # for the schedule
+        content = database_files.content_of(self._copy, hashes)
+        return await self._unchanged_point(self._copy, content) or await self._publish(time, hashes, content)
+
+    async def _timed(self, work: Awaitable[T]) -> T:
+        began, result = monotonic(), await work
+        self._copy_seconds += monotonic() - began
+        return result
 
     async def _find_damage(self) -> None:
-        self.progress = lambda: "checking the database"
-        self.faults, began = {} if self._sending is None else self._sending.faults, monotonic()
-        scan = Scan(self._copy)
+        self.faults, scan = {} if self._sending is None else self._sending.faults, Scan(self._copy)
         for name in await scan.damaged_inline(MAX_DAMAGED + 1):
             self.faults[name] = "the inline bytes are not what was written"
-        self._copy_seconds += monotonic() - began
         self.holders = await scan.holders([*self.faults]) if self.faults else ()
 
-    async def _publish(self, time: int) -> Point:
-        record, began = self._record, monotonic()
+    async def _publish(self, time: int, hashes: Hashes, content: str) -> Point:
+        record = self._record
         self.progress = lambda: "compressing the database"
-        hashes = await in_background(partial(database_files.hashes_of, self._copy))
-        record.note(copy_time=int(1000 * (self._copy_seconds + monotonic() - began)))  # for the schedule
         base = await self._earlier_base(hashes) or await self._new_base(hashes)
         added, removed = (
             record.in_copy.count_without(record.in_base),
@@ -185,6 +197,7 @@ class Run:
             metadata_only=self._sending is None,
             database_size=hashes.size,
             sha256=hashes.sha256,
+            content=content,
             base=base.id,
             base_size=base.size,
             weight=base.weight,
