@@ -1,0 +1,74 @@
+"""The folder that a file:// URL names."""
+
+import shutil
+
+import pytest
+
+from tests.faults.backups.saved_store import FILES, files_in
+
+pytestmark = pytest.mark.full
+
+
+@pytest.mark.ci
+def test_missing_folder_is_created_only_for_the_first_backup(store):
+    store.target.rmdir()
+    store.back_up()
+    shutil.rmtree(store.target)
+    assert "the folder does not exist. Check the URL, and mount its disk" in store.back_up(status=2)
+    assert not store.target.exists()
+
+
+def test_emptied_folder_gets_backups_only_with_take_over(store):
+    store.back_up()
+    shutil.rmtree(store.target)
+    store.target.mkdir()
+    assert "--take-over" in store.back_up(status=2)
+    assert not any(store.target.iterdir())
+    store.back_up("--take-over")
+    assert store.objects(store.restore()) == FILES
+
+
+def test_missing_parent_is_not_created_and_reading_creates_nothing(store):
+    store.url = f"file://{store.target}/disk/backups"
+    assert f"the folder {store.target}/disk does not exist" in store.back_up(status=2)
+    store.url = f"file://{store.target}/disk"
+    assert "the folder does not exist" in store.run("restore", "new", store.url, status=2)
+    assert not any(store.target.iterdir())
+
+
+def test_files_of_an_empty_disk_are_accepted(store):
+    (store.target / "lost+found").mkdir()
+    (store.target / ".DS_Store").touch()
+    store.back_up()
+
+
+def test_plain_backup_is_named_and_not_changed(store):
+    store.run("backup", store.data, store.target)
+    before = files_in(store.target)
+    for output in (store.back_up(status=2), store.run("restore", "new", store.url, status=2)):
+        assert "is a backup in a plain folder: name it without file://" in output
+    assert files_in(store.target) == before
+
+
+def test_target_is_not_taken_for_a_plain_backup(store):
+    store.back_up()
+    before = files_in(store.target)
+    store.run("backup", store.data, store.target, status=2)
+    assert f"file://{store.target}" in store.run("restore", "new", store.target, status=2)
+    assert files_in(store.target) == before
+
+
+def test_damaged_marker_stops_only_writes(store):
+    store.back_up()
+    (store.target / ".bleepstore/store").write_bytes(bytes(10))
+    assert store.objects(store.restore()) == FILES
+    assert "delete that file" in store.back_up(status=2)
+
+
+def test_encoded_and_plain_url_name_the_same_folder(store):
+    store.url = f"file://localhost{store.target}/my%20100%25"
+    store.back_up()
+    assert [path.name for path in store.target.iterdir()] == ["my 100%"]
+    store.url = f"file://{store.target}/my 100%25/"
+    assert store.objects(store.restore()) == FILES
+    store.back_up()
