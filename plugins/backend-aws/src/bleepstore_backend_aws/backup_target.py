@@ -26,8 +26,10 @@ NOT_TESTED = Honoured(put=False, complete=False, copy=False, delete=False, etags
 class AwsBackupTarget(AwsBackend):
     """Its marker is that of the other backends, so that a copy of the target in a folder is a target too."""
 
-    def __init__(self, section: AwsBackupSettings) -> None:
+    def __init__(self, section: AwsBackupSettings, *, is_cluster: bool) -> None:
+        """After a failover two nodes can write at once, so ``single_writer`` does not apply to a cluster."""
         super().__init__(section)
+        self._is_cluster = is_cluster
         self.honoured = NOT_TESTED
 
     def connect(self) -> None:
@@ -57,14 +59,15 @@ class AwsBackupTarget(AwsBackend):
         self, name: str, *, size: int | None = None, target: Target | None = None
     ) -> NativeStaged:
         """The first write tests the service, so that a run without changes sends nothing."""
-        if not (self.honoured.put or self.upstream.single_writer):
+        if not self.honoured.put and (self._is_cluster or not self.upstream.single_writer):
             await self.calls.run(self.place, self._test_precondition)
         return await super().stage(name, size=size, target=target)
 
     def _test_precondition(self) -> None:
         if not is_refused(super().write_marker, self.encode_marker(self.marker), expect=""):
+            remedy = "If one server writes there, set backup.aws.conditions: single_writer"
             raise BackendFailed(
                 f"{self.place}: the service ignores If-None-Match, so two backups at the same time could "
-                "overwrite each other. If one server writes there, set backup.aws.conditions: single_writer"
+                f"overwrite each other. {'A cluster needs another service' if self._is_cluster else remedy}"
             )
         self.honoured = replace(NOT_TESTED, put=True)

@@ -17,7 +17,7 @@ def build(context: Context) -> StorageBackend:
     if isinstance(context.section, AwsBackupSettings):
         from bleepstore_backend_aws.backup_target import AwsBackupTarget
 
-        return AwsBackupTarget(context.section)
+        return AwsBackupTarget(context.section, is_cluster=context.settings.metadata.engine != "sqlite")
     return AwsBackend(context.section)
 
 
