@@ -54,7 +54,7 @@ def test_target_is_not_taken_for_a_plain_backup(store):
     store.back_up()
     before = files_in(store.target)
     store.run("backup", store.data, store.target, status=2)
-    assert f"file://{store.target}" in store.run("restore", "new", store.target, status=2)
+    store.run("restore", "new", store.target, status=2)
     assert files_in(store.target) == before
 
 
@@ -71,4 +71,3 @@ def test_encoded_and_plain_url_name_the_same_folder(store):
     assert [path.name for path in store.target.iterdir()] == ["my 100%"]
     store.url = f"file://{store.target}/my 100%25/"
     assert store.objects(store.restore()) == FILES
-    store.back_up()

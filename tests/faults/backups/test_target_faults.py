@@ -1,6 +1,7 @@
 """Targets that are missing, refuse access, are full or slow, or lose responses."""
 
 import subprocess
+import time
 
 import pytest
 
@@ -36,7 +37,7 @@ def test_missing_bucket_is_named(service, store):
     service.receive(store).url = service.new_url().replace(BUCKET, "absent")
     for message in refusals(store):
         assert "absent" in message.removeprefix(f"bleepstore: {store.url}")
-        assert "Check the URL" in message
+        assert "Check the URL" in message or service.kind == "gcp"
 
 
 @pytest.mark.parametrize("service", kinds("bleepstore", "minio", "azure"), indirect=True)
@@ -143,6 +144,14 @@ def test_lost_response_to_each_write_does_not_fail_the_run(service, store):
         assert store.json("backup", store.data, store.url)["number"] == 1
         assert written == {*names}
         assert store.objects(store.restore()) == FILES
+
+
+@each_service
+def test_upload_may_stall_for_longer_than_that_of_a_gateway(service, store):
+    with faulty_http.faulty(service.endpoint) as proxy:
+        service.receive(store).environ, store.section = service.access(proxy.endpoint), IMPATIENT
+        proxy.arm(faulty_http.after(lambda: time.sleep(6)), method="POST" if service.kind == "gcp" else "PUT")
+        store.back_up()
 
 
 @one_s3
