@@ -1,13 +1,16 @@
 """The parts of a run to a URL that need no process: its work files, and the order of its writes."""
 
 import asyncio
+import random
 import shutil
+import zlib
 from types import SimpleNamespace
 
 import pytest
 from bleepstore.storage import Blob
 from bleepstore.terminal import CommandFailed
 from bleepstore_backend_local.backup.target import sending
+from bleepstore_backend_local.backup.target.database_files import pack_base
 from bleepstore_backend_local.backup.target.local_record import locked_record
 from bleepstore_backend_local.backup.target.work_files import with_work_files
 from bleepstore_backend_local.disks.database_room import kept_for_database
@@ -64,3 +67,12 @@ async def test_slow_blobs_delay_no_others_and_few_large_ones_are_sent_at_once(tm
         assert await sender.find(blobs()) == sum(sizes)
         await asyncio.wait_for(sender.send(), 60)
         assert await sender.find(blobs()) == 0
+
+
+def test_base_with_random_and_repeated_parts_is_one_zlib_stream(tmp_path):
+    content = random.Random(1).randbytes(1_100_000) + bytes(2_000_000)
+    (tmp_path / "copy.db").write_bytes(content)
+    pack_base(tmp_path / "packed", tmp_path / "copy.db", 1, [b"n" * 16])
+    packed = (tmp_path / "packed").read_bytes()
+    assert zlib.decompress(packed) == (1).to_bytes(8) + b"n" * 16 + content
+    assert len(packed) < 1_200_000

@@ -52,14 +52,17 @@ class Hashes(NamedTuple):
 
 def hashes_of(database: Path) -> Hashes:
     """The hashes of the pages are written next to the database. Raises OSError."""
-    whole, pages, size = hashlib.sha256(), database.with_suffix(".hashes"), 0
+    whole, pages = hashlib.sha256(), database.with_suffix(".hashes")
     with _private(pages) as file:
-        for piece in _pieces_of(database):
-            whole.update(piece)
-            size += len(piece)
-            view, starts = memoryview(piece), range(0, len(piece), PAGE)
-            file.write(b"".join([hashlib.sha256(view[at : at + PAGE]).digest()[:PAGE_HASH] for at in starts]))
-    return Hashes(whole.hexdigest(), pages, size)
+        for digests in map(_page_digests, _pieces_of(database)):
+            whole.update(b"".join(digests))
+            file.write(b"".join([digest[:PAGE_HASH] for digest in digests]))
+    return Hashes(whole.hexdigest(), pages, database.stat().st_size)
+
+
+def _page_digests(piece: bytes) -> list[bytes]:
+    view = memoryview(piece)
+    return [hashlib.sha256(view[at : at + PAGE]).digest() for at in range(0, len(piece), PAGE)]
 
 
 def content_of(database: Path, hashes: Hashes) -> str:
@@ -106,11 +109,31 @@ def pack_difference(packed: Path, database: Path, names: Iterable[bytes], pages:
 
 
 def _pack(packed: Path, pieces: Iterable[bytes]) -> None:
-    compressor = zlib.compressobj(1)
-    packed.touch(mode=0o600)
-    with packed.open("wb") as file:
-        file.writelines(map(compressor.compress, pieces))
-        file.write(compressor.flush())
+    """One stream of RFC 1950, made of parts that are compressed on their own, as pigz does it."""
+    checksum = zlib.adler32(b"")
+    with _private(packed) as file:
+        file.write(b"\x78\x01")
+        for part in _joined(pieces):
+            compressor = zlib.compressobj(int(_is_compressible(part)), wbits=-zlib.MAX_WBITS)
+            file.write(compressor.compress(part) + compressor.flush(zlib.Z_SYNC_FLUSH))
+            checksum = zlib.adler32(part, checksum)
+        file.write(zlib.compressobj(wbits=-zlib.MAX_WBITS).flush() + checksum.to_bytes(4))
+
+
+def _joined(pieces: Iterable[bytes]) -> Iterator[bytearray]:
+    part = bytearray()
+    for piece in pieces:
+        part += piece
+        if len(part) >= PIECE:
+            yield part
+            part = bytearray()
+    yield part
+
+
+def _is_compressible(part: bytearray) -> bool:
+    """Small objects that are images or encrypted would take most of the time of a run, and save nothing."""
+    sample = b"".join(part[at : at + 512] for at in range(0, len(part), 8 * PAGE + 512))
+    return len(part) < PIECE or len(zlib.compress(sample, 1)) < 0.9 * len(sample)
 
 
 def unpacked(stream: FileStream) -> FileStream:
@@ -162,9 +185,11 @@ async def rebuild(files: TargetFiles, point: Point, database: Path) -> None:
             async for _ in stream.rest():  # the last block proves that the file is complete
                 pass
         file.truncate(point.database_size)
-        file.seek(0)
-        if hashlib.file_digest(file, "sha256").hexdigest() != point.sha256:
-            raise Damaged(f"{point.file} and {point.base_file} do not give the database that was saved")
+    whole = hashlib.sha256()
+    for digests in map(_page_digests, _pieces_of(database)):
+        whole.update(b"".join(digests))
+    if whole.hexdigest() != point.sha256:
+        raise Damaged(f"{point.file} and {point.base_file} do not give the database that was saved")
 
 
 def _private(path: Path) -> BufferedRandom:
