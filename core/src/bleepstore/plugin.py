@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
 from socket import socket
@@ -112,6 +113,9 @@ class SectionSpec:
     url_setting: str = ""
     """A setting with the URL of a storage backend. The section then has one for each such backend, and
     ``options.storage_at(url, NAME, writes=...)`` builds the backend in a command. Since API 2.6."""
+    open_backup: Callable[[Any, str], AbstractAsyncContextManager[Services]] | None = None
+    """Opens the store that is saved at such a URL, for ``bleepstore export URL``. It gets the options of the
+    command and the URL. Since API 2.6."""
 
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)

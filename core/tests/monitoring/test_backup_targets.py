@@ -85,12 +85,14 @@ def test_remedies_have_the_arguments_of_the_backup():
     assert f"`bleepstore backups check {URL} --key-file /key`" in problems(CASES["findings"][0]())[0].remedy
 
 
-def test_restore_gets_the_url_and_salvage_the_last_folder():
+def test_restore_and_salvage_get_the_url_of_the_last_backup():
     commands = PrintedCommands.of(Settings(), [run(2, place="/b", number=0), run(1)])
     assert f"{URL} --missing --key-file /key`" in commands.complete(
         "`bleepstore restore DIR BACKUP --missing`"
     )
-    assert "--backup /b`" in commands.complete("`bleepstore salvage DIR NEW --backup BACKUP`")
+    assert "--backup s3://offsite/store --key-file /key`" in commands.complete(
+        "`bleepstore salvage DIR NEW --backup BACKUP`"
+    )
 
 
 def test_backup_of_another_node_ends_a_failure():

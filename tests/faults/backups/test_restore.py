@@ -1,26 +1,15 @@
 """``restore NEW URL`` with a store that no server uses: the choice of the backup, damage, interruptions."""
 
-import contextlib
 import json
-import sqlite3
 
 import pytest
 from bleepstore.problems import Problems
 
+from tests.faults.backups.saved_blobs import MORE, change, files_read, saved_file
 from tests.faults.backups.saved_store import FILES, files_in
 from tests.support.commands import run, run_command
-from tests.support.encryption import content, key_file
+from tests.support.encryption import key_file
 
-MORE = {f"photos/more-{number}": content(100_000, number) for number in range(3)}
-LOG_READS = """
-from bleepstore_backend_local.backup.target.files import TargetFiles
-read = TargetFiles.read
-def logged(self, name, *rest, **more):
-    with open({log!r}, "a") as log:
-        print(name, file=log)
-    return read(self, name, *rest, **more)
-TargetFiles.read = logged
-"""
 BEFORE_DATABASE = """
 import os
 from bleepstore_backend_local.backup.restore import NewStore
@@ -41,27 +30,6 @@ def restore(store, *words, prelude=""):
     """Restore to ``new`` without a configuration."""
     new = store.folder / "new"
     return new, run_command("restore", new, store.url, "--key-file", store.key, *words, prelude=prelude)
-
-
-def files_read(store, *words):
-    """Run a command. Returns the names of the blob files that it has read at the target."""
-    log = store.folder / "reads"
-    log.write_text("")
-    done = run_command(*words, "--key-file", store.key, prelude=LOG_READS.format(log=str(log)))
-    assert done.returncode == 0, done.stderr
-    return sorted(name for name in log.read_text().split() if name.startswith("blobs/"))
-
-
-def saved_file(store, key):
-    with contextlib.closing(sqlite3.connect(store.data / "metadata.db")) as database:
-        (blob,) = database.execute("SELECT blob FROM current WHERE key = ?", (key.encode(),)).fetchone()
-    return store.target / "blobs" / blob[-2:] / blob
-
-
-def change(file, at=-20):
-    data = bytearray(file.read_bytes())
-    data[at] ^= 1
-    file.write_bytes(data)
 
 
 @pytest.mark.ci

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any
 
 from bleepstore.admin.call_registry import CallRegistry
 from bleepstore.app.background import BackgroundRunner
+from bleepstore.app.configured_users import user_provisioning
 from bleepstore.app.discovery import Plugins, discover
 from bleepstore.app.earlier_plugins import choose_operations, sink_for_version
 from bleepstore.app.hook_results import one_line
@@ -39,7 +40,7 @@ from bleepstore.auth.users.account_ids import fill_account_ids
 from bleepstore.auth.users.accounts import ConfiguredAccounts
 from bleepstore.auth.users.default_keys import DefaultKeyGuard
 from bleepstore.auth.users.key_file import KeyFile
-from bleepstore.auth.users.stored_users import APPLIED, StoredUsers
+from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.config.data_directory import placed
 from bleepstore.events import EventSink
 from bleepstore.exchange import (
@@ -89,7 +90,6 @@ from bleepstore.upkeep.event_delivery import NewSinks, delivery
 
 if TYPE_CHECKING:
     from bleepstore.app.store_dialect import StoreDialect
-    from bleepstore.app.user_provisioning import UserProvisioning
 
 START_FAULTS = (
     ConfigError,
@@ -112,6 +112,8 @@ class App:
     """Shared by all exchanges; set by :meth:`start`."""
     console: Sequence[socket] = ()
     """Listening sockets of the console. ``bleepstore serve`` sets them; without them no console runs."""
+    storage: StorageBackend | None = None
+    """A command can set it. It replaces the configured backend and its wrappers."""
 
     def __init__(self, settings: Settings, manager: Manager, *, data: Path | str | None = None) -> None:
         self._data = data
@@ -141,7 +143,7 @@ class App:
             self._shared[OperationTable] = OperationTable(rows)
             self.services = services = await self._open_engines()
             dialect = await self._open_dialect(record=True)
-            context, users = self._context(), await _user_provisioning(services)
+            context, users = self._context(), await user_provisioning(services)
             if services.metadata.is_writer:
                 await self._check_replacements([*self._manager.replacements, *replacements])
                 self._new_store.warn_of_older_keys(services.settings)
@@ -292,9 +294,10 @@ class App:
             check_leniency(self._configured, lambda *names: ".".join(names))
         metadata: MetadataEngine = self._build("metadata", "engine", MetadataSpec, MetadataEngine)
         self._running.push_async_callback(metadata.stop)
-        storage: StorageBackend = self._build("storage", "backend", StorageSpec, StorageBackend)
-        wrappers = self._hooks.all("storage_wrappers", callable, context=self._context())
-        storage = wrap_storage(storage, metadata, wrappers)
+        if (storage := self.storage) is None:
+            backend: StorageBackend = self._build("storage", "backend", StorageSpec, StorageBackend)
+            wrappers = self._hooks.all("storage_wrappers", callable, context=self._context())
+            storage = wrap_storage(backend, metadata, wrappers)
         self._running.push_async_callback(storage.stop)
         objects = make_store(
             metadata,
@@ -443,17 +446,6 @@ class App:
         return engine
 
 
-async def _user_provisioning(services: Services) -> UserProvisioning | None:
-    """``None`` if the configuration has no users, groups or policies, and had none. Raises ConfigError."""
-    settings = services.settings
-    applied = await services.metadata.iam_documents(APPLIED, limit=1)
-    if not (settings.users or settings.groups or settings.policies or applied.entries):
-        return None
-    from bleepstore.app.user_provisioning import UserProvisioning
-
-    return UserProvisioning(services)
-
-
 def create_app(settings: Settings, plugins: Plugins | None = None, *, data: Path | str | None = None) -> App:
     """The application for a configuration. Without ``plugins``, all installed plugins are used.
 
@@ -471,6 +463,7 @@ async def open_store(
     create: bool = False,
     claim: bool = False,
     shared: bool = False,
+    storage: StorageBackend | None = None,
 ) -> AsyncIterator[Services]:
     """The engines of a configuration, for a command. Start hooks and background tasks do not run.
 
@@ -479,6 +472,7 @@ async def open_store(
     Raises :class:`StartFailed`, and CommandFailed for errors of the engines in the block.
     """
     app = App(settings, plugins.manager)
+    app.storage = storage
     await app.open(create=create, claim=claim, shared=shared)
     try:
         yield app.services

@@ -1,11 +1,16 @@
-"""The options ``--at`` and ``--number``, with which commands choose one of the backups at a URL."""
+"""For commands that read one of the backups at a URL, which ``--at`` and ``--number`` choose."""
 
 from __future__ import annotations
 
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from contextlib import AbstractAsyncContextManager
 from datetime import datetime
+from itertools import chain
+from pathlib import Path
 
 from bleepstore.arguments.time_arguments import PAST_TIMES, read_time, shown_time
+from bleepstore.exchange import Services
+from bleepstore.storage.folder_urls import folder_of
 from bleepstore.terminal import CommandFailed
 
 
@@ -34,6 +39,21 @@ def refuse_point_options(options: Namespace, reason: str) -> None:
                 f"--{name.replace('_', '-')} is only for backups at a URL, such as file:///mnt/backups, but "
                 f"{reason}"
             )
+
+
+def check_apart(url: str, place: Path) -> None:
+    """Raises CommandFailed if a command would write plain data among the encrypted files."""
+    if (target := folder_of(url)) is not None and place.resolve().is_relative_to(Path(target).resolve()):
+        raise CommandFailed(f"{place}: is inside {url}: name a place outside of the backups")
+
+
+def open_backup(options: Namespace, url: str) -> AbstractAsyncContextManager[Services]:
+    """Like ``options.open_store``, for the backup that the options choose. Raises CommandFailed."""
+    for spec in chain.from_iterable(options.plugins.manager.hook.bleepstore_sections()):
+        if spec.open_backup is not None:
+            store: AbstractAsyncContextManager[Services] = spec.open_backup(options, url)
+            return store
+    raise CommandFailed("reading a backup at a URL needs the plugin local: install and enable it")
 
 
 def requested_time(options: Namespace) -> int | None:

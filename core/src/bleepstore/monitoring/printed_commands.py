@@ -45,7 +45,7 @@ class PrintedCommands:
     backup: str = BACKUP
     """The folder of the last backup."""
     target: Sequence[str] = ()
-    """The URL of a later backup, and the option for its key. ``salvage`` cannot read it."""
+    """The URL of a later backup, and the option for its key."""
 
     @classmethod
     def of(cls, settings: Settings, runs: Iterable[BackupRun] = ()) -> PrintedCommands:
@@ -82,7 +82,7 @@ class PrintedCommands:
         given = len(list(takewhile(lambda word: not word.startswith("-"), rest)))
         if needed is None or given < needed:  # it is only mentioned
             return words
-        if name == ["restore"] and BACKUP in rest and self.target:
+        if name in (["restore"], ["salvage"]) and BACKUP in rest and self.target:
             rest = [*(self.target[0] if word == BACKUP else word for word in rest), *self.target[1:]]
         if name in (["restore"], ["salvage"]):
             rest = [self.backup if word == BACKUP else word for word in rest]

@@ -23,6 +23,8 @@ from bleepstore.storage import StorageBackend, StorageFault
 from bleepstore_backend_local.backup.settings import BackupSettings
 
 if TYPE_CHECKING:
+    from argparse import Namespace
+
     from bleepstore.exchange import Services
     from bleepstore.problems import Problem
     from bleepstore.storage import DiskStatus
@@ -160,6 +162,12 @@ def _backup_task(context: Context) -> BackupTask | None:
     return context.shared[BackupTask]
 
 
+def _open_backup(options: Namespace, url: str) -> contextlib.AbstractAsyncContextManager[Services]:
+    from bleepstore_backend_local.backup.target.saved_store import opened_store
+
+    return opened_store(options, url)
+
+
 DISKS = CommandSpec(
     name="disks",
     help="show, add, drain or give up the disks of a store",
@@ -210,7 +218,9 @@ class LocalPlugin:
 
     @hookimpl
     def bleepstore_sections(self) -> Iterable[SectionSpec]:
-        return (SectionSpec(name="backup", section=BackupSettings, url_setting="to"),)
+        return (
+            SectionSpec(name="backup", section=BackupSettings, url_setting="to", open_backup=_open_backup),
+        )
 
     @hookimpl
     def bleepstore_background_tasks(self, context: Context) -> Iterable[BackgroundTask]:

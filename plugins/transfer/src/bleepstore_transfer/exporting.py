@@ -1,4 +1,4 @@
-"""``bleepstore export``: copies objects to a directory or another S3 server.
+"""``bleepstore export``: copies objects of a store or a backup to a directory or another S3 server.
 
 Objects that the destination already has are skipped, so that an interrupted export can be continued.
 """
@@ -6,6 +6,7 @@ Objects that the destination already has are skipped, so that an interrupted exp
 from __future__ import annotations
 
 import asyncio
+import re
 from argparse import ArgumentParser, Namespace
 from collections.abc import AsyncIterator
 from contextlib import aclosing, nullcontext
@@ -14,6 +15,7 @@ from pathlib import Path
 
 from bleepstore.arguments.bucket_addresses import merge_prefixes
 from bleepstore.backups.folder_records import check_outside
+from bleepstore.backups.point_options import add_point_options, check_apart, open_backup, refuse_point_options
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, ObjectEntry, ObjectRecord
 from bleepstore.objects.name_rules import is_bucket_name
@@ -39,11 +41,26 @@ def configure(parser: ArgumentParser) -> None:
     parser.add_argument("destination", metavar="DEST", help=text)
     s3_endpoint.add_options(parser)
     add_options(parser)
+    add_point_options(parser)
+    text = "with the URL of backups in place of DIR: their key (default: backup.key_file)"
+    parser.add_argument("--key-file", metavar="FILE", type=Path, help=text)
+    parser.set_defaults(arrange=_arrange, url=None)
+
+
+def _arrange(options: Namespace) -> None:
+    if options.directory is not None and re.match(r"[a-z][a-z0-9]*://", options.directory):
+        options.directory, options.url = None, options.directory
 
 
 def run(options: Namespace) -> int:
     merge_prefixes(options)
-    store = partial(options.open_store, shared=True)
+    if options.url is None:
+        refuse_point_options(options, "the source is a data directory: give the URL before DEST")
+        store = partial(options.open_store, shared=True)
+    else:
+        if not options.destination.startswith(s3_endpoint.SCHEME):
+            check_apart(options.url, Path(options.destination))
+        store = partial(open_backup, options, options.url)
     return asyncio.run(run_on_store(options, store, partial(_export, options)))
 
 

@@ -24,7 +24,7 @@ class TransferPlugin:
             ),
             CommandSpec(
                 name="export",
-                help="copy objects to a directory or another S3 server",
+                help="copy objects of a store or a backup to a directory or another S3 server",
                 module="bleepstore_transfer.exporting",
                 store=True,
                 group="Backup and repair",

@@ -22,7 +22,7 @@ _shtab_bleepstore_commands() {
     console:'Open the console of any S3 server on this machine.'
     disks:'Show, add, drain or give up the disks of a store.'
     events:'Show and test notification targets.'
-    export:'Copy objects to a directory or another S3 server.'
+    export:'Copy objects of a store or a backup to a directory or another S3 server.'
     find:'Find objects by a part of their keys, or the newest or biggest ones.'
     health:'Check whether a server is ready (exit code 0) or not (1).'
     import:'Import objects from a directory, another S3 server, or the cloud behind a gateway.'
@@ -975,6 +975,9 @@ _shtab_bleepstore_export_options=(
   "--overwrite[replace objects that differ]"
   "--verify[read all copies and compare their digests]"
   "--dry-run[change nothing, show what would be done]"
+  "--at[with a URL\: the last backup at or before this time\: 10\:05 (today), 2h (ago), 2026-01-31T10\:05 or 2026-01-31T10\:05Z (default\: the newest)]:TIME:"
+  "--number[with a URL\: the backup with this number in \`bleepstore backups\`]:N:"
+  "--key-file[with the URL of backups in place of DIR\: their key (default\: backup.key_file)]:FILE:_files"
   ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
   ":a directory, which gets a subdirectory for each bucket, or s3\:\/\/\[BUCKET\[\/PREFIX\]\]:_files -/"
 )
@@ -1260,7 +1263,10 @@ _shtab_bleepstore_restore_defaults_added=0
 _shtab_bleepstore_salvage_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--backup[take from this backup what the damaged ranges contained]:FOLDER:_files -/"
+  "--backup[take from this backup, a folder or a URL, what the damaged ranges contained]:BACKUP:"
+  "--at[with a URL\: the last backup at or before this time\: 10\:05 (today), 2h (ago), 2026-01-31T10\:05 or 2026-01-31T10\:05Z (default\: the newest)]:TIME:"
+  "--number[with a URL\: the backup with this number in \`bleepstore backups\`]:N:"
+  "--key-file[with a URL\: the key of the backups (default\: backup.key_file)]:FILE:_files"
   "*--node[also take files from the data directory of another node of the cluster (repeatable)]:FOLDER:_files -/"
   "*--disk[a further disk of the old store, if it has moved, or the first disk or list is lost (repeatable)]:FOLDER:_files -/"
   "*--new-disk[an empty directory that becomes a further disk of the new store (repeatable)]:FOLDER:_files -/"

@@ -70,7 +70,7 @@ async def copy_from_backup(backup: StorageBackend, store: LocalBackend, blob: Bl
         return fault
     try:
         await copy_blob(backup, store, blob)
-    except (*BAD, BlobMissing):
+    except BAD:
         if not (fault := await _fault_in_backup(backup, blob)):
             await copy_blob(backup, store, blob)  # the fault was temporary, or the store raises it again
     return fault
@@ -108,8 +108,6 @@ async def _fault_in_backup(backup: StorageBackend, blob: Blob) -> str:
         return fault
     try:
         await backup.verify(blob)
-    except BlobMissing as fault:
-        return f"it is not in the backup: {fault}"
     except BAD as fault:
         return f"the copy in the backup is damaged: {fault}"
     return ""

@@ -71,7 +71,9 @@ def build(
             contextlib.closing(finishing.create_database(new / UNFINISHED, new / WORK, old.id)) as database,
         ):
             report = SalvageReport(file, as_json=as_json)
-            files = SourceFiles(old.objects, old.backup_objects, targets, elsewhere=_elsewhere(old))
+            files = SourceFiles(
+                old.objects, old.backup_objects, targets, elsewhere=_elsewhere(old), download=old.download
+            )
             _fill(Import(database, report.add), old, files, configuration)
             precautions = after_restore(database)
             leave_cluster(database)  # this commits

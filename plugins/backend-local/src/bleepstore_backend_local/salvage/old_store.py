@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -38,6 +38,8 @@ class OldStore(NamedTuple):
     """Earlier losses that the operator has not acknowledged."""
     directory: Path
     """That of its database."""
+    download: Callable[[str, int], None] | None = None
+    """For a backup at a URL: puts a blob with this name and size into ``backup_objects``, if it has one."""
 
 
 @contextlib.contextmanager

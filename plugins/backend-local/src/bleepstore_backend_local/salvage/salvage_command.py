@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator, Sequence
+from contextlib import nullcontext
 from pathlib import Path
 
 from bleepstore.backups.needed_files import KEY_FILE_INSIDE
+from bleepstore.backups.point_options import add_point_options, refuse_point_options
 from bleepstore.sqlite.mount_points import why_no_new_store
 from bleepstore.sqlite.stored_keys import active_keys
 from bleepstore.storage.disk_files import is_present
@@ -14,6 +16,7 @@ from bleepstore.terminal import DONE, FOUND, CommandFailed, print_error, print_j
 
 from bleepstore_backend_local.backup.folder import DATABASE, check_outside, failures, places_of, summary
 from bleepstore_backend_local.backup.restore import SESSIONS_ENDED
+from bleepstore_backend_local.backup.settings import add_key_option, is_url
 from bleepstore_backend_local.disks.folder_checks import OF_THE_FILE_SYSTEM
 from bleepstore_backend_local.disks.store_settings import disk_timeout
 from bleepstore_backend_local.disks.timed_calls import TIMEOUT
@@ -22,12 +25,15 @@ from bleepstore_backend_local.salvage.new_store import Outcome, build
 from bleepstore_backend_local.salvage.old_store import opened
 from bleepstore_backend_local.salvage.salvage_report import REPORT
 from bleepstore_backend_local.salvage.server_configuration import ServerConfiguration
+from bleepstore_backend_local.salvage.url_backup import with_backup_at_url
 
 
 def configure(parser: ArgumentParser) -> None:
     parser.add_argument("new", metavar="NEW", type=Path, help="a new or empty directory for the new store")
-    text = "take from this backup what the damaged ranges contained"
-    parser.add_argument("--backup", metavar="FOLDER", type=Path, help=text)
+    text = "take from this backup, a folder or a URL, what the damaged ranges contained"
+    parser.add_argument("--backup", metavar="BACKUP", help=text)
+    add_point_options(parser)
+    add_key_option(parser)
     text = "also take files from the data directory of another node of the cluster (repeatable)"
     parser.add_argument("--node", metavar="FOLDER", type=Path, action="append", default=[], help=text)
     text = "a further disk of the old store, if it has moved, or the first disk or list is lost (repeatable)"
@@ -55,8 +61,12 @@ def run(options: Namespace) -> int:
     assert objects is not None
     new: Path = options.new
     TIMEOUT.set(disk_timeout(options.settings))
+    has_url = is_url(options.backup or "")
+    if not has_url:
+        refuse_point_options(options, "--backup names none")
+    backup = None if has_url or options.backup is None else Path(options.backup)
     with failures(new):
-        sources = [objects, *options.node, *map(Path, filter(None, (options.backup, options.directory)))]
+        sources = [objects, *options.node, *map(Path, filter(None, (backup, options.directory)))]
         for folder in (new, *options.new_disk):
             _check_apart(folder, sources)
         if why := why_no_new_store(new):
@@ -64,7 +74,10 @@ def run(options: Namespace) -> int:
         if not _is_empty(new):
             raise CommandFailed(f"{new}: is not empty: name a new or an empty directory")
         check_folders(options.new_disk, new)
-        with opened(database, objects, options.node, options.backup, options.disk) as old:
+        with (
+            opened(database, objects, options.node, backup, options.disk) as local,
+            with_backup_at_url(local, options) if has_url else nullcontext(local) as old,
+        ):
             is_node = old.is_node or options.settings.metadata.engine != "sqlite" or bool(options.node)
             configuration = ServerConfiguration(options.settings, options.open_store)
             outcome = build(

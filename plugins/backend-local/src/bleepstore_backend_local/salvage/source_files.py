@@ -6,7 +6,7 @@ import errno
 import os
 import shutil
 import stat
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from bleepstore.storage import Aside, Damaged
@@ -19,10 +19,16 @@ from bleepstore_backend_local.blobs.reading import PIECE
 
 class SourceFiles:
     def __init__(
-        self, own: Sequence[Path], backup: Path | None, targets: Sequence[Path], *, elsewhere: str
+        self,
+        own: Sequence[Path],
+        backup: Path | None,
+        targets: Sequence[Path],
+        *,
+        elsewhere: str,
+        download: Callable[[str, int], None] | None = None,
     ) -> None:
         """All paths are folders with ``blobs/``. ``elsewhere``: where files may be that ``own`` lacks."""
-        self.own = own
+        self.own, self._download = own, download
         self._backup, self._targets, self._elsewhere = backup, targets, elsewhere
         self._by_device = {target.stat().st_dev: target for target in reversed(targets)}
 
@@ -54,11 +60,17 @@ class SourceFiles:
         target = self.path(name)
         if target.exists():
             return target if target.stat().st_size == size + trailer_size(size) else None
-        for source in self._places(name, [*self.own, *filter(None, [self._backup])]):
+        for source in self._sources(name, size):
             if self._is_intact(source, name, size):
                 link_or_copy(source, target := self._target_for(source))
                 return target
         return None
+
+    def _sources(self, name: str, size: int) -> Iterator[Path]:
+        yield from self._places(name, self.own)
+        if self._download is not None:
+            self._download(name, size)
+        yield from self._places(name, [*filter(None, [self._backup])])
 
     def fault(self, name: str) -> str:
         """The reason why :meth:`bring` has failed."""

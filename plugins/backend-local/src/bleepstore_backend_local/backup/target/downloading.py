@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from bleepstore.sqlite.foreign_schema import check_schema
-from bleepstore.storage import ENDINGS, BackendFailed, Blob
+from bleepstore.storage import ENDINGS, BackendFailed, Blob, Damaged
 from bleepstore.terminal import CommandFailed, Line, counted, format_bar, format_bytes
 
 from bleepstore_backend_local.backend import LocalBackend
@@ -30,12 +30,6 @@ async def opened_backup(options: Namespace, url: str) -> AsyncIterator[tuple[Tar
     """The target, only for reading, and the point that the options name. Raises CommandFailed."""
     async with opened_target(options, url) as files:
         yield files, await chosen_point(files, options)
-
-
-def check_apart(url: str, place: Path) -> None:
-    """Raises CommandFailed if a command would write plain data among the encrypted files."""
-    if url.startswith("file:///") and place.resolve().is_relative_to(Path(url[len("file://") :]).resolve()):
-        raise CommandFailed(f"{place}: is inside {url}: name a place outside of the backups")
 
 
 async def download_database(files: TargetFiles, point: Point, folder: Path) -> Path:
@@ -88,7 +82,7 @@ class PointBlobs(SavedBlobs):
                 ) from fault
             if isinstance(fault, TargetFailed):
                 raise BackendFailed(f"{name} cannot be read: {fault.__cause__}") from fault
-            raise
+            raise Damaged(str(fault)) from fault  # readers of objects replace the text of BlobMissing
 
 
 class PointCopy(SpreadingCopy):

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import base64
 import contextlib
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from bleepstore.backups.needed_files import KEY_FILE
-from bleepstore.objects.encryption.root_keys import decode_key_file
+from bleepstore.objects.encryption.root_keys import decode_key_file, parse_key
 from bleepstore.settings import Settings
 
 from bleepstore_backend_local.backup.target.points import Point
@@ -27,6 +27,13 @@ def saved_root_keys(point: Point) -> bytes:
     if not value:
         return file
     return b"".join(line + b"\n" for line in (*decode_key_file(file).encode().splitlines(), value))
+
+
+def root_keys_in(content: bytes) -> Iterator[bytes]:
+    for line in decode_key_file(content).splitlines():
+        if not line.lstrip().startswith("#"):
+            with contextlib.suppress(ValueError):
+                yield parse_key(line.strip())
 
 
 def read_secrets(needed: Mapping[str, str], settings: Settings) -> dict[str, str]:

@@ -14,10 +14,8 @@ from bleepstore.kms import KeyUnavailable
 from bleepstore.objects.encryption.root_keys import (
     LOCAL,
     LocalProvider,
-    decode_key_file,
     fingerprint_in,
     fingerprint_of,
-    parse_key,
 )
 from bleepstore.settings import Settings
 from bleepstore.sqlite.key_rows import KeyRow
@@ -25,7 +23,12 @@ from bleepstore.sqlite.stored_keys import users_key_file
 from bleepstore.storage.disk_files import make_folder, write_file
 from bleepstore.terminal import CommandFailed
 
-from bleepstore_backend_local.backup.target.key_files import ROOT_KEY_FILE, saved_root_keys, saved_secret
+from bleepstore_backend_local.backup.target.key_files import (
+    ROOT_KEY_FILE,
+    root_keys_in,
+    saved_root_keys,
+    saved_secret,
+)
 from bleepstore_backend_local.backup.target.points import Point
 
 INSIDE = "A copy of the data directory now reveals its objects: move that file out of it when you can."
@@ -78,7 +81,7 @@ class KeyFiles:
             self.settings = replace(self.settings, auth=replace(auth, key_file=path))
 
     def _write_root_keys(self, content: bytes) -> None:
-        keys, encryption = {*_keys_in(content)}, self.settings.encryption
+        keys, encryption = {*root_keys_in(content)}, self.settings.encryption
 
         def with_file(path: Path) -> Settings:
             return replace(self.settings, encryption=replace(encryption, root_key_file=path))
@@ -129,10 +132,3 @@ def _root_keys(settings: Settings) -> set[bytes]:
     with contextlib.suppress(KeyUnavailable):
         return {*LocalProvider(settings.encryption).keys()}
     return set()
-
-
-def _keys_in(content: bytes) -> Iterator[bytes]:
-    for line in decode_key_file(content).splitlines():
-        if not line.lstrip().startswith("#"):
-            with contextlib.suppress(ValueError):
-                yield parse_key(line.strip())

@@ -16,6 +16,7 @@ from bleepstore.backups.due_rules import due_rules
 from bleepstore.backups.folder_records import restores_record, start_line, write_record
 from bleepstore.backups.found_damage import describe_holder, record_damaged_blobs
 from bleepstore.backups.needed_files import files_to_bring_back
+from bleepstore.backups.point_options import check_apart
 from bleepstore.metadata import Holder
 from bleepstore.sqlite.unused_store import remove_store
 from bleepstore.storage.disk_files import is_present, make_folder, sync_file
@@ -29,7 +30,6 @@ from bleepstore_backend_local.backup.target.choosing import describe_point
 from bleepstore_backend_local.backup.target.downloading import (
     PointBlobs,
     PointCopy,
-    check_apart,
     download_database,
     opened_backup,
 )

@@ -1,0 +1,22 @@
+"""Decides whether a start must apply users. Most servers never import the code that does so."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from bleepstore.auth.users.stored_users import APPLIED
+from bleepstore.exchange import Services
+
+if TYPE_CHECKING:
+    from bleepstore.app.user_provisioning import UserProvisioning
+
+
+async def user_provisioning(services: Services) -> UserProvisioning | None:
+    """``None`` if the configuration has no users, groups or policies, and had none. Raises ConfigError."""
+    settings = services.settings
+    applied = await services.metadata.iam_documents(APPLIED, limit=1)
+    if not (settings.users or settings.groups or settings.policies or applied.entries):
+        return None
+    from bleepstore.app.user_provisioning import UserProvisioning
+
+    return UserProvisioning(services)

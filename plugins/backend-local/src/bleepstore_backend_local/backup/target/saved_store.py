@@ -1,0 +1,66 @@
+"""Opens the store in a point for reading, as ``bleepstore export URL`` does.
+
+The database and the root keys are in a private temporary folder. Blobs are downloaded when they are read.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import tempfile
+from argparse import Namespace
+from collections.abc import AsyncIterator
+from dataclasses import replace
+from pathlib import Path
+
+from bleepstore.exchange import Services
+from bleepstore.kms import KeyUnavailable
+from bleepstore.objects.encryption.root_keys import LocalProvider
+from bleepstore.settings import Settings
+from bleepstore.sqlite.moved_database import BACKUP_MARKER
+from bleepstore.storage.disk_files import write_file
+from bleepstore.terminal import CommandFailed, print_error
+
+from bleepstore_backend_local.backup.folder import DATABASE, failures
+from bleepstore_backend_local.backup.target.choosing import describe_point
+from bleepstore_backend_local.backup.target.downloading import PointBlobs, download_database, opened_backup
+from bleepstore_backend_local.backup.target.key_files import root_keys_in, saved_root_keys
+from bleepstore_backend_local.backup.target.points import Point
+
+
+@contextlib.asynccontextmanager
+async def opened_store(options: Namespace, url: str) -> AsyncIterator[Services]:
+    """Raises CommandFailed."""
+    async with opened_backup(options, url) as (files, point), contextlib.AsyncExitStack() as stack:
+        if point.metadata_only:
+            raise CommandFailed(
+                f"{files.url}: has only the metadata of a gateway or a served folder, and no objects: export "
+                "from that store"
+            )
+        print_error(f"{files.url}: reading {describe_point(point)}")
+        with failures(Path("the temporary folder")):
+            folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="bleepstore-")))
+            await download_database(files, point, folder)
+            write_file(folder / BACKUP_MARKER, b"", durable=False)
+            settings = _settings(options.settings, point, folder)
+        blobs = PointBlobs(files, point)
+        yield await stack.enter_async_context(
+            options.open_store(settings=settings, shared=True, storage=blobs)
+        )
+
+
+def _settings(settings: Settings, point: Point, folder: Path) -> Settings:
+    """Those of a single server with the database in ``folder``. The configured keys remain usable."""
+    encryption, keys = settings.encryption, [*root_keys_in(saved_root_keys(point))]
+    if keys:
+        with contextlib.suppress(KeyUnavailable):
+            keys += LocalProvider(encryption).keys()
+        encryption = replace(encryption, root_key_file=folder / "root.key", root_key=None)
+        write_file(folder / "root.key", "\n".join(key.hex() for key in keys).encode(), durable=False)
+    database = replace(settings.sections["metadata.sqlite"], path=folder / DATABASE)
+    return replace(
+        settings,
+        metadata=replace(settings.metadata, engine="sqlite"),
+        storage=replace(settings.storage, backend="local"),
+        encryption=encryption,
+        sections={**settings.sections, "metadata.sqlite": database},
+    )
