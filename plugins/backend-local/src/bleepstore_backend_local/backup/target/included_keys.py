@@ -48,8 +48,9 @@ async def included_keys(source: Source, database: Path, earlier: Mapping[str, st
     if KEY_FILE in needed and not (
         KEY_FILE in secrets and has_keys_of_users(Path(needed[KEY_FILE]), database)
     ):
+        own = secrets.get(KEY_FILE)
         _add_earlier(secrets, earlier, KEY_FILE)
-        lacking += [] if KEY_FILE in earlier else [KEY_FILE]
+        lacking += [KEY_FILE] if secrets.get(KEY_FILE) == own else []
     if await _lacks_root_key(rows, secrets):
         _add_earlier(secrets, earlier, ROOT_KEY_FILE)
         if ROOT_KEY in earlier:
