@@ -7,10 +7,13 @@ import zlib
 from types import SimpleNamespace
 
 import pytest
+from bleepstore.problems import BackupRun
 from bleepstore.storage import Blob
 from bleepstore.terminal import CommandFailed
+from bleepstore_backend_local.backup.destination import Destination, check_mounted
 from bleepstore_backend_local.backup.target import sending
 from bleepstore_backend_local.backup.target.database_files import pack_base
+from bleepstore_backend_local.backup.target.files import TargetFiles
 from bleepstore_backend_local.backup.target.local_record import locked_record
 from bleepstore_backend_local.backup.target.work_files import with_work_files
 from bleepstore_backend_local.disks.database_room import kept_for_database
@@ -63,10 +66,31 @@ async def test_slow_blobs_delay_no_others_and_few_large_ones_are_sent_at_once(tm
 
     monkeypatch.setattr(sending, "send_blob", send_blob)
     with locked_record(tmp_path, "file:///target") as record:
-        sender = sending.Sending(SimpleNamespace(written_bytes=0), record, None)
+        sender = sending.Sending(SimpleNamespace(url="s3://bucket", written_bytes=0), record, None)
         assert await sender.find(blobs()) == sum(sizes)
         await asyncio.wait_for(sender.send(), 60)
         assert await sender.find(blobs()) == 0
+
+
+async def test_target_on_the_disk_of_the_store_leaves_its_reserve(tmp_path, disk):
+    async def blobs():
+        yield Blob(name="0" * 32, size=1001)
+
+    with locked_record(tmp_path, url := f"file://{tmp_path}") as record:
+        sender = sending.Sending(TargetFiles(url, None, [b""]), record, None)
+        await sender.find(blobs())
+        with pytest.raises(CommandFailed, match=r"store needs the rest of this disk.*target is full"):
+            await sender.send()
+
+
+def test_folder_url_is_refused_if_its_last_backup_went_to_a_mounted_disk(tmp_path):
+    on_root, url = Destination("root", "/", same_disk=False), f"file://{tmp_path}/usb/target"
+    runs = [BackupRun(place=url, began=1, file_system="other", mount_point=f"{tmp_path}/usb")]
+    with pytest.raises(CommandFailed, match="--allow-unmounted"):
+        check_mounted(tmp_path / "usb/target", on_root, runs)
+    check_mounted(
+        tmp_path / "usb/target", on_root, [*runs, BackupRun(place=url, began=2, **on_root._asdict())]
+    )
 
 
 def test_base_with_random_and_repeated_parts_is_one_zlib_stream(tmp_path):

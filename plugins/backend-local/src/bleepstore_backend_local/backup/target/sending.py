@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import errno
+import shutil
 from collections.abc import AsyncIterator
 
-from bleepstore.storage import BackendFailed, Blob, BlobMissing, Damaged, StorageBackend
+from bleepstore.storage import BackendFailed, Blob, BlobMissing, Damaged, OutOfSpace, StorageBackend
+from bleepstore.storage.folder_urls import folder_of
 from bleepstore.terminal import counted, format_bar, format_bytes
 
 from bleepstore_backend_local.backup.blobs import AT_ONCE, BATCH, fault_of_row
@@ -16,6 +18,7 @@ from bleepstore_backend_local.backup.target.files import BLOBS, TargetFiles, blo
 from bleepstore_backend_local.backup.target.local_record import LocalRecord, Names
 from bleepstore_backend_local.backup.target.saved_blobs import send_blob
 from bleepstore_backend_local.blobs.blob_paths import is_blob_name
+from bleepstore_backend_local.disks.database_room import file_system_of, kept_for_database
 
 LARGE, LARGE_AT_ONCE = 4 * 1024 * 1024, 3
 """Fewer blobs above this size are sent at the same time, because each has several buffers in its backend."""
@@ -41,7 +44,9 @@ class Sending:
         self._files, self._record, self._source = files, record, source
         self._large = asyncio.Semaphore(LARGE_AT_ONCE)
         self._unrecorded: list[bytes] = []
-        self._before = 0
+        self._before = self._unfinished = 0
+        folder = folder_of(files.url)
+        self._shares_disk = folder is not None and file_system_of(folder) == file_system_of(record.folder)
         self.blobs = self.all_blobs = self.all_bytes = 0
         """The number of blobs that were sent, and what all calls of :meth:`send` have found to send."""
         self.faults: dict[str, str] = {}
@@ -98,7 +103,9 @@ class Sending:
         self._record_sent()
 
     async def _send(self, blob: Blob) -> None:
+        self._unfinished += blob.size
         try:
+            self._check_room()
             await send_blob(self._files, self._source, blob)
         except BlobMissing:
             self._note_fault(blob.name, f"blob {blob.name} is missing")
@@ -111,6 +118,16 @@ class Sending:
             self._unrecorded.append(bytes.fromhex(blob.name))
             if len(self._unrecorded) == BATCH:
                 self._record_sent()
+        finally:
+            self._unfinished -= blob.size
+
+    def _check_room(self) -> None:
+        """A target on the disk of the database is full before the writes of clients fail."""
+        if self._shares_disk:
+            disk = shutil.disk_usage(self._record.folder)
+            if disk.free - self._unfinished < kept_for_database(disk.total):
+                with self._files.failures():
+                    raise OutOfSpace("the store needs the rest of this disk")
 
     def _record_sent(self) -> None:
         self._record.sent.add(self._unrecorded)
