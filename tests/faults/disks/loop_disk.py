@@ -1,5 +1,6 @@
 """An ext4 file system in a file. It needs root, ``mkfs.ext4`` and a loop device."""
 
+import os
 import shutil
 import subprocess
 from pathlib import Path
@@ -29,6 +30,12 @@ class LoopDisk:
         if self.is_mounted:
             subprocess.run(["umount", "--lazy", self.folder], check=True)
             self.is_mounted = False
+
+    def die(self) -> None:
+        """Make every read and write of the device fail. The file system stays mounted."""
+        device = subprocess.check_output(["findmnt", "-no", "SOURCE", self.folder], text=True).strip()
+        os.truncate(self.image, 0)
+        subprocess.run(["losetup", "--set-capacity", device], check=True)
 
     @property
     def used_share(self) -> float:

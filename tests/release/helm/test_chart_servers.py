@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import os
 import random
@@ -12,6 +13,7 @@ from botocore.exceptions import ClientError
 
 from tests.release.helm.helm_chart import FULL, MINIMAL, NAME, SECRETS, render
 from tests.release.helm.rendered_pod import Pod
+from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
 pytestmark = [pytest.mark.system, pytest.mark.full]
@@ -166,3 +168,33 @@ def test_new_cluster_forms_and_returns_after_all_pods_got_new_addresses(start):
     for pod in pods:
         pod.wait_until_ready()
     pods[0].s3(*APP).copy_object(Bucket="lake", Key="copy", CopySource="lake/small")
+
+
+@pytest.fixture
+def offsite(tmp_path):
+    server = ServerProcess(tmp_path / "offsite")
+    server.start().s3.create_bucket(Bucket="offsite")
+    yield server
+    server.kill()
+
+
+@pytest.mark.parametrize("hosts", [(1,), (1, 2, 3)], ids=["single", "cluster"])
+def test_backup_values_make_the_pods_back_up_the_store(start, offsite, tmp_path, hosts):
+    backup = {"to": "s3://offsite/store", "every": "1s", "endpoint": offsite.url, "region": "us-east-1"}
+    objects = render({**FULL, "replicas": len(hosts), "backup": {**backup, "credentialsSecret": "offsite"}})
+    pods = [start(objects, number, hosts) for number in range(len(hosts))]
+    for pod in pods:
+        pod.wait_until_ready()
+    wait_for(lambda: is_configured(pods[0]), "buckets and users")
+    pods[0].s3(*APP).put_object(Bucket="lake", Key="large", Body=LARGE)
+    assert pods[0].execute("bleepstore", "config", "check", "--strict").returncode == 0
+    directories = (tmp_path / f"restored-{number}" for number in itertools.count())
+
+    def restored_store():
+        result = pods[-1].execute("bleepstore", "restore", str(next(directories)), backup["to"], "--json")
+        outcome = json.loads(result.stdout) if result.returncode == 0 else {}
+        return outcome.get("objects") and outcome
+
+    assert wait_for(restored_store, "the object in a backup")["bytes"] == len(LARGE)
+    stop_all(pods)
+    assert not any(pod.files_outside_of_volumes() for pod in pods)

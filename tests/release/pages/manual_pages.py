@@ -29,6 +29,8 @@ PORT = "9000"
 CONSUMER_PORT = "8080"
 """The port of the readers' own program that receives notifications."""
 ANY_ADDRESS = "0.0.0.0"
+BACKUP_TARGET = "s3://offsite/store"
+"""A folder stands for it. tests/faults/backups has the other kinds of targets."""
 TESTED_ELSEWHERE = {
     "docs/start/terraform.md": "tests/protocol/clients/test_terraform_provider.py",
     "docs/operate/drills.md": "tests/release/pages/test_drills.py",

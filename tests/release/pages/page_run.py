@@ -10,7 +10,7 @@ import sys
 from collections.abc import Mapping
 from pathlib import Path
 
-from tests.release.pages.manual_pages import ANY_ADDRESS, CONSUMER_PORT, PORT, script
+from tests.release.pages.manual_pages import ANY_ADDRESS, BACKUP_TARGET, CONSUMER_PORT, PORT, ROOT, script
 
 SERVE = """\
 #!/bin/sh
@@ -38,6 +38,17 @@ rm "$SERVER/pid"
 kill -TERM $pid 2> /dev/null || exit 0
 while kill -0 $pid 2> /dev/null; do sleep 0.1; done
 """
+CLIENTS = ROOT / ".tools/clients/programs/bin"
+RESTIC = f"""\
+#!/bin/sh
+exec {CLIENTS}/restic "$@"
+"""
+SSH = f"""\
+#!/bin/sh
+# Every other machine is a folder, with an SFTP server on standard input and output.
+mkdir -p "$HOME/other-machine"
+exec {CLIENTS}/rclone serve sftp --stdio --quiet "$HOME/other-machine"
+"""
 
 
 def free_port() -> int:
@@ -56,7 +67,7 @@ def programs(folder: Path, command: Path, quick_command: Path) -> Path:
     """A folder with the commands of the pages."""
     folder.mkdir()
     serve = SERVE.format(command=command, quick_command=quick_command)
-    for program, text in (("bleepstore", serve), ("stop", STOP)):
+    for program, text in (("bleepstore", serve), ("stop", STOP), ("restic", RESTIC), ("ssh", SSH)):
         (folder / program).write_text(text)
         (folder / program).chmod(0o755)
     return folder
@@ -85,7 +96,10 @@ def run_page(
         CONSUMER_PORT: str(free_port()),
         ANY_ADDRESS: "127.0.0.1",
         "/opt/bleepstore/bin/": "",
+        "/srv/fetched/srv/": "/srv/fetched//srv/",  # restic restores a path below its target
         **{path: f"{folder}{path}" for path in ("/srv/", "/mnt/", "/etc/bleepstore/", "/var/lib/")},
+        BACKUP_TARGET: f"file://{folder}/mnt/offsite",
+        "--at 2h": '--at "$(date -Iseconds)"',  # no backup of a test is that old
         **(replaced or {}),
     }
     for path in ("srv", "mnt", "etc/bleepstore", "var/lib/bleepstore"):
@@ -108,6 +122,7 @@ def run_page(
         "AWS_ACCESS_KEY_ID": "bleepstore",
         "AWS_SECRET_ACCESS_KEY": "bleepstore-secret",
         "AWS_DEFAULT_REGION": "us-east-1",
+        "AWS_EC2_METADATA_DISABLED": "true",
         "AWS_PAGER": "",
     }
     program = script(page, here, replacements)
