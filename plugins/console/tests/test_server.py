@@ -7,9 +7,12 @@ import pytest
 from bleepstore import __version__
 from bleepstore_console.server.server_page import disks, duration
 
+from tests.faults.backups.saved_store import SavedStore
+from tests.faults.backups.scheduled import backing_up, wait_for_backup
 from tests.support.accounts import SECOND
 from tests.support.commands import command
 from tests.support.shell import environment
+from tests.support.status_client import wait_for_problem
 
 
 def facts(page: str) -> dict[str, str]:
@@ -60,3 +63,18 @@ def test_duration_has_its_largest_unit():
     assert [duration(seconds) for seconds in (59, 60, 7199, 7200, 3 * 86_400)] == [
         *("less than a minute", "1 minute", "1 hour", "2 hours", "3 days")
     ]
+
+
+@pytest.mark.full
+def test_target_of_the_backups_and_its_failure_are_shown(sign_in, tmp_path):
+    store = SavedStore(tmp_path)
+    with backing_up(store, forked=False) as server:
+        wait_for_backup(server)
+        store.target.rename(tmp_path / "unmounted")
+        wait_for_problem(server, "backup-failed")
+        console = sign_in(of=server)
+        shown = facts(console.get("/server").text)
+        assert "Last backup:" in console.get("/overview").text
+    assert shown["Backup target"] == f"{store.url}, every 1 s"
+    assert "number" in shown["Newest backup there"]
+    assert {"Failed backup", "Backups checked"} <= shown.keys()

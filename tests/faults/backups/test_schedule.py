@@ -1,5 +1,6 @@
 """The server makes its own backups, shows them, and reports their failures."""
 
+import json
 import os
 import signal
 from contextlib import ExitStack, suppress
@@ -23,6 +24,7 @@ from tests.faults.backups.scheduled import (
     target_of,
     wait_for_backup,
 )
+from tests.faults.status.test_disk_problems import can_mount, small_disk
 from tests.support.encryption import key_file
 from tests.support.status_client import (
     call,
@@ -169,3 +171,32 @@ def test_run_that_hangs_or_is_killed_is_a_failure(store):
             return "signal 9" in problems(server, "backup-failed")[0]["text"]
 
         wait_for(is_reported)
+
+
+@pytest.mark.full
+def test_slow_copy_of_the_database_lengthens_the_pause_and_status_says_so(store):
+    store.back_up()
+    (path,) = store.data.glob("status/backup.*.json")
+    path.write_text(json.dumps(json.loads(path.read_text()) | {"copy_time": 9000}))
+    with backing_up(store) as server:
+        assert "every 3 min 0 s, not 1 s: a copy of the database takes long" in status_command(server).stdout
+        wait_for(lambda: "next backup in 2 min" in task_state(server), lambda: task_state(server))
+
+
+if can_mount():
+
+    @pytest.mark.full
+    @pytest.mark.system
+    def test_full_target_is_a_problem_and_refuses_no_client(store):
+        store.target.rmdir()
+        with small_disk(store.target), backing_up(store, buckets=["new"]) as server:
+            wait_for_backup(server)
+            with suppress(OSError), (store.target / "filler").open("wb", buffering=0) as file:
+                while file.write(BODY):
+                    pass
+            server.s3.put_object(Bucket="new", Key="first", Body=BODY)
+            assert "is full" in wait_for_problem(server, "backup-failed")["text"]
+            server.s3.put_object(Bucket="new", Key="second", Body=BODY)
+            (store.target / "filler").unlink()
+            wait_for_backup(server)
+            wait_until_mended(server)

@@ -20,7 +20,20 @@ def check_backup(settings: Settings) -> list[str]:
     if key is not None and (reason := why_misplaced(key, store_folders(settings), url)):
         reason = reason.replace(str(key), settings.shown(key))
         raise ConfigError(f"{settings.sources['backup.key_file']}: backup.key_file: {reason}")
+    if reason := why_not_for_cluster(settings, url):
+        raise ConfigError(f"{settings.sources['backup.aws.conditions']}: {reason}")
     return [*_unused_settings(settings, url), *shared_key_warnings(settings)]
+
+
+def why_not_for_cluster(settings: Settings, url: str) -> str:
+    """Two nodes can both believe for a moment that they have the task, and only a precondition stops one."""
+    conditions = getattr(settings.sections.get("backup.aws"), "conditions", "")
+    if settings.metadata.engine != "raft" or not url.startswith("s3://") or conditions != "single_writer":
+        return ""
+    return (
+        "backup.aws.conditions: single_writer is not safe in a cluster, where any node can write backups: "
+        "remove it, and use a service that honours If-None-Match"
+    )
 
 
 def _unused_settings(settings: Settings, url: str) -> Iterator[str]:

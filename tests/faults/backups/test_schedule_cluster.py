@@ -1,0 +1,93 @@
+"""In a cluster, one node makes the backups."""
+
+import pytest
+from bleepstore.backups.recorded_runs import recorded_runs
+
+from tests.faults.backups.saved_store import SavedStore
+from tests.faults.backups.scheduled import CREDENTIALS, runs_of, section_of, seq_of, target_of, use_service
+from tests.support.cluster.cluster_nodes import running
+from tests.support.releases.archives import LAST_RELEASE
+from tests.support.releases.release_code import environment_of
+from tests.support.server import ServerProcess
+from tests.support.status_client import call, problems, status, wait_for_problem
+from tests.support.waiting import wait_for
+
+pytestmark = [pytest.mark.system, pytest.mark.full]
+
+OWN_FOLDER = "\nimport os, tempfile; os.chdir(tempfile.mkdtemp(dir=%r)); os.mkdir('target')"
+
+
+def node_with_backup(nodes):
+    """Wait until a backup has all changes so far. Returns the node that has made it."""
+    seq = max(map(seq_of, nodes))
+    return wait_for(
+        lambda: next((node for node in nodes if any(run.seq >= seq for run in runs_of(node))), None),
+        lambda: [recorded_runs(node.data) for node in nodes],
+    )
+
+
+def test_one_node_saves_the_files_of_all_and_another_takes_over(tmp_path):
+    store = SavedStore(tmp_path / "store")
+    objects = {f"photos/{number}": bytes([number]) * 100_000 for number in range(12)}
+    with running(tmp_path, None, backup=section_of(store)) as nodes:
+        nodes[0].s3.create_bucket(Bucket="photos")
+        for number, (name, body) in enumerate(objects.items()):
+            nodes[number % 3].s3.put_object(Bucket="photos", Key=name.partition("/")[2], Body=body)
+        first = node_with_backup(nodes)
+        for node in nodes:
+            assert target_of(node)["newest"]["number"]
+            assert not [problem for problem in problems(node) if problem["kind"].startswith("backup")]
+        assert len(first.files()) < len(objects)
+        others = [node for node in nodes if node is not first]
+        first.kill()
+
+        def write():
+            try:
+                return others[0].s3.put_object(Bucket="photos", Key="later", Body=b"later")
+            except others[0].s3.exceptions.ClientError:
+                return None
+
+        wait_for(write)
+        number = runs_of(node_with_backup(others))[-1].number
+        assert all(target_of(node)["newest"]["number"] >= number for node in others)
+    assert store.objects(store.restore()) == objects | {"photos/later": b"later"}
+
+
+def test_target_without_preconditions_is_refused(tmp_path):
+    store, service = SavedStore(tmp_path / "store"), ServerProcess(tmp_path / "service", buckets=["offsite"])
+    try:
+        use_service(store, service.start().url)
+        store.section["aws"]["conditions"] = "single_writer"
+        with running(tmp_path, None, backup=section_of(store), environ=CREDENTIALS) as nodes:
+            assert "single_writer" in wait_for_problem(nodes[2], "backup-failed")["text"]
+        assert not service.keys("offsite")
+    finally:
+        service.stop()
+
+
+def test_folder_that_each_node_has_for_itself_is_a_problem(tmp_path):
+    store = SavedStore(tmp_path / "store", url="file:///proc/self/cwd/target")
+    with running(tmp_path, None, backup=section_of(store, "1h"), prelude=OWN_FOLDER % str(tmp_path)) as nodes:
+        assert "is another folder on" in wait_for_problem(nodes[2], "backup-not-shared")["text"]
+
+
+def test_node_of_the_last_release_shows_backups_and_failures(tmp_path):
+    store, code = SavedStore(tmp_path / "store"), environment_of(LAST_RELEASE, tmp_path / "code")
+    objects = {f"photos/{number}": bytes([number]) * 100_000 for number in range(6)}
+    with running(tmp_path, None, codes=[code] * 3) as nodes:
+        *new, old = sorted(
+            nodes, key=lambda node: call(node, "GET", "server")["node"]
+        )  # the first has the task
+        old.s3.create_bucket(Bucket="photos")
+        for name, body in objects.items():
+            old.s3.put_object(Bucket="photos", Key=name.partition("/")[2], Body=body)
+        for node in new:
+            node.code = {}
+            node.restart(backup=section_of(store))
+        node_with_backup(new)
+        assert status(old)["last_backup"] is not None
+        store.target.rename(store.folder / "unmounted")
+        assert store.url in wait_for_problem(old, "backup-failed")["text"]
+        assert len(problems(new[0], "backup-failed")) == 1
+    (store.folder / "unmounted").rename(store.target)
+    assert store.objects(store.restore()) == objects
