@@ -129,3 +129,9 @@ def test_records_of_frequent_runs_do_not_pile_up(tmp_path):
     for minutes in range(-1, -7, -1):
         record_failure(tmp_path, failed(minutes))
     assert [one.outcome for one in recorded_runs(tmp_path)] == ["complete", "failed", "failed"]
+
+
+def test_run_of_a_server_that_is_interrupted_is_no_failure(tmp_path):
+    with pytest.raises(KeyboardInterrupt), recording(tmp_path, running(1)):
+        raise KeyboardInterrupt
+    assert not problems(node(run(2), *recorded_runs(tmp_path)))

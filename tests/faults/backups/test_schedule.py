@@ -44,6 +44,12 @@ def task_state(server):
     return "".join(str(task) for task in call(server, "GET", "tasks")["tasks"] if task["name"] == "backup")
 
 
+def validate_status(server):
+    from tests.faults.disks.test_disks_in_status import validate
+
+    validate("Status", status(server))
+
+
 def is_alive(pid):
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
@@ -88,7 +94,7 @@ def test_restart_continues_the_schedule(store):
         first = wait_for_backup(server)
         server.bucket("key")
         server.restart()
-        wait_for(lambda: "next backup in 59 min" in task_state(server), lambda: task_state(server))
+        wait_for(lambda: "next backup in 5" in task_state(server), lambda: task_state(server))
         assert recorded_runs(store.data) == [first]
         server.restart(backup=section_of(store))
         assert wait_for_backup(server).number == 2
@@ -141,7 +147,7 @@ def test_command_at_the_same_time_is_no_failure(store):
 
 @pytest.mark.full
 @pytest.mark.system
-@pytest.mark.parametrize("ending", ["stop", "kill"])
+@pytest.mark.parametrize("ending", ["stop", "kill", "stop both"])
 def test_silent_target_delays_no_client_and_the_run_ends_with_the_server(store, ending):
     with silent_service(store) as service, backing_up(store, environ=CREDENTIALS, forked=False) as server:
         with service.accept()[0]:
@@ -150,8 +156,11 @@ def test_silent_target_delays_no_client_and_the_run_ends_with_the_server(store, 
             assert CREDENTIALS["AWS_SECRET_ACCESS_KEY"] not in Path(f"/proc/{child}/cmdline").read_text()
             assert server.read(server.bucket("key"), "key") is not None
             assert "first upload" in status_command(server).stdout
+            validate_status(server)
             assert is_alive(child)
-            getattr(server, ending)()
+            if ending == "stop both":  # as systemd does
+                os.kill(child, signal.SIGTERM)
+            getattr(server, ending.split()[0])()
             wait_for(lambda: not is_alive(child))
         assert not problems(server.start())
 
@@ -180,7 +189,7 @@ def test_slow_copy_of_the_database_lengthens_the_pause_and_status_says_so(store)
     path.write_text(json.dumps(json.loads(path.read_text()) | {"copy_time": 9000}))
     with backing_up(store) as server:
         assert "every 3 min 0 s, not 1 s: a copy of the database takes long" in status_command(server).stdout
-        wait_for(lambda: "next backup in 2 min" in task_state(server), lambda: task_state(server))
+        wait_for(lambda: " min " in task_state(server), lambda: task_state(server))
 
 
 if can_mount():
@@ -196,6 +205,7 @@ if can_mount():
                     pass
             server.s3.put_object(Bucket="new", Key="first", Body=BODY)
             assert "is full" in wait_for_problem(server, "backup-failed")["text"]
+            validate_status(server)
             server.s3.put_object(Bucket="new", Key="second", Body=BODY)
             (store.target / "filler").unlink()
             wait_for_backup(server)

@@ -53,10 +53,11 @@ def recording(directory: Path, run: BackupRun) -> Iterator[Recording]:
         try:
             yield current
         except BaseException as error:
-            current.run = replace(current.run, failure=_describe(error))
+            # A service manager stops a server together with its run. That counts like a kill: not at all.
+            if isinstance(error, Exception) or not run.every:
+                _finish(directory, path, replace(current.run, failure=_describe(error)))
             raise
-        finally:
-            _finish(directory, path, current.run)
+        _finish(directory, path, current.run)
 
 
 def record_failure(directory: Path, run: BackupRun) -> None:

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from bleepstore.backups import folder_records
 from bleepstore.backups.recorded_runs import recorded_runs
+from bleepstore.backups.target_settings import why_not_for_cluster
 from bleepstore.settings import Settings
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage import BackendFailed
@@ -41,7 +42,12 @@ def service_of(url: str, settings: Settings) -> str:
 
 
 def check_places(settings: Settings, url: str, key_file: Path) -> None:
-    """Raises CommandFailed if the key or the target would be lost with the store, or be read with it."""
+    """Raises CommandFailed if the key or the target would be lost with the store, or be read with it.
+
+    In a cluster, the target must also have preconditions.
+    """
+    if reason := why_not_for_cluster(settings, url):
+        raise CommandFailed(reason)
     target = folder_of(url)
     for name, folder in _folders_of_store(settings):
         if _is_inside(key_file, folder):

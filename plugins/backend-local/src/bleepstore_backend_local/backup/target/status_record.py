@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
 import sqlite3
 import time
 from argparse import Namespace
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
+from bleepstore.backups.child_command import backup_command
 from bleepstore.backups.recorded_runs import recording
 from bleepstore.problems import BackupRun
 from bleepstore.terminal import CommandFailed
@@ -33,7 +33,7 @@ def recorded_run(
     run = BackupRun(
         place=url,
         began=time.time_ns() // 1_000_000,
-        command=options.complete(f"`bleepstore backup DIR {shlex.quote(url)}{_key_option(options)}`")[1:-1],
+        command=backup_command(options.settings, url, options.key_file),
         metadata_only=objects is None,
         every=getattr(options, "every", 0),
     )
@@ -64,12 +64,3 @@ def recorded_run(
                     checked=int(record.fact("checked") or 0),
                     findings=options.complete(str(record.fact("findings") or "")),
                 )
-
-
-def _key_option(options: Namespace) -> str:
-    """The option, unless the configuration file names the key."""
-    settings, file = options.settings, options.key_file
-    source = settings.sources.get("backup.key_file", "")
-    if file is None and not (settings.server.configuration_file and ":" in source):
-        file = getattr(settings.sections.get("backup"), "key_file", None)
-    return "" if file is None else f" --key-file {shlex.quote(str(file.absolute()))}"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import signal
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from time import monotonic
 from typing import NamedTuple
 
@@ -21,6 +21,8 @@ PROGRESS = "\0"
 HANG_TIMEOUT = 900.0
 """Seconds without progress after which the child is killed."""
 MAX_LINES = 20
+ERROR = "bleepstore: "
+"""Warnings and errors begin with this."""
 
 log = logging.getLogger("bleepstore.backup")
 
@@ -30,6 +32,8 @@ class Ending(NamedTuple):
     """Another command was at work, or the child was told to stop. Neither is a failure."""
     failure: str = ""
     """The reason, for the case that the child has recorded none."""
+    result: Sequence[str] = ()
+    warnings: Sequence[str] = ()
 
 
 async def run_child(
@@ -60,11 +64,9 @@ def _ending(code: int, lines: list[str]) -> Ending:
         return Ending(is_postponed=True)
     if code < 0:
         return Ending(failure=f"its process was killed by signal {-code}; it may have lacked memory")
+    warnings = [line.removeprefix(ERROR) for line in lines if line.startswith(ERROR)]
     if any(line.startswith("Traceback") for line in lines):
         log.error("the backup has failed:\n%s", "\n".join(lines))
-    elif code in (DONE, FOUND):  # other failures are problems, which have their own lines in the log
-        for line in lines:
-            text = line.removeprefix("bleepstore: ")
-            log.log(logging.INFO if code == DONE and text == line else logging.WARNING, "%s", text)
-    reason = lines[-1].removeprefix("bleepstore: ") if lines else f"its exit code was {code}"
-    return Ending(failure="" if code == DONE else reason)
+    elif code in (DONE, FOUND):
+        return Ending(result=[line for line in lines if not line.startswith(ERROR)], warnings=warnings)
+    return Ending(failure=lines[-1].removeprefix(ERROR) if lines else f"its exit code was {code}")

@@ -15,11 +15,12 @@ from bleepstore.backups.recorded_runs import record_failure, recorded_runs
 from bleepstore.exchange import Services
 from bleepstore.problems import BackupRun, BackupSchedule, Problem
 from bleepstore.sqlite.schema import connect
+from bleepstore.storage.folder_urls import folder_of
 from bleepstore.terminal import format_duration
 
 from bleepstore_backend_local.backup.settings import BackupSettings, spelling_of
-from bleepstore_backend_local.backup.target.schedule.child_run import log, run_child
-from bleepstore_backend_local.backup.target.schedule.timing import Timing
+from bleepstore_backend_local.backup.target.schedule.child_run import Ending, log, run_child
+from bleepstore_backend_local.backup.target.schedule.timing import HOUR, Timing
 
 MAX_SLEEP = 5.0
 """Seconds after which the task looks at the clock, and for runs that an operator has made."""
@@ -30,13 +31,14 @@ class BackupTask:
         self._url, self._every = spelling_of(section.to), int(section.every)
         self._commands = ChildCommands()
         self._schedule = BackupSchedule(place=self._url, every=self._every, started=started)
+        self._has_advised = False
         self._looking: threading.Thread | None = None
 
     async def problems(self, services: Services) -> Iterable[Problem]:
         """The core judges the runs of all nodes by the schedule, so this check only announces that."""
         self._announce(services)
-        if services.metadata.replicated and self._url.startswith("file://"):
-            await self._look_at_folder()
+        if services.metadata.replicated and (folder := folder_of(self._url)) is not None:
+            await self._look_at_folder(folder)
         return ()
 
     def _announce(self, services: Services) -> None:
@@ -44,12 +46,12 @@ class BackupTask:
             self._schedule.command = backup_command(placed_settings(services), self._url)
         services.problems.backup_schedule = self._schedule
 
-    async def _look_at_folder(self) -> None:
+    async def _look_at_folder(self, folder: Path) -> None:
         """The file that names the store has a random salt. A mount that hangs holds only one thread."""
 
         def read_mark() -> None:
             try:
-                with Path(self._url.removeprefix("file://"), "owner", "store").open("rb") as file:
+                with (folder / "owner" / "store").open("rb") as file:
                     self._schedule.mark = file.read(44).hex()
             except OSError:
                 self._schedule.mark = ""
@@ -86,14 +88,16 @@ class BackupTask:
 
     async def _back_up(self, services: Services, directory: Path, timing: Timing) -> None:
         services.report("backup", f"sends a backup to {self._url}")
-        began, pause = services.clock(), timing.pause
+        began, pause, before = services.clock(), timing.pause, recorded_runs(directory)
         try:
             ending = await run_child(self._commands, services, self._url, self._note_progress)
+            self._log_output(ending)
         finally:
             self._schedule.sent_bytes = 0
-        own = (run for run in recorded_runs(directory) if run.every and run.began >= began)
+        own = (run for run in recorded_runs(directory) if run.every and run not in before)
         run, now = self._last(services, own), services.clock()
         if run is None and ending.failure:
+            log.warning("the backup to %s has failed: %s", self._url, ending.failure)
             command = self._schedule.command
             failed = BackupRun(place=self._url, began=began, every=self._every, command=command)
             record_failure(directory, replace(failed, failure=ending.failure))
@@ -110,6 +114,15 @@ class BackupTask:
                 format_duration(timing.pause / 1000),
             )
 
+    def _log_output(self, ending: Ending) -> None:
+        """The advice around the result is logged once."""
+        for line in ending.warnings:
+            log.warning("%s", line)
+        for line in ending.result:
+            if not self._has_advised or line.startswith(self._url):
+                log.info("%s", line)
+        self._has_advised = self._has_advised or bool(ending.result)
+
     def _note_progress(self, sent_bytes: int) -> None:
         self._schedule.sent_bytes = sent_bytes
 
@@ -117,7 +130,8 @@ class BackupTask:
         """The last run of this store at the target that was not killed, and has ended."""
         stores = ("", services.metadata.store_id)
         own = (run for run in runs if run.place == self._url and run.store in stores)
-        return max((run for run in own if run.finished), key=lambda run: run.began, default=None)
+        latest = services.clock() + HOUR  # a later one had a wrong clock
+        return max((run for run in own if 0 < run.finished < latest), key=lambda run: run.began, default=None)
 
     async def _last_of_all_nodes(self, services: Services, own: BackupRun | None) -> BackupRun | None:
         """A node that takes over the task continues the schedule, if the other node still answers."""
