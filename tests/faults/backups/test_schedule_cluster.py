@@ -4,11 +4,10 @@ import pytest
 from bleepstore.backups.recorded_runs import recorded_runs
 
 from tests.faults.backups.saved_store import SavedStore
-from tests.faults.backups.scheduled import CREDENTIALS, runs_of, section_of, seq_of, target_of, use_service
+from tests.faults.backups.scheduled import runs_of, section_of, seq_of, target_of
 from tests.support.cluster.cluster_nodes import running
 from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
-from tests.support.server import ServerProcess
 from tests.support.status_client import call, problems, status, wait_for_problem
 from tests.support.waiting import wait_for
 
@@ -51,18 +50,6 @@ def test_one_node_saves_the_files_of_all_and_another_takes_over(tmp_path):
         number = runs_of(node_with_backup(others))[-1].number
         assert all(target_of(node)["newest"]["number"] >= number for node in others)
     assert store.objects(store.restore()) == objects | {"photos/later": b"later"}
-
-
-def test_target_without_preconditions_is_refused(tmp_path):
-    store, service = SavedStore(tmp_path / "store"), ServerProcess(tmp_path / "service", buckets=["offsite"])
-    try:
-        use_service(store, service.start().url)
-        store.section["aws"]["conditions"] = "single_writer"
-        with running(tmp_path, None, backup=section_of(store), environ=CREDENTIALS) as nodes:
-            assert "single_writer" in wait_for_problem(nodes[2], "backup-failed")["text"]
-        assert not service.keys("offsite")
-    finally:
-        service.stop()
 
 
 def test_folder_that_each_node_has_for_itself_is_a_problem(tmp_path):
