@@ -3,8 +3,9 @@
 import pytest
 
 from tests.faults.backups.saved_store import FILES
-from tests.faults.backups.target_kinds import kinds
+from tests.faults.backups.target_kinds import BUCKET, kinds
 from tests.support.encryption import MIB, content
+from tests.support.server import ServerProcess
 
 pytestmark = pytest.mark.full
 each_kind = pytest.mark.parametrize("service", kinds(), indirect=True)
@@ -53,3 +54,22 @@ def test_place_of_a_gateway_is_refused(service, store):
     for output in (store.back_up(status=2), store.run("restore", "new", store.url, status=2)):
         assert "holds no backups, but the objects of a store (abc): use another" in output
     assert service.files(store.url) == {MARKER: marker}
+
+
+@each_kind
+def test_gateway_refuses_a_target(service, store, tmp_path):
+    service.receive(store).back_up()
+    before, prefix = service.files(store.url), store.url.rpartition("/")[2]
+    backend, section = {
+        "folder": ("files", {"path": store.url.removeprefix("file://")}),
+        "gcp": ("gcp", {"bucket": BUCKET, "prefix": prefix}),
+        "azure": ("azure", {"container": BUCKET, "prefix": prefix}),
+    }.get(service.kind, ("aws", {"bucket": BUCKET, "prefix": prefix}))
+    settings = {"storage": {"backend": backend, backend: section}}
+    gateway = ServerProcess(tmp_path / "gateway", settings=settings, environ=store.environ)
+    try:
+        with pytest.raises(RuntimeError, match="store backups"):
+            gateway.start()
+    finally:
+        gateway.kill()
+    assert service.files(store.url) == before

@@ -37,7 +37,7 @@ def test_missing_bucket_is_named(service, store):
     service.receive(store).url = service.new_url().replace(BUCKET, "absent")
     for message in refusals(store):
         assert "absent" in message.removeprefix(f"bleepstore: {store.url}")
-        assert "Check the URL" in message or service.kind == "gcp"
+        assert "Check the URL" in message
 
 
 @pytest.mark.parametrize("service", kinds("bleepstore", "minio", "azure"), indirect=True)

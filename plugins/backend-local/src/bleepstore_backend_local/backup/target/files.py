@@ -29,6 +29,7 @@ FILE_FAULTS = (BlobMissing, Damaged)
 _REMEDIES = (
     (OutOfSpace, ". The target is full: add space, or remove backups"),
     (AccessRefused, ". Check the URL, the credentials and their rights"),
+    (BlobMissing, ". Check the URL"),
     (ReadOnly, ". Mount the target for writing"),
 )
 

@@ -51,8 +51,7 @@ async def opened_target(
         raise CommandFailed(f"{url}: this backend cannot hold backups, because it has no native layout")
     files = TargetFiles(url, backend, keys_of(options))
     try:
-        checks_mount = not getattr(options, "allow_unmounted", False)
-        await start_target(files, writes=writes, may_be_new=may_be_new, checks_mount=checks_mount)
+        await start_target(files, writes=writes, may_be_new=may_be_new)
         yield files
     finally:
         await backend.stop()

@@ -5,19 +5,16 @@ A copy of a target may lack the marker of the backend. So its files decide wheth
 
 from __future__ import annotations
 
-import os
 import shlex
 from collections.abc import Iterable
 from pathlib import Path
 
-from bleepstore.sqlite import mount_points
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.storage import StoreMismatch
 from bleepstore.storage.disk_files import is_present, sync_folder
 from bleepstore.storage.folder_urls import folder_of
 from bleepstore.storage.native import RESERVED
 
-from bleepstore_backend_local.backup.destination import OVERRIDE
 from bleepstore_backend_local.backup.target.files import BASES, BLOBS, POINTS, TargetFailed, TargetFiles
 
 STORE_ID = "backups"
@@ -27,7 +24,7 @@ _SYSTEM_NAMES = (".", "@", "#", "$", "lost+found", "System Volume Information")
 """The beginnings of the names that operating systems and NAS devices put on an empty disk."""
 
 
-async def start_target(files: TargetFiles, *, writes: bool, may_be_new: bool, checks_mount: bool) -> None:
+async def start_target(files: TargetFiles, *, writes: bool, may_be_new: bool) -> None:
     """Start the backend. Raises TargetFailed."""
     url, folder = files.url, folder_of(files.url)
     try:
@@ -43,7 +40,7 @@ async def start_target(files: TargetFiles, *, writes: bool, may_be_new: bool, ch
                 if folder is None:
                     _check_empty(url, [name async for name in files.backend.buckets()])
                 else:
-                    _prepare_folder(url, folder, checks_mount=checks_mount)
+                    _prepare_folder(url, folder)
             if writes and owner not in (None, STORE_ID):
                 raise TargetFailed(
                     f"{url}: has backups, but {RESERVED}/store there is damaged or names another store. "
@@ -101,12 +98,8 @@ def _check_empty(url: str, names: Iterable[str]) -> None:
         )
 
 
-def _prepare_folder(url: str, folder: Path, *, checks_mount: bool) -> None:
+def _prepare_folder(url: str, folder: Path) -> None:
     """Only the last segment is created: a missing parent is a typing error, or a disk that is not mounted."""
-    if checks_mount and (point := mount_points.unmounted_above(Path(os.path.realpath(folder)))):
-        raise TargetFailed(
-            f"{url}: {mount_points.FSTAB} names a disk for {point}, which is not mounted: {OVERRIDE}"
-        )
     if is_present(folder):
         _check_empty(url, [entry.name for entry in folder.iterdir()])
     elif folder.parent.is_dir():
