@@ -54,7 +54,7 @@ def test_target_is_not_taken_for_a_plain_backup(store):
     store.back_up()
     before = files_in(store.target)
     store.run("backup", store.data, store.target, status=2)
-    store.run("restore", "new", store.target, status=2)
+    assert f"name it as {store.url}" in store.run("restore", "new", store.target, status=2)
     assert files_in(store.target) == before
 
 

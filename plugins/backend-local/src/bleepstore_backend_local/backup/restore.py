@@ -21,6 +21,7 @@ from bleepstore.sqlite import directory_locks
 from bleepstore.sqlite.after_restore import after_restore
 from bleepstore.sqlite.backup_files import check_backup_files
 from bleepstore.sqlite.copying import first_damage
+from bleepstore.sqlite.file_uri import file_uri
 from bleepstore.sqlite.foreign_schema import check_schema, drop_objects
 from bleepstore.sqlite.integrity import DAMAGED_METADATA
 from bleepstore.sqlite.key_rows import TESTED_KEYS
@@ -196,6 +197,8 @@ async def restore(folder: Path, new: NewStore, *, verify: bool = False, as_json:
     backup, objects, settings, code, changes = folder / DATABASE, new.objects, new.settings, DONE, ""
     check_backup_files(folder)
     if not is_present(backup):
+        if is_present(folder / "owner" / "store"):
+            raise CommandFailed(f"{folder}: holds encrypted backups: name it as {file_uri(folder)}")
         raise CommandFailed(f"{folder}: holds no finished backup (bleepstore restore DIR BACKUP)")
     new.check_free()
     is_plain_copy = objects is None and not is_present(folder / BACKUP_MARKER)  # from SQLite's VACUUM INTO
