@@ -4,7 +4,7 @@
     python tests/performance/bench_backups.py [--stores 100000:200 1000000:200 100000:20000] [--runs 20]
 
 A store is OBJECTS:BYTES. All objects are random bytes in the database, which is the costly case: a blob is
-sent only once. The target is a folder. The default stores need 12 GB of disk space.
+sent only once. The target is a folder. The default stores need 20 GB of disk space.
 """
 
 from __future__ import annotations
