@@ -15,6 +15,11 @@ import os
 from bleepstore_backend_local.backup.restore import NewStore
 NewStore.put_database = lambda *_: os._exit(9)
 """
+WITHIN_BLOB = """
+import os
+from bleepstore_backend_local.blobs.staging import LocalStaged
+LocalStaged._publish = lambda *_: os._exit(9)
+"""
 BEFORE_BLOBS = """
 import os
 from bleepstore_backend_local.backup.target.downloading import PointCopy
@@ -129,6 +134,16 @@ def test_interrupted_restore_continues_with_a_newer_backup(store):
     store.back_up()
     assert len(files_read(store, "restore", new, store.url)) == len(MORE)
     assert store.objects(new) == FILES | MORE
+
+
+@pytest.mark.full
+def test_restore_that_was_killed_within_a_file_leaves_no_trace(store):
+    store.back_up()
+    new, done = restore(store, prelude=WITHIN_BLOB)
+    assert (done.returncode, len([*new.glob("objects/tmp/*")])) == (9, 1)
+    assert restore(store)[1].returncode == 0
+    assert not [*new.glob("objects/tmp/*")]
+    assert "clean" in run("scrub", new)
 
 
 @pytest.mark.full

@@ -68,9 +68,9 @@ class PointBlobs(SavedBlobs):
         self._point = point
         self.received = 0
 
-    async def _read(self, name: str) -> AsyncGenerator[bytes]:
+    async def _read(self, name: str, block: int = 0) -> AsyncGenerator[bytes]:
         try:
-            async with contextlib.aclosing(super()._read(name)) as pieces:
+            async with contextlib.aclosing(super()._read(name, block)) as pieces:
                 async for piece in pieces:
                     self.received += len(piece)
                     yield piece
@@ -81,7 +81,9 @@ class PointBlobs(SavedBlobs):
                     "target is no longer mounted: run the command again"
                 ) from fault
             if isinstance(fault, TargetFailed):
-                raise BackendFailed(f"{name} cannot be read: {fault.__cause__}") from fault
+                raise BackendFailed(
+                    f"{name} cannot be read: {str(fault.__cause__).removeprefix(f'{name}: ')}"
+                ) from fault
             raise Damaged(str(fault)) from fault  # readers of objects replace the text of BlobMissing
 
 

@@ -7,6 +7,7 @@ import secrets
 from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator, Iterator, Sequence
 from typing import NamedTuple
 
+from bleepstore.objects.encryption.ciphers import STORED_BLOCK
 from bleepstore.storage import (
     AccessRefused,
     Blob,
@@ -127,16 +128,31 @@ class TargetFiles:
             async for piece in (unsealing or self.unsealing(name)).plain(stored):
                 yield piece
 
+    async def read_from(self, name: str, block: int) -> AsyncGenerator[bytes]:
+        """Like :meth:`read`, from the beginning of a block on."""
+
+        async def header_and_rest() -> AsyncGenerator[bytes]:
+            for length, start in ((HEADER, 0), (None, HEADER + block * STORED_BLOCK)):
+                async with contextlib.aclosing(self._stored(name, length, start)) as stored:
+                    async for piece in stored:
+                        yield piece
+
+        async with contextlib.aclosing(header_and_rest()) as stored:
+            async for piece in self.unsealing(name).plain(stored, block):
+                yield piece
+
     def unsealing(self, name: str) -> Unsealing:
         return Unsealing(self._keys, name)
 
-    async def _stored(self, name: str, length: int | None = None) -> AsyncGenerator[bytes]:
+    async def _stored(self, name: str, length: int | None = None, start: int = 0) -> AsyncGenerator[bytes]:
         with self.failures(name):
             found = await self.backend.stat(self._name_of(name))
             if found is None:
                 raise BlobMissing
+            if start and start >= found.size:
+                raise Damaged("it is cut short")
             blob = Blob(name=found.name, size=found.size, token=found.token)
-            reader = await self.backend.open(blob, 0, length)
+            reader = await self.backend.open(blob, start, length)
             try:
                 async for piece in reader:
                     self.steps += 1

@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import AsyncGenerator, AsyncIterator
 from weakref import WeakValueDictionary
 
+from bleepstore.metadata.encryption import BLOCK
 from bleepstore.storage import (
     Blob,
     BlobReader,
@@ -19,6 +20,8 @@ from bleepstore.storage import (
 )
 
 from bleepstore_backend_local.backup.target.files import FILE_FAULTS, FileStream, TargetFiles, blob_file
+
+FAR = 1024 * 1024
 
 
 async def send_blob(files: TargetFiles, source: StorageBackend, blob: Blob, *, replace: bool = False) -> None:
@@ -70,7 +73,7 @@ class SavedBlobs(StorageBackend):
         return None
 
     async def open(self, blob: Blob, start: int = 0, length: int | None = None) -> SavedBlob:
-        """A span is read from the beginning of its file."""
+        """A file always begins with the label. A span that is far behind it takes further requests."""
         pieces = self._read(blob_file(blob.name))
         stream = FileStream(blob_file(blob.name), pieces)
         try:
@@ -79,15 +82,25 @@ class SavedBlobs(StorageBackend):
             await pieces.aclose()
             raise
         end = blob.size if length is None else min(start + length, blob.size)
+        skipped = 0
+        if FAR <= start < end:
+            await pieces.aclose()
+            block, before = divmod(2 + len(label) + start, BLOCK)
+            pieces, skipped = self._read(stream.name, block), start - before
+            stream = FileStream(stream.name, pieces)
         reader = SavedBlob(pieces, stream, label or None, range(start, end), blob.size)
+        reader.skipped = skipped
         self._readers[blob.name] = reader
         return reader
 
-    def _read(self, name: str) -> AsyncGenerator[bytes]:
-        return self._files.read(name)
+    def _read(self, name: str, block: int = 0) -> AsyncGenerator[bytes]:
+        return self._files.read_from(name, block) if block else self._files.read(name)
 
 
 class SavedBlob(BlobReader):
+    skipped = 0
+    """The position in the blob at which the stream begins."""
+
     def __init__(
         self, pieces: AsyncGenerator[bytes], stream: FileStream, label: bytes | None, span: range, size: int
     ) -> None:
@@ -95,7 +108,7 @@ class SavedBlob(BlobReader):
         self._pieces, self._stream, self._span, self._size = pieces, stream, span, size
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
-        at, span = 0, self._span
+        at, span = self.skipped, self._span
         async for piece in self._stream.rest():
             if part := piece[max(span.start - at, 0) : max(span.stop - at, 0)]:
                 yield part

@@ -69,9 +69,12 @@ class Unsealing:
     def __init__(self, keys: Sequence[bytes], name: str) -> None:
         self._keys, self._name = keys, name
 
-    async def plain(self, pieces: AsyncIterable[bytes]) -> AsyncIterator[bytes]:
-        """Yields only bytes that are authentic. Raises Damaged, also if the end of the file is missing."""
-        cipher, count, rest = None, 0, b""
+    async def plain(self, pieces: AsyncIterable[bytes], first: int = 0) -> AsyncIterator[bytes]:
+        """Yields only bytes that are authentic. Raises Damaged, also if the end of the file is missing.
+
+        ``first``: the number of the block that follows the header in ``pieces``.
+        """
+        cipher, count, rest = None, first, b""
         async for piece in pieces:
             rest += piece
             if cipher is None and len(rest) >= HEADER:
