@@ -125,7 +125,8 @@ def test_every_command_without_a_store_names_the_remedy_and_creates_nothing(pars
         if {"directory", "config"} <= {action.dest for action in parser._actions}
     }
     assert len(on_store) > 12
-    for name in on_store.keys() - {"serve", "restore", "status"}:  # status then asks a server
+    needless = {"serve", "restore", "status", "backups list", "backups check", "backups remove"}
+    for name in on_store.keys() - needless:  # status then asks a server
         required = [action for action in on_store[name]._actions if action.required]
         code, output, errors = run(*name.split(), *["other"] * len(required))
         assert (code, output, [*empty.iterdir()]) == (2, "", []), name

@@ -2,6 +2,7 @@ import shutil
 
 import pytest
 
+from tests.faults.backups.aging_store import AgingStore
 from tests.faults.backups.saved_store import FILES, SavedStore
 
 
@@ -27,3 +28,11 @@ def service(request, tmp_path_factory):
 
     with started(request.param, tmp_path_factory.mktemp(request.param)) as running:
         yield running
+
+
+@pytest.fixture
+def aging(store, monkeypatch):
+    """Like ``store``, with a clock that the test sets. It keeps backups for two days."""
+    aging = AgingStore(store.folder, section={"keep": "2d"})
+    aging.use_clock(monkeypatch)
+    return aging

@@ -63,7 +63,7 @@ ADDED: dict[Version, dict[str, str]] = {
     },
     (2, 6): {
         "plugin": "files",
-        "command": "alerts",
+        "command": "alerts backups",
         "configuration section": "alerts backup data_dir",
         "storage backend": "files",
     },

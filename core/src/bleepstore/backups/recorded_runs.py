@@ -65,6 +65,13 @@ def record_failure(directory: Path, run: BackupRun) -> None:
     _finish(directory, _new_path(directory, run), run)
 
 
+def record_check(directory: Path, place: str, checked: int, findings: str) -> None:
+    """Add the result of a check to the last backup at a place. Earlier findings stay. Raises OSError."""
+    runs = [(path, run) for path, run in read_runs(directory).items() if run.place == place and run.number]
+    for path, run in runs[-1:]:
+        _write(path, replace(run, checked=checked, findings=run.findings or findings))
+
+
 def record_end(directory: Path, place: str) -> None:
     """Record that backups to a place, and to all places below it, have ended on purpose. Raises OSError."""
     run = BackupRun(place=place, began=backup_history.now(), outcome="ended")

@@ -25,6 +25,9 @@ STORE_COMMANDS = {
     **dict.fromkeys(("backup", "restore", "salvage", "import", "export"), 1),
     **dict.fromkeys(("disks add", "disks drain", "disks forget", "cluster drain", "cluster remove"), 1),
     **dict.fromkeys(("cluster leave", "cluster rescue-log"), 0),
+    "backups list": 1,
+    "backups check": 1,
+    "backups remove": 2,
 }
 """The commands whose first argument is the data directory, each with its number of further arguments."""
 SERVER_COMMANDS = ("admin", "alerts", "batch", "events", "lifecycle", "replication", "undo", "user")

@@ -149,7 +149,7 @@ PARTS = {
             "local",
             "bleepstore-backend-local",
             sections=("storage.local", "backup"),
-            commands=("backup", "disks", "restore", "salvage"),
+            commands=("backup", "backups", "disks", "restore", "salvage"),
         ),
         Part("minio_compat", "bleepstore-minio-compat", commands=("server",)),
         Part(

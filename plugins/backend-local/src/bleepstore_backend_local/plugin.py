@@ -204,6 +204,35 @@ DISKS = CommandSpec(
         ),
     ),
 )
+BACKUPS = CommandSpec(
+    name="backups",
+    help="list, check or remove the backups at a URL",
+    group="Backup and repair",
+    default_action="list",
+    actions=(
+        CommandSpec(
+            name="list",
+            help="show number, time and size of each backup (the default)",
+            module="bleepstore_backend_local.backup.target.upkeep.list_command",
+            store=True,
+            examples=("bleepstore backups list s3://offsite/store --key-file backup.key",),
+        ),
+        CommandSpec(
+            name="check",
+            help="read one backup completely, to prove that it can be restored",
+            module="bleepstore_backend_local.backup.target.upkeep.check_command",
+            store=True,
+            examples=("bleepstore backups check ./data  # the newest one at backup.to",),
+        ),
+        CommandSpec(
+            name="remove",
+            help="delete backups, also unreadable ones",
+            module="bleepstore_backend_local.backup.target.upkeep.remove_command",
+            store=True,
+            examples=("bleepstore backups remove s3://offsite/store 7 --key-file backup.key",),
+        ),
+    ),
+)
 
 
 class LocalPlugin:
@@ -256,6 +285,7 @@ class LocalPlugin:
                 group="Backup and repair",
                 examples=("bleepstore backup ./data ./backup --verify",),
             ),
+            BACKUPS,
             CommandSpec(
                 name="restore",
                 help="create a store from a backup, or bring back its lost files",

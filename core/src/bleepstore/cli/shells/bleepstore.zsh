@@ -13,6 +13,7 @@ _shtab_bleepstore_commands() {
     admin:'Show and change the state of a running server.'
     alerts:'Test the messages about problems.'
     backup:'Copy a store to a folder, also while its server runs.'
+    backups:'List, check or remove the backups at a URL.'
     batch:'Tag, copy, lock or delete many objects with a job.'
     cluster:'Try and operate a cluster of several nodes.'
     compact:'Make the metadata database as small as its content, while no server runs.'
@@ -88,6 +89,15 @@ _shtab_bleepstore_alerts_commands() {
     test:'Send a test message to alerts.url, and call alerts.heartbeat_url.'
   )
   _describe 'bleepstore alerts commands' _commands
+}
+
+_shtab_bleepstore_backups_commands() {
+  local _commands=(
+    check:'Read one backup completely, to prove that it can be restored.'
+    list:'Show number, time and size of each backup (the default).'
+    remove:'Delete backups, also unreadable ones.'
+  )
+  _describe 'bleepstore backups commands' _commands
 }
 
 _shtab_bleepstore_batch_commands() {
@@ -413,6 +423,53 @@ _shtab_bleepstore_backup_options=(
 
 # guard to ensure default positional specs are added only once per session
 _shtab_bleepstore_backup_defaults_added=0
+
+_shtab_bleepstore_backups_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_backups_defaults_added=0
+
+_shtab_bleepstore_backups_check_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  "--key-file[with a URL\: the key of the backups (default\: backup.key_file)]:FILE:_files"
+  "--json[print JSON]"
+  "--at[with a URL\: the last backup at or before this time\: 10\:05 (today), 2h (ago), 2026-01-31T10\:05 or 2026-01-31T10\:05Z (default\: the newest)]:TIME:"
+  "--number[with a URL\: the backup with this number in \`bleepstore backups\`]:N:"
+  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":the place of the backups (default\: backup.to, else the URL of the last backup of DIR):"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_backups_check_defaults_added=0
+
+_shtab_bleepstore_backups_list_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  "--key-file[with a URL\: the key of the backups (default\: backup.key_file)]:FILE:_files"
+  "--json[print JSON]"
+  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":the place of the backups (default\: backup.to, else the URL of the last backup of DIR):"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_backups_list_defaults_added=0
+
+_shtab_bleepstore_backups_remove_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  "--key-file[with a URL\: the key of the backups (default\: backup.key_file)]:FILE:_files"
+  "--json[print JSON]"
+  "--yes[do not ask for a confirmation]"
+  ":data directory (default\: data_dir of the configuration, else .\/bleepstore-data):_files -/"
+  ":the place of the backups (default\: backup.to, else the URL of the last backup of DIR):"
+  "(*):the number of a backup in \`bleepstore backups\`, or a range such as 3-7:"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_backups_remove_defaults_added=0
 
 _shtab_bleepstore_batch_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
@@ -1478,6 +1535,7 @@ _shtab_bleepstore() {
         admin) _shtab_bleepstore_admin ;;
         alerts) _shtab_bleepstore_alerts ;;
         backup) _arguments -C -s $_shtab_bleepstore_backup_options ;;
+        backups) _shtab_bleepstore_backups ;;
         batch) _shtab_bleepstore_batch ;;
         cluster) _shtab_bleepstore_cluster ;;
         compact) _arguments -C -s $_shtab_bleepstore_compact_options ;;
@@ -1615,6 +1673,31 @@ _shtab_bleepstore_alerts() {
       curcontext="${curcontext%:*:*}:_shtab_bleepstore_alerts-$line[1]:"
       case $line[1] in
         test) _arguments -C -s $_shtab_bleepstore_alerts_test_options ;;
+      esac
+  esac
+}
+
+_shtab_bleepstore_backups() {
+  local context state line curcontext="$curcontext" one_or_more='(*)' remainder='(-)*:' default='*::: :->backups'
+
+  # Add default positional/remainder specs only if none exist, and only once per session
+  if (( ! _shtab_bleepstore_backups_defaults_added )); then
+    if (( ${_shtab_bleepstore_backups_options[(I)${(q)one_or_more}*]} +          ${_shtab_bleepstore_backups_options[(I)${(q)remainder}*]} +          ${_shtab_bleepstore_backups_options[(I)${(q)default}]} == 0 )); then
+      _shtab_bleepstore_backups_options+=(': :_shtab_bleepstore_backups_commands' '*::: :->backups')
+    fi
+    _shtab_bleepstore_backups_defaults_added=1
+  fi
+  _arguments -C -s $_shtab_bleepstore_backups_options
+
+  case $state in
+    backups)
+      words=($line[1] "${words[@]}")
+      (( CURRENT += 1 ))
+      curcontext="${curcontext%:*:*}:_shtab_bleepstore_backups-$line[1]:"
+      case $line[1] in
+        check) _arguments -C -s $_shtab_bleepstore_backups_check_options ;;
+        list) _arguments -C -s $_shtab_bleepstore_backups_list_options ;;
+        remove) _arguments -C -s $_shtab_bleepstore_backups_remove_options ;;
       esac
   esac
 }

@@ -35,6 +35,7 @@ MAX_SURPLUS = 1024 * 1024
 """A file that is longer than its row states is copied only if the difference is at most this."""
 
 T = TypeVar("T")
+Item = TypeVar("Item")
 
 
 class BlobCopy:
@@ -231,7 +232,7 @@ def fault_of_file(path: Path, blob: Blob) -> str:
     )
 
 
-async def in_groups(work: Callable[[Blob], Awaitable[T]], blobs: Sequence[Blob]) -> list[T]:
+async def in_groups(work: Callable[[Item], Awaitable[T]], blobs: Sequence[Item]) -> list[T]:
     """The results for all blobs, :data:`AT_ONCE` at a time. After an error, no further work begins."""
     results, errors, waiting = dict[int, T](), list[BaseException](), enumerate(blobs)
 

@@ -33,6 +33,7 @@ from bleepstore_backend_local.backup.target.safe_places import (
 )
 from bleepstore_backend_local.backup.target.source_store import opened_source
 from bleepstore_backend_local.backup.target.status_record import recorded_run
+from bleepstore_backend_local.backup.target.upkeep.after_run import Upkeep
 from bleepstore_backend_local.backup.target.work_files import remove_work_files
 
 T = TypeVar("T")
@@ -68,7 +69,7 @@ def back_up_to_url(options: Namespace, database: Path, objects: Path | None) -> 
             note_point(point, destination)
             if not point.damaged:
                 note_time(database, objects, point.time / 1000)
-    return FOUND if point.damaged else DONE
+            return FOUND if point.damaged or record.fact("findings") else DONE
 
 
 async def _back_up(options: Namespace, url: str, record: LocalRecord, destination: Destination) -> Point:
@@ -78,17 +79,23 @@ async def _back_up(options: Namespace, url: str, record: LocalRecord, destinatio
         opened_target(options, url, writes=True, may_be_new=may_be_new) as files,
     ):
         options.target_files = files  # the server watches their progress
-        run = Run(source, files, record)
+        run, upkeep = Run(source, files, record), Upkeep(source, files, record)
         async with Line(as_json=options.json).ticking(lambda: run.progress()):
-            point = await run.run(take_over=options.take_over)
-        _print_outcome(options, run, point, files, destination, source.database.parent)
+            point = await upkeep.run_and_check(run, take_over=options.take_over)
+        _print_outcome(options, run, upkeep, point, files, destination, source.database.parent)
         if run.faults:
             await record_damage(options, source.node, [*run.faults])
     return point
 
 
 def _print_outcome(
-    options: Namespace, run: Run, point: Point, files: TargetFiles, destination: Destination, directory: Path
+    options: Namespace,
+    run: Run,
+    upkeep: Upkeep,
+    point: Point,
+    files: TargetFiles,
+    destination: Destination,
+    directory: Path,
 ) -> None:
     line = Line(as_json=options.json)
     for holder in run.holders:
@@ -103,6 +110,7 @@ def _print_outcome(
         *files_to_save(
             {name: path for name, path in run.keys.needed_files.items() if name != "backup.key_file"}
         ),
+        *map(options.complete, filter(None, (*upkeep.lines, upkeep.findings))),
     ]
     if run.found.newest is None:
         lines.append(
@@ -115,6 +123,7 @@ def _print_outcome(
         {"url": files.url, "number": point.number, "objects": point.objects, "bytes": point.object_bytes}
         | {"sent_bytes": files.sent_bytes, "unchanged": run.is_unchanged, "intact": not point.damaged}
         | {"base": point.base, "same_disk": destination.same_disk, "metadata_only": point.metadata_only}
+        | {"findings": options.complete(upkeep.findings) or None}
         | {"keys": sorted(point.secrets), "missing_keys": run.keys.lacking, "damaged_keys": run.keys.damaged},
         f"{files.url}: backup {point.number} has {contents}; {sent}",
         *lines,

@@ -9,6 +9,8 @@ The record saves listings and downloads. Without it, the next run lists the targ
     runs             the ids of the runs that may have written a point, and the services that had points
     base.ID.hashes   a hash of each page of the newest base
     copy.*           the work files of a run
+    survey.db        the work file of the daily check
+    reported.*       the files that ``backups check`` has found to be bad
 """
 
 from __future__ import annotations
@@ -47,7 +49,7 @@ class LocalRecord:
     """Names of blobs are 16 bytes here. All methods block, and raise sqlite3.Error and OSError."""
 
     def __init__(self, folder: Path, database: sqlite3.Connection) -> None:
-        self.folder, self._database = folder, database
+        self.folder, self.database = folder, database
         self.sent = Names(database, "sent")
         """The blobs that the target has."""
         self.in_base = Names(database, "in_base")
@@ -57,12 +59,12 @@ class LocalRecord:
         self.unsent = UnsentBlobs(database)
 
     def fact(self, name: str) -> str | bytes | int | None:
-        row = self._database.execute("SELECT value FROM facts WHERE name = ?", (name,)).fetchone()
+        row = self.database.execute("SELECT value FROM facts WHERE name = ?", (name,)).fetchone()
         return None if row is None else row[0]
 
     def note(self, **facts: str | bytes | int | None) -> None:
-        with _transaction(self._database):
-            self._database.executemany("INSERT OR REPLACE INTO facts VALUES (?, ?)", facts.items())
+        with _transaction(self.database):
+            self.database.executemany("INSERT OR REPLACE INTO facts VALUES (?, ?)", facts.items())
 
     def has_written(self, run: str) -> bool:
         return any(line.partition(" ")[0] == run for line in self._runs())
@@ -99,9 +101,9 @@ class LocalRecord:
         for path in self.folder.glob("base.*"):
             path.unlink()
         page_hashes.replace(self.folder / f"base.{base}.hashes")
-        with _transaction(self._database):
+        with _transaction(self.database):
             self.in_base.clear()
-            self._database.execute("INSERT INTO in_base SELECT name FROM in_copy")
+            self.database.execute("INSERT INTO in_base SELECT name FROM in_copy")
             self.note(base=base)
 
 

@@ -57,6 +57,8 @@ class Point:
     """Paths of the files that the store needs and that the point lacks, by the names of their settings."""
     folder_record: str = ""
     """Of a store that serves a folder: the record of its mounts."""
+    keep: int = 0
+    """For how many milliseconds the target keeps the last point of each day, while this one is the newest."""
 
     @property
     def file(self) -> str:

@@ -31,6 +31,7 @@ from bleepstore_backend_local.backup.target.points import Point
 from bleepstore_backend_local.backup.target.safe_places import check_other_server, service_of
 from bleepstore_backend_local.backup.target.sending import Sending, list_sent_blobs
 from bleepstore_backend_local.backup.target.source_store import Source
+from bleepstore_backend_local.backup.target.upkeep.expiry import keep_for
 from bleepstore_backend_local.backup.target.work_files import in_background, with_work_files
 
 MAX_PASSES, SHORT_PASS = 4, 60.0
@@ -102,6 +103,8 @@ class Run:
         self.is_unchanged = (
             (newest.seq == own.seq or self._record.fact("unchanged_until") == f"{newest.run} {own.seq}")
             and [*newest.damaged] == self._damaged()[:MAX_DAMAGED]
+            and newest.run != self._record.fact("broken_run")
+            and newest.keep == keep_for(self._source.settings, self._files.url, newest)
             and newest.secrets == self.keys.secrets
             and newest.folder_record == record_text(self._source.database.parent)
             and await self._files.size(newest.base_file) == newest.base_size
@@ -208,6 +211,7 @@ class Run:
             has_more_damage=len(damaged) > MAX_DAMAGED,
             secrets=self.keys.secrets,
             needed_files=self.keys.needed_files,
+            keep=keep_for(self._source.settings, self._files.url, self.found.newest),
             folder_record=record_text(self._source.database.parent),
         )
         record.note_run(point.run)

@@ -1,0 +1,182 @@
+"""What follows a run: the daily check if it is due, and then expiry and pruning.
+
+Facts of the record: ``checked`` and ``pruned`` are times, ``findings`` is a text for ``status``, and
+``broken_run`` is the id of a point that must not count as the present state.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import sqlite3
+from time import time_ns
+
+from bleepstore.metadata import MetadataUnavailable
+from bleepstore.storage import OutOfSpace, StorageFault
+from bleepstore.terminal import counted
+
+from bleepstore_backend_local.backup.settings import DAY
+from bleepstore_backend_local.backup.target.files import TargetFailed, TargetFiles
+from bleepstore_backend_local.backup.target.local_record import LocalRecord
+from bleepstore_backend_local.backup.target.ownership import StoreState
+from bleepstore_backend_local.backup.target.points import Point, point_file
+from bleepstore_backend_local.backup.target.run import Run
+from bleepstore_backend_local.backup.target.source_store import Source
+from bleepstore_backend_local.backup.target.upkeep.blob_check import stored_blobs
+from bleepstore_backend_local.backup.target.upkeep.blob_tables import BlobTables, blob_tables
+from bleepstore_backend_local.backup.target.upkeep.catalog import Catalog, Listing
+from bleepstore_backend_local.backup.target.upkeep.daily_check import SHARES, DailyCheck, shares_since
+from bleepstore_backend_local.backup.target.upkeep.expiry import history_of
+from bleepstore_backend_local.backup.target.upkeep.known_files import KnownFiles
+from bleepstore_backend_local.backup.target.upkeep.pruning import Pruning
+from bleepstore_backend_local.backup.target.upkeep.reported_files import ReportedFiles
+
+_FAULTS = (TargetFailed, StorageFault, MetadataUnavailable, OSError, sqlite3.Error)
+
+
+class Upkeep:
+    """The caller holds the lock of the record."""
+
+    def __init__(self, source: Source, files: TargetFiles, record: LocalRecord) -> None:
+        self._source, self._files, self._record = source, files, record
+        self.lines: list[str] = []
+        """What was mended and deleted."""
+
+    @property
+    def findings(self) -> str:
+        """What is not mended, also from earlier checks."""
+        return str(self._record.fact("findings") or "")
+
+    async def run_and_check(self, run: Run, *, take_over: bool = False) -> Point:
+        """The run is repeated if a full target has room again, or if the check finds its point broken.
+
+        Raises the errors of ``Run.run``. A failure of the check is a finding.
+        """
+        try:
+            point = await run.run(take_over=take_over)
+        except TargetFailed as failure:
+            run.progress = lambda: "looking for files to delete"
+            if not (isinstance(failure.__cause__, OutOfSpace) and await self._make_room()):
+                raise
+            point = await run.run(take_over=take_over)
+        await self._after(run, point)
+        if self._record.fact("broken_run") == point.run:
+            self.lines.append(f"Backup {point.number} cannot be restored, so a new one was made.")
+            point = await run.run()
+            await self._after(run, point)
+        return point
+
+    async def _after(self, run: Run, point: Point) -> None:
+        run.progress = lambda: "checking the files at the target"
+        try:
+            listing, known = await self._compare()
+            is_news = bool(run.found.faults) and not known.broken
+            may_delete = not run.is_unchanged and max(listing.points, default=0) == point.number
+            if is_news or self._is_due("checked", known) or (may_delete and self._is_due("pruned", known)):
+                before = listing.points[point.number].modified - DAY if may_delete else None
+                await self._check(listing, known, before)
+        except _FAULTS as failure:
+            self._record.note(must_check=True)
+            self._note_findings(f"The check of the backups has failed: {failure}.")
+
+    async def _make_room(self) -> bool:
+        """Prune a full target, which gets no new point. Returns whether anything was deleted.
+
+        Its times stand still, so the local clock must do. All blobs of the store stay in any case.
+        """
+        with contextlib.suppress(*_FAULTS):  # the full target is the failure to report
+            listing, known = await self._compare()
+            if self._is_due("pruned_when_full", known):
+                newest = (await Catalog.of(self._files, [*listing.points][-1:])).points
+                if newest and self._is_own(newest[0]):
+                    self._record.note(pruned_when_full=_now())
+                    return await self._check(listing, known, _now() - DAY, unproven=newest[0])
+        return False
+
+    def _is_own(self, point: Point) -> bool:
+        own = StoreState.of(self._source.database)
+        is_known = self._source.node is not None or self._record.has_written(point.run)
+        return is_known and history_of(point) == (own.store, own.history) and point.seq <= own.seq
+
+    async def _compare(self) -> tuple[Listing, KnownFiles]:
+        listing, known = await Listing.of(self._files), KnownFiles(self._record)
+        for number in await known.compare(self._files, listing):
+            self.lines.append(f"{point_file(number)} is missing, and its number will be used again.")
+        if known.suspects:
+            self._record.note(pruned=None, pruned_when_full=None)
+        return listing, known
+
+    def _is_due(self, fact: str, known: KnownFiles) -> bool:
+        last = self._record.fact(fact)
+        if not isinstance(last, int) or last // DAY != _now() // DAY:
+            return True
+        return bool(
+            known.suspects or self._record.fact("must_check") or ReportedFiles(self._record.folder).reports
+        )
+
+    async def _check(
+        self, listing: Listing, known: KnownFiles, before: int | None, unproven: Point | None = None
+    ) -> bool:
+        """With ``before``, also delete. Returns whether it has. ``unproven``: the newest of a full target."""
+        record, now, reported = self._record, _now(), ReportedFiles(self._record.folder)
+        checked = record.fact("checked")
+        shares = shares_since(checked if isinstance(checked, int) else None, now)
+        if unproven is not None and record.fact("proven_run") != unproven.run:
+            shares = set(range(SHARES))
+        with blob_tables(record) as tables:
+            check = DailyCheck(self._files, tables, self._source)
+            suspects = {*known.suspects, *known.broken, *reported.points_and_bases()}
+            await check.run(listing, shares, suspects, reported.blobs())
+            if count := check.blobs.mended:
+                self.lines.append(f"Sent {counted(count, 'bad file')} again: {check.blobs.example}.")
+            self._note_check(check, known)
+            record.note(checked=now, must_check=None, proven_run=unproven.run if unproven else None)
+            reported.remove()
+            if before is None:
+                return False
+            may_delete = not (
+                check.broken or known.lost or (unproven and unproven.number in check.incomplete)
+            )
+            pruning = Pruning(self._files, known, listing)
+            if may_delete:
+                await self._prune(check, tables, pruning, before, is_full=unproven is not None)
+                self._note_check(check, known)
+            record.note(pruned=now)
+        return pruning.bytes > 0
+
+    async def _prune(
+        self, check: DailyCheck, tables: BlobTables, pruning: Pruning, before: int, *, is_full: bool
+    ) -> None:
+        expired, kept = await check.choose_expired()
+        if check.broken:
+            return
+        if is_full and self._source.storage:  # the failed runs have sent blobs that the next point will name
+            async for blobs in stored_blobs(self._source.database, bool):
+                names = (bytes.fromhex(blob.name) for blob in blobs)
+                tables.run_for_each("INSERT OR IGNORE INTO needed VALUES (?)", zip(names))
+        try:
+            await pruning.run(tables, expired, kept, before)
+            with self._files.failures():
+                await self._files.backend.abandoned()  # native backends delete them, and return no names
+        except TargetFailed as failure:
+            self._record.note(pruning_failure=f"Old backups cannot be deleted: {failure}.")
+        else:
+            self._record.note(pruning_failure=None)
+        if pruning.points == len(expired):
+            check.note_deleted(expired)
+        self.lines += filter(None, [str(pruning)])
+
+    def _note_check(self, check: DailyCheck, known: KnownFiles) -> None:
+        for newest in check.points[-1:]:
+            if check.broken.keys() & {newest.file, newest.base_file}:
+                self._record.note(broken_run=newest.run, base=None)
+        self._record.note(check_findings=" ".join(check.findings(known.lost)))
+        self._note_findings()
+        known.note_check(check.broken)
+
+    def _note_findings(self, *further: str) -> None:
+        texts = (*map(self._record.fact, ("check_findings", "pruning_failure")), *further)
+        self._record.note(findings=" ".join(str(text) for text in texts if text))
+
+
+def _now() -> int:
+    return time_ns() // 1_000_000

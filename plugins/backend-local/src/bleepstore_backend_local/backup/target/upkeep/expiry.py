@@ -1,0 +1,80 @@
+"""Decides which points have expired. It reads no clock, and counts only days that have a point."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from itertools import groupby
+
+from bleepstore.settings import Settings
+
+from bleepstore_backend_local.backup.settings import DAY, BackupSettings
+from bleepstore_backend_local.backup.target.points import Point
+
+
+def keep_for(settings: Settings, url: str, newest: Point | None) -> int:
+    """The value of ``Point.keep`` for the next point at a target.
+
+    A command may lack the configuration of the server. So the default, and the setting for another target,
+    never shorten the time that the target has.
+    """
+    section = settings.sections.get("backup")
+    section = section if isinstance(section, BackupSettings) else BackupSettings()
+    if newest is None or not newest.keep:
+        return int(section.keep)
+    if "backup.keep" not in settings.sources:
+        return newest.keep
+    is_for_this_target = section.to.rstrip("/") in ("", url.rstrip("/"))
+    return int(section.keep if is_for_this_target else max(section.keep, newest.keep))
+
+
+def history_of(point: Point) -> tuple[str, int]:
+    return point.store, point.history
+
+
+def day_of(point: Point) -> int:
+    """Days are those of UTC."""
+    return point.time // DAY
+
+
+def expired(points: Sequence[Point], incomplete: Collection[int] = ()) -> list[Point]:
+    """``points``: all of a target, by their numbers. ``incomplete``: the numbers of those that lack files."""
+    if len(points) < 2 or not points[-1].keep:
+        return []
+    *earlier, newest = points
+    now = earlier[-1].time  # the clock may have jumped since
+    later_days = _later_days(earlier)
+    last_of_history = {history_of(point): point for point in points}
+
+    def is_older(point: Point, span: int) -> bool:
+        return min(later_days[point.number] * DAY, abs(now - point.time)) >= span
+
+    def has_expired(point: Point, *, is_last_of_day: bool) -> bool:
+        if history_of(point) == history_of(newest):
+            return is_older(point, newest.keep if is_last_of_day else DAY)
+        last = last_of_history[history_of(point)]
+        return last.keep <= newest.keep and is_older(last, newest.keep)
+
+    def last_ones(group: Sequence[Point]) -> set[int]:
+        """The last point, and the last one that has all objects."""
+        intact = [one for one in group if not (one.damaged or one.metadata_only or one.number in incomplete)]
+        return {one.number for one in (group[-1], *intact[-1:])}
+
+    lasting, of_days = set[int](), set[int]()
+    for history in last_of_history:
+        lasting |= last_ones([point for point in points if history_of(point) == history])
+    for _, group in groupby(points, lambda point: (history_of(point), day_of(point))):
+        of_days |= last_ones([*group])
+    return [
+        point
+        for point in earlier
+        if point.number not in lasting and has_expired(point, is_last_of_day=point.number in of_days)
+    ]
+
+
+def _later_days(points: Sequence[Point]) -> dict[int, int]:
+    """For the number of each point, the number of other days on which later points were made."""
+    days, counts = set[int](), {}
+    for point in reversed(points):
+        days.add(day_of(point))
+        counts[point.number] = len(days) - 1
+    return counts
