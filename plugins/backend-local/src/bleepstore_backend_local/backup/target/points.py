@@ -35,7 +35,7 @@ class Point:
     metadata_only: bool
     database_size: int
     sha256: str
-    """Of the whole database."""
+    """Of the SHA-256 digests of all pages of the database. So a run hashes each byte once."""
     content: str = ""
     """A hash of the database without its counters. A start of the server changes only these."""
     base: str
