@@ -48,6 +48,8 @@ def test_unchanged_store_is_skipped_for_at_most_an_hour_and_not_after_a_start():
     assert often.may_skip(5, NOW + 45 * MINUTE)
     assert not often.may_skip(6, NOW + 45 * MINUTE)
     assert not often.may_skip(5, NOW + HOUR)
+    often.completed(run(seq=5, findings="A base is missing."), NOW)
+    assert not often.may_skip(5, NOW)
 
 
 def test_clock_that_is_set_back_does_not_delay_the_next_run():

@@ -192,6 +192,24 @@ def test_slow_copy_of_the_database_lengthens_the_pause_and_status_says_so(store)
         wait_for(lambda: " min " in task_state(server), lambda: task_state(server))
 
 
+@pytest.mark.full
+def test_findings_of_the_check_are_a_problem_until_the_file_is_back(store):
+    store.back_up()
+    store.put({"photos/later": BODY})
+    store.back_up()
+    (first := store.target / "points" / min(path.name for path in store.target.glob("points/0*"))).rename(
+        store.folder / "away"
+    )
+    with backing_up(store) as server:
+        problem = wait_for_problem(server, "backup-damaged")
+        assert target_of(server)["findings"] in problem["text"]
+        assert "found faults" in status_command(server).stdout
+        (store.folder / "away").rename(first)
+        wait_until_mended(server)
+        run_remedy(problem)
+        assert target_of(server)["checked"]
+
+
 if can_mount():
 
     @pytest.mark.full

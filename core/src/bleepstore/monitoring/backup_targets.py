@@ -182,7 +182,7 @@ def findings(run: BackupRun) -> Problem:
         text=f"The check of the backups at {run.place} has found faults. {run.findings}",
         remedy=(
             f"Check the disks of the target and who can write there, and run `{command}`. The problem ends "
-            "when the daily check finds nothing."
+            "with the first run after the faults are mended."
         ),
         since=run.checked,
     )

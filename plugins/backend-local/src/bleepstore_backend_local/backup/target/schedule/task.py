@@ -79,7 +79,7 @@ class BackupTask:
             if now < timing.due:
                 services.report("backup", f"next backup in {format_duration((timing.due - now) / 1000)}")
                 await asyncio.sleep(min((timing.due - now) / 1000, MAX_SLEEP))
-            elif timing.may_skip(await _seq(services), now):
+            elif timing.may_skip(await _seq(services), now) and not self._has_reports(directory):
                 self._schedule.confirmed = now
                 timing.skipped(now)
             else:
@@ -113,6 +113,14 @@ class BackupTask:
                 "of the database takes",
                 format_duration(timing.pause / 1000),
             )
+
+    def _has_reports(self, directory: Path) -> bool:
+        """Whether ``backups check`` has found bad files, which the next run sends again."""
+        if not (reports := [*directory.glob("backups/*/reported.*")]):
+            return False
+        from bleepstore_backend_local.backup.target.local_record import folder_for
+
+        return folder_for(directory, self._url) in (report.parent for report in reports)
 
     def _log_output(self, ending: Ending) -> None:
         """The advice around the result is logged once."""

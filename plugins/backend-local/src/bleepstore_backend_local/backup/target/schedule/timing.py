@@ -45,8 +45,8 @@ class Timing:
         self.due = min(self.due, now + self._delay)
 
     def may_skip(self, seq: int, now: int) -> bool:
-        """Whether the target has this state, and was reached not long ago."""
-        saved = self._saved
+        """Whether the target has this state, and was reached and found intact not long ago."""
+        saved = None if self._saved is None or self._saved.findings else self._saved
         longest = min(10 * self._every, HOUR)
         return saved is not None and saved.seq == seq and 0 <= now - saved.finished < longest
 
