@@ -30,6 +30,8 @@ from bleepstore_backend_local.backup.target.upkeep.known_files import KnownFiles
 from bleepstore_backend_local.backup.target.upkeep.pruning import Pruning
 from bleepstore_backend_local.backup.target.upkeep.reported_files import ReportedFiles
 
+GRACE = DAY
+"""For so long, a file that no point names may be that of a run that has not ended."""
 _FAULTS = (TargetFailed, StorageFault, MetadataUnavailable, OSError, sqlite3.Error)
 
 
@@ -72,7 +74,7 @@ class Upkeep:
             is_news = bool(run.found.faults) and not known.broken
             may_delete = not run.is_unchanged and max(listing.points, default=0) == point.number
             if is_news or self._is_due("checked", known) or (may_delete and self._is_due("pruned", known)):
-                before = listing.points[point.number].modified - DAY if may_delete else None
+                before = listing.points[point.number].modified - GRACE if may_delete else None
                 await self._check(listing, known, before)
         except _FAULTS as failure:
             self._record.note(must_check=True)
@@ -89,7 +91,7 @@ class Upkeep:
                 newest = (await Catalog.of(self._files, [*listing.points][-1:])).points
                 if newest and self._is_own(newest[0]):
                     self._record.note(pruned_when_full=_now())
-                    return await self._check(listing, known, _now() - DAY, unproven=newest[0])
+                    return await self._check(listing, known, _now() - GRACE, unproven=newest[0])
         return False
 
     def _is_own(self, point: Point) -> bool:
