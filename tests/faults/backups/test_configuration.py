@@ -89,5 +89,7 @@ def test_rights_in_the_manual_are_enough(store, tmp_path):
         store.back_up()
         store.put({"photos/in-parts": bytes(20_000_000)})
         store.back_up()
+        store.run("backups", "remove", "1", "--yes")
+        store.run("backups", "check")
     finally:
         offsite.stop()
