@@ -116,6 +116,9 @@ class SectionSpec:
     open_backup: Callable[[Any, str], AbstractAsyncContextManager[Services]] | None = None
     """Opens the store that is saved at such a URL, for ``bleepstore export URL``. It gets the options of the
     command and the URL. Since API 2.6."""
+    check: Callable[[Settings], None] | None = None
+    """Further checks for ``bleepstore config check``, which may read files. It raises ``CommandFailed``. A
+    server does not call it. Since API 2.6."""
 
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)

@@ -38,6 +38,12 @@ def test_wrong_url_is_refused_with_the_right_form(capsys, url, message):
     assert "hush" not in error
 
 
+def test_target_in_the_data_directory_fails_config_check(capsys):
+    configure(f"data_dir: data\nbackup: {{to: 'file://{Path.cwd()}/data/saved', key_file: k}}")
+    assert main(["config", "check"]) == 2
+    assert "is inside the data directory" in capsys.readouterr().err
+
+
 def test_disabled_backend_fails_only_config_check(capsys):
     configure("backup: {to: 'file:///mnt/b', key_file: k}\nplugins: {disabled: [files]}")
     assert main(["config", "show"]) == 0
@@ -69,7 +75,7 @@ def test_variables_alone_configure_backups(capsys, monkeypatch):
         ("k", None, 0o444, "others can read or change it (mode 444)"),  # as Docker mounts a secret
         ("folder/k", None, 0o600, "Is a directory"),
         ("data/k", None, 0o600, "is in the data directory"),
-        ("target/k", None, 0o600, "is in the target"),
+        ("target/k", None, 0o600, "is in their target"),
     ],
 )
 def test_unusable_key_fails_config_check_but_can_be_loaded(capsys, name, text, mode, message):
@@ -78,7 +84,7 @@ def test_unusable_key_fails_config_check_but_can_be_loaded(capsys, name, text, m
     configure(f"data_dir: data\nbackup: {{to: 'file://{Path.cwd()}/target', key_file: link}}")
     assert main(["config", "check"]) == 2
     error = capsys.readouterr().err
-    assert "bleepstore.yaml:2: backup.key_file: " in error
+    assert "bleepstore.yaml:2: backup" in error
     assert message in error
     assert configuration(None)[0].warnings == ()
 

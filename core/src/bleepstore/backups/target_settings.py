@@ -1,39 +1,16 @@
-"""The checks of the section ``backup`` for ``bleepstore config check``.
-
-A server starts despite all of these mistakes, because its clients do not depend on its backups.
-"""
+"""The warnings about the section ``backup`` for ``bleepstore config check``."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bleepstore.backups.target_key import why_misplaced
-from bleepstore.config.data_directory import store_folders
 from bleepstore.keys.backup_key import backup_section, configured_target, shared_key_warnings
 from bleepstore.optional.parts import part_with
-from bleepstore.settings import ConfigError, Settings
+from bleepstore.settings import Settings
 
 
-def check_backup(settings: Settings) -> list[str]:
-    """Raises ConfigError if the key is in a wrong place. Returns warnings."""
-    url, key = configured_target(settings)
-    if key is not None and (reason := why_misplaced(key, store_folders(settings), url)):
-        reason = reason.replace(str(key), settings.shown(key))
-        raise ConfigError(f"{settings.sources['backup.key_file']}: backup.key_file: {reason}")
-    if reason := why_not_for_cluster(settings, url):
-        raise ConfigError(f"{settings.sources['backup.aws.conditions']}: {reason}")
-    return [*_unused_settings(settings, url), *shared_key_warnings(settings)]
-
-
-def why_not_for_cluster(settings: Settings, url: str) -> str:
-    """Two nodes can both believe for a moment that they have the task, and only a precondition stops one."""
-    conditions = getattr(settings.sections.get("backup.aws"), "conditions", "")
-    if settings.metadata.engine != "raft" or not url.startswith("s3://") or conditions != "single_writer":
-        return ""
-    return (
-        "backup.aws.conditions: single_writer is not safe in a cluster, where any node can write backups: "
-        "remove it, and use a service that honours If-None-Match"
-    )
+def backup_warnings(settings: Settings) -> list[str]:
+    return [*_unused_settings(settings, configured_target(settings)[0]), *shared_key_warnings(settings)]
 
 
 def _unused_settings(settings: Settings, url: str) -> Iterator[str]:

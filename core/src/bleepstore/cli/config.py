@@ -43,16 +43,19 @@ def run(options: Namespace) -> int:
 
 
 def _check(options: Namespace) -> None:
-    from bleepstore.backups.target_settings import check_backup
+    from bleepstore.backups.target_settings import backup_warnings
     from bleepstore.config.named_files import check_files, check_folder
     from bleepstore.config.variable_files import minio_warnings
     from bleepstore.keys.backup_key import configured_target
 
-    loaded, _ = configuration(options.config)
+    loaded, plugins = configuration(options.config)
     check_exposure(loaded)
     if loaded.missing_backends:
         raise CommandFailed("; ".join(loaded.missing_backends))
-    warnings = [*minio_warnings(os.environ, loaded.warnings), *check_backup(loaded.settings)]
+    for spec in (spec for specs in plugins.manager.hook.bleepstore_sections() for spec in specs):
+        if spec.check is not None and isinstance(loaded.settings.sections.get(spec.name), spec.section):
+            spec.check(loaded.settings)
+    warnings = [*minio_warnings(os.environ, loaded.warnings), *backup_warnings(loaded.settings)]
     warnings += check_files(loaded.settings, backup_key=configured_target(loaded.settings)[1])
     warnings += check_folder(loaded.settings)
     name, has_failed = loaded.path or "no file", options.strict and warnings

@@ -17,7 +17,7 @@ from bleepstore.plugin import (
     StorageSpec,
     hookimpl,
 )
-from bleepstore.settings import Duration, setting
+from bleepstore.settings import Duration, Settings, setting
 from bleepstore.storage import StorageBackend, StorageFault
 
 from bleepstore_backend_local.backup.settings import BackupSettings
@@ -162,6 +162,12 @@ def _backup_task(context: Context) -> BackupTask | None:
     return context.shared[BackupTask]
 
 
+def _check_backup(settings: Settings) -> None:
+    from bleepstore_backend_local.backup.target.safe_places import check_configured_places
+
+    check_configured_places(settings)
+
+
 def _open_backup(options: Namespace, url: str) -> contextlib.AbstractAsyncContextManager[Services]:
     from bleepstore_backend_local.backup.target.saved_store import opened_store
 
@@ -248,7 +254,13 @@ class LocalPlugin:
     @hookimpl
     def bleepstore_sections(self) -> Iterable[SectionSpec]:
         return (
-            SectionSpec(name="backup", section=BackupSettings, url_setting="to", open_backup=_open_backup),
+            SectionSpec(
+                name="backup",
+                section=BackupSettings,
+                url_setting="to",
+                open_backup=_open_backup,
+                check=_check_backup,
+            ),
         )
 
     @hookimpl

@@ -10,7 +10,6 @@ from pathlib import Path
 
 from bleepstore.backups import folder_records
 from bleepstore.backups.recorded_runs import recorded_runs
-from bleepstore.backups.target_settings import why_not_for_cluster
 from bleepstore.settings import Settings
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage import BackendFailed
@@ -46,7 +45,7 @@ def check_places(settings: Settings, url: str, key_file: Path) -> None:
 
     In a cluster, the target must also have preconditions.
     """
-    if reason := why_not_for_cluster(settings, url):
+    if reason := _why_not_for_cluster(settings, url):
         raise CommandFailed(reason)
     target = folder_of(url)
     for name, folder in _folders_of_store(settings):
@@ -68,6 +67,29 @@ def check_places(settings: Settings, url: str, key_file: Path) -> None:
             )
 
 
+def check_configured_places(settings: Settings) -> None:
+    """For ``config check``. Raises CommandFailed for the places that a run would refuse."""
+    section = settings.sections["backup"]
+    if section.to:
+        key = section.key_file
+        try:
+            check_places(settings, section.to, key)
+        except CommandFailed as error:
+            reason = str(error).replace(str(key), settings.shown(key))
+            raise CommandFailed(f"{settings.sources['backup.to']}: backup: {reason}") from None
+
+
+def _why_not_for_cluster(settings: Settings, url: str) -> str:
+    """Two nodes can both believe for a moment that they have the task, and only a precondition stops one."""
+    conditions = getattr(settings.sections.get("backup.aws"), "conditions", "")
+    if settings.metadata.engine != "raft" or not url.startswith("s3://") or conditions != "single_writer":
+        return ""
+    return (
+        "backup.aws.conditions: single_writer is not safe in a cluster, where any node can write backups: "
+        "remove it, and use a service that honours If-None-Match"
+    )
+
+
 def _folders_of_store(settings: Settings) -> Iterator[tuple[str, Path]]:
     database, objects = places_of(settings)
     yield "the data directory", database.parent
@@ -80,10 +102,11 @@ def _folders_of_store(settings: Settings) -> Iterator[tuple[str, Path]]:
 
 
 def _is_inside(path: Path, folder: Path) -> bool:
-    try:
-        return in_time(lambda folder: folder_records.path_below(path, folder), folder) is not None
-    except TimeoutError:  # a disk hangs
-        return path.absolute().is_relative_to(folder.absolute())
+    with contextlib.suppress(TimeoutError):  # a disk hangs
+        if in_time(lambda folder: folder_records.path_below(path, folder), folder) is not None:
+            return True
+    # Before the first start, the folder does not exist.
+    return Path(os.path.normpath(path.absolute())).is_relative_to(os.path.normpath(folder.absolute()))
 
 
 def checked_destination(options: Namespace, url: str) -> Destination:
