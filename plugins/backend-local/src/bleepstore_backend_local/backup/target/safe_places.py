@@ -41,12 +41,7 @@ def service_of(url: str, settings: Settings) -> str:
 
 
 def check_places(settings: Settings, url: str, key_file: Path) -> None:
-    """Raises CommandFailed if the key or the target would be lost with the store, or be read with it.
-
-    In a cluster, the target must also have preconditions.
-    """
-    if reason := _why_not_for_cluster(settings, url):
-        raise CommandFailed(reason)
+    """Raises CommandFailed if the key or the target would be lost with the store, or be read with it."""
     target = folder_of(url)
     for name, folder in _folders_of_store(settings):
         if _is_inside(key_file, folder):
@@ -77,17 +72,6 @@ def check_configured_places(settings: Settings) -> None:
         except CommandFailed as error:
             reason = str(error).replace(str(key), settings.shown(key))
             raise CommandFailed(f"{settings.sources['backup.to']}: backup: {reason}") from None
-
-
-def _why_not_for_cluster(settings: Settings, url: str) -> str:
-    """Two nodes can both believe for a moment that they have the task, and only a precondition stops one."""
-    conditions = getattr(settings.sections.get("backup.aws"), "conditions", "")
-    if settings.metadata.engine != "raft" or not url.startswith("s3://") or conditions != "single_writer":
-        return ""
-    return (
-        "backup.aws.conditions: single_writer is not safe in a cluster, where any node can write backups: "
-        "remove it, and use a service that honours If-None-Match"
-    )
 
 
 def _folders_of_store(settings: Settings) -> Iterator[tuple[str, Path]]:
