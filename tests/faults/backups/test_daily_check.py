@@ -21,6 +21,7 @@ def findings(store):
     return recorded_runs(store.data)[-1].findings
 
 
+@pytest.mark.full
 def test_missing_and_shortened_blobs_of_an_unchanged_store_are_sent_again(aging):
     aging.put({"photos/old": blob_of(1)})
     aging.back_up()

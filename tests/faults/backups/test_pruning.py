@@ -186,6 +186,7 @@ def test_full_target_is_pruned_only_by_its_store_and_with_an_intact_newest_backu
     assert old.exists() == (state != "intact")
 
 
+@pytest.mark.full
 def test_run_between_two_daily_checks_lists_no_blobs_and_reads_only_the_newest_point(aging, monkeypatch):
     aging.back_up()
     aging.later(1)

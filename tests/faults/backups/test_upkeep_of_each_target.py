@@ -4,11 +4,12 @@ import pytest
 
 from tests.faults.backups.aging_store import blob_of, change
 from tests.faults.backups.saved_store import FILES
-from tests.faults.backups.scheduled import backing_up, target_of, wait_for_backup
+from tests.faults.backups.scheduled import backing_up, runs_of, target_of, wait_for_backup
 from tests.faults.backups.target_kinds import kinds
 from tests.support.commands import run_command
 from tests.support.shell import environment
 from tests.support.status_client import wait_for_problem, wait_until_mended
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.full
 NO_GRACE = "from bleepstore_backend_local.backup.target.upkeep import after_run; after_run.GRACE = -60_000\n"
@@ -46,5 +47,6 @@ def test_status_shows_the_findings_of_a_check_until_the_server_has_mended_them(s
         store.run("backups", "check", store.data, status=1)
         assert "Backup 1 has 1 fault" in wait_for_problem(server, "backup-damaged")["text"]
     with backing_up(store) as server:
+        wait_for(lambda: not runs_of(server)[-1].findings, "a run that mends the file")
         wait_until_mended(server, "backup-damaged")
     store.run("backups", "check")
