@@ -6,9 +6,10 @@ import pytest
 from bleepstore.settings import Duration, Settings
 from bleepstore_backend_local.backup.settings import DAY, BackupSettings
 from bleepstore_backend_local.backup.target.points import Point
+from bleepstore_backend_local.backup.target.retention_time import keep_for
 from bleepstore_backend_local.backup.target.upkeep.catalog import as_ranges
 from bleepstore_backend_local.backup.target.upkeep.daily_check import SHARES, shares_since
-from bleepstore_backend_local.backup.target.upkeep.expiry import expired, keep_for
+from bleepstore_backend_local.backup.target.upkeep.expiry import expired
 
 HOUR, URL = DAY // 24, "s3://offsite/store"
 BLANK = {one.name: 0 for one in fields(Point) if one.default is one.default_factory is MISSING}

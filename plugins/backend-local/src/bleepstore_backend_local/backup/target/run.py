@@ -28,10 +28,10 @@ from bleepstore_backend_local.backup.target.included_keys import IncludedKeys, i
 from bleepstore_backend_local.backup.target.local_record import LocalRecord
 from bleepstore_backend_local.backup.target.ownership import OWNER, Found, StoreState, claim, find_points
 from bleepstore_backend_local.backup.target.points import Point
+from bleepstore_backend_local.backup.target.retention_time import keep_for
 from bleepstore_backend_local.backup.target.safe_places import check_other_server, service_of
 from bleepstore_backend_local.backup.target.sending import Sending, list_sent_blobs
 from bleepstore_backend_local.backup.target.source_store import Source
-from bleepstore_backend_local.backup.target.upkeep.expiry import keep_for
 from bleepstore_backend_local.backup.target.work_files import in_background, with_work_files
 
 MAX_PASSES, SHORT_PASS = 4, 60.0

@@ -7,8 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from bleepstore.auth.users.key_file import KeyFile
-from bleepstore.backups.needed_files import KEY_FILE
+from bleepstore.backups.needed_files import KEY_FILE, has_keys_of_users
 from bleepstore.objects.encryption.keyring import context_of
 from bleepstore.objects.encryption.root_keys import LOCAL, LocalProvider
 from bleepstore.settings import EncryptionSettings, Settings
@@ -44,14 +43,14 @@ async def check_keys(point: Point, database: Path, blobs: StorageBackend, settin
     found, users, roots = KeyFindings([], []), database.with_name("users.key"), database.with_name("root.key")
     write_file(users, saved_secret(point, KEY_FILE))
     write_file(roots, saved_root_keys(point))
-    if needed := source_keys(database):
+    if source_keys(database):
         own = settings.auth.key_file or Path(point.needed_files.get(KEY_FILE, users))
         found.judge(
             f"the key file of the users ({KEY_FILE})",
             "users cannot sign",
             is_saved=KEY_FILE in point.secrets,
-            fits=needed <= KeyFile(users).names(),
-            own_fits=needed <= KeyFile(own).names(),
+            fits=has_keys_of_users(users, database),
+            own_fits=has_keys_of_users(own, database),
         )
     saved = EncryptionSettings(root_key_file=roots)
     with contextlib.closing(connect(database, read_only=True)) as connection:
