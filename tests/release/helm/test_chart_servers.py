@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import json
 import os
 import random
@@ -179,7 +178,7 @@ def offsite(tmp_path):
 
 
 @pytest.mark.parametrize("hosts", [(1,), (1, 2, 3)], ids=["single", "cluster"])
-def test_backup_values_make_the_pods_back_up_the_store(start, offsite, tmp_path, hosts):
+def test_backup_values_make_the_pods_back_up_the_store(start, offsite, hosts):
     backup = {"to": "s3://offsite/store", "every": "1s", "endpoint": offsite.url, "region": "us-east-1"}
     objects = render({**FULL, "replicas": len(hosts), "backup": {**backup, "credentialsSecret": "offsite"}})
     pods = [start(objects, number, hosts) for number in range(len(hosts))]
@@ -188,13 +187,14 @@ def test_backup_values_make_the_pods_back_up_the_store(start, offsite, tmp_path,
     wait_for(lambda: is_configured(pods[0]), "buckets and users")
     pods[0].s3(*APP).put_object(Bucket="lake", Key="large", Body=LARGE)
     assert pods[0].execute("bleepstore", "config", "check", "--strict").returncode == 0
-    directories = (tmp_path / f"restored-{number}" for number in itertools.count())
+    saved, output = pods[-1].folder / "tmp/exported/lake/large", []
 
-    def restored_store():
-        result = pods[-1].execute("bleepstore", "restore", str(next(directories)), backup["to"], "--json")
-        outcome = json.loads(result.stdout) if result.returncode == 0 else {}
-        return outcome.get("objects") and outcome
+    def is_saved():
+        words = ("export", backup["to"], "/tmp/exported", "--bucket", "lake")
+        output.append(pods[-1].execute("bleepstore", *words).stderr)
+        return saved.exists()
 
-    assert wait_for(restored_store, "the object in a backup")["bytes"] == len(LARGE)
+    wait_for(is_saved, lambda: f"the object in a backup: {output[-1]}")
+    assert saved.read_bytes() == LARGE
     stop_all(pods)
     assert not any(pod.files_outside_of_volumes() for pod in pods)
