@@ -17,6 +17,7 @@ from bleepstore.terminal import CommandFailed
 PAST, FUTURE = -1, 1
 PAST_TIMES = "10:05 (today), 2h (ago), 2026-01-31T10:05 or 2026-01-31T10:05Z"
 _TODAY = re.compile(r"[0-9]{1,2}:[0-9]{2}(:[0-9]{2})?")
+_SHOWN_ZONE = re.compile(r" \S* \(UTC([+-][0-9]{4})\)$")
 
 
 def seconds(text: str) -> float:
@@ -74,7 +75,7 @@ def read_time(text: str, now: datetime, option: str = "--to") -> datetime:
     today = _TODAY.fullmatch(text)
     try:
         named = f"{now:%Y-%m-%d}T{'0' if text[1] == ':' else ''}{text}" if today else text
-        moment = read_moment(named, PAST, now)
+        moment = read_moment(_SHOWN_ZONE.sub(r"\1", named), PAST, now)
     except (ValueError, OverflowError) as error:
         raise CommandFailed(f"{option} {text}: expected {PAST_TIMES}") from error
     if moment > now:
@@ -85,5 +86,5 @@ def read_time(text: str, now: datetime, option: str = "--to") -> datetime:
 
 
 def shown_time(moment: datetime) -> str:
-    """``2026-01-31 10:05:00 CET (UTC+01:00)``."""
+    """``2026-01-31 10:05:00 CET (UTC+0100)``, which :func:`read_time` accepts."""
     return f"{moment:%Y-%m-%d %H:%M:%S %Z} (UTC{moment:%z})"

@@ -11,6 +11,7 @@ import argparse
 import os
 import sys
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from importlib import import_module
 from itertools import pairwise
@@ -31,6 +32,8 @@ class Parser(argparse.ArgumentParser):
     """Of the program's own parser."""
     known_examples: Sequence[str] = ()
     """Of the whole command, of which this parser may be an action."""
+    is_on_store = False
+    """Whether the first argument is an optional data directory."""
 
     def error(self, message: str) -> NoReturn:
         super().error(printable(message))
@@ -65,9 +68,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     _forget_missing_archives()
     try:
         parser, given = _parser_and_arguments(given)
-        options, unknown = parser.parse_known_args(given)
-        if unknown:  # the command's own parser shows the options of the command
-            options.command_parser.error(f"unrecognized arguments: {' '.join(unknown)}")
+        options = _parsed(parser, given)
         code: int = options.run(options)
     except BrokenPipeError:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
@@ -83,6 +84,18 @@ def main(arguments: Sequence[str] | None = None) -> int:
         print_error(f"{error.filename}: {error.strerror}")
         return FAILED
     return code
+
+
+def _parsed(parser: Parser, given: list[str]) -> argparse.Namespace:
+    """After an optional DIR, argparse by default accepts no option between the arguments of a command."""
+    options, unknown = parser.parse_known_args(given)
+    command = options.command_parser  # of a plugin, it may be any ArgumentParser
+    if unknown and getattr(command, "is_on_store", False) and not any(word[:1] == "-" for word in unknown):
+        with suppress(TypeError):  # argparse cannot mix some kinds of arguments
+            options, unknown = command.parse_known_intermixed_args(given[command.prog.count(" ") :])
+    if unknown:  # the command's own parser shows the options of the command
+        command.error(f"unrecognized arguments: {' '.join(unknown)}")
+    return options
 
 
 def _forget_missing_archives() -> None:
@@ -279,6 +292,7 @@ def _configure(parser: Parser, spec: CommandSpec) -> None:
         from bleepstore.cli.options import add_store_options, on_store
 
         add_store_options(parser)
+        parser.is_on_store = True
         run = on_store(module.run)
     module.configure(parser)
     parser.set_defaults(run=run or module.run, command_parser=parser)

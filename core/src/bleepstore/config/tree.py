@@ -79,7 +79,8 @@ class SettingsTree:
             return
         if not isinstance(tree, dict):
             if isinstance(tree, str | list) and "://" in str(tree):  # the URL of a webhook is a secret
-                raise place.error("expected a section with keys, found a URL")
+                keys = ", ".join(self._keys_in(place.at))
+                raise place.error(f"expected a section with keys, found a URL; valid keys are {keys}")
             raise place.wrong("a section with keys", tree)
         for name, value in tree.items():
             inside = place.inside(str(name))
@@ -99,18 +100,22 @@ class SettingsTree:
             elif self._complete or place.at not in EXTENSIBLE:
                 raise inside.error(f"unknown key{self._hint(inside.at)}")
 
+    def _keys_in(self, section: KeyPath) -> dict[str, KeyPath]:
+        return {path[-1]: path for path in (*self.leaves, *self._shapes) if path and path[:-1] == section}
+
     def _hint(self, at: KeyPath) -> str:
-        """A hint: a similar key of the section, the same key in another one, or all keys of the section."""
-        paths = [path for path in (*self.leaves, *self._shapes) if path]
-        siblings = {path[-1]: path for path in paths if path[:-1] == at[:-1]}
+        """A hint: the same key further down, a similar one, the same one elsewhere, or all keys."""
+        siblings = self._keys_in(at[:-1])
         from difflib import get_close_matches  # imported here, because it is needed only after a mistake
 
-        found = get_close_matches(at[-1], siblings, n=1, cutoff=0.5)
-        if found:
-            return f", did you mean {dotted(siblings[found[0]])}?"
-        for path in paths:
-            if path[-1] == at[-1]:
-                return f", did you mean {dotted(path)}?"
+        same = [path for path in (*self.leaves, *self._shapes) if path[-1:] == at[-1:]]
+        below = [path for path in same if at[1:] and path[: len(at) - 1] == at[:-1]]
+        similar = [siblings[name] for name in get_close_matches(at[-1], siblings, n=1, cutoff=0.55)]
+        near = [path for path in same if path[0] == at[0] or not at[1:]]
+        if found := below or similar or near:
+            return f", did you mean {dotted(found[0])}?"
+        if same:  # a word such as ``url`` may mean something else there
+            return f", did you mean {dotted(same[0])}? Valid keys here are {', '.join(siblings)}"
         return f"; valid keys are {', '.join(siblings)}"
 
     def build(self, raw: Mapping[KeyPath, RawValue]) -> Settings:

@@ -47,7 +47,7 @@ class Target:
 
     def failure(self, first: BackupRun, last: BackupRun) -> Problem:
         """``first``, ``last``: of the runs that have failed since the last complete one."""
-        state = "There is no backup there yet."
+        state = "This server has made no backup there yet."
         if self.saved is not None:
             state = f"The newest backup there is of {iso(self.saved.newest)}."
         command = self._schedules.get(self.node_of(last), self.schedule).command

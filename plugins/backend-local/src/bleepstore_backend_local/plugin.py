@@ -291,11 +291,14 @@ class LocalPlugin:
             DISKS,
             CommandSpec(
                 name="backup",
-                help="copy a store to a folder, also while its server runs",
+                help="copy a store to a URL or a folder, also while its server runs",
                 module="bleepstore_backend_local.backup.backup",
                 store=True,
                 group="Backup and repair",
-                examples=("bleepstore backup ./data ./backup --verify",),
+                examples=(
+                    "bleepstore backup ./data s3://offsite/store --key-file backup.key",
+                    "bleepstore backup ./data ./backup --verify",
+                ),
             ),
             BACKUPS,
             CommandSpec(
@@ -306,6 +309,7 @@ class LocalPlugin:
                 group="Backup and repair",
                 examples=(
                     "bleepstore restore ./restored ./backup  # the new store, then its backup",
+                    "bleepstore restore ./restored s3://offsite/store --key-file backup.key --at 2h",
                     "bleepstore restore ./data ./backup --missing",
                 ),
             ),

@@ -651,7 +651,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using disks forget' -l json -d 'pri
 complete -c bleepstore -n '_shtab_bleepstore_using disks forget' -l also -x -d 'another dead disk to give up at the same time; can be repeated'
 complete -c bleepstore -n '_shtab_bleepstore_using disks forget' -l yes -d 'do not ask for a confirmation'
 complete -c bleepstore -n '_shtab_bleepstore_using disks forget; and test $_shtab_bleepstore_npos -eq 0' -ka "(__fish_complete_directories)" -d 'data directory (default: data_dir of the configuration, else ./bleepstore-data)'
-complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a backup -d 'Copy a store to a folder, also while its server runs.'
+complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a backup -d 'Copy a store to a URL or a folder, also while its server runs.'
 complete -c bleepstore -n '_shtab_bleepstore_using backup' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using backup' -l config -xka "(__fish_complete_path (commandline -ct))" -d 'configuration file (default: $BLEEPSTORE_CONFIG, else ./bleepstore.yaml or ./bleepstore.toml)'
 complete -c bleepstore -n '_shtab_bleepstore_using backup' -l verify -d 'with a folder: read all data in DEST, and copy damaged files again'

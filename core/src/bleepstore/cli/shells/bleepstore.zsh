@@ -12,7 +12,7 @@ _shtab_bleepstore_commands() {
   local _commands=(
     admin:'Show and change the state of a running server.'
     alerts:'Test the messages about problems.'
-    backup:'Copy a store to a folder, also while its server runs.'
+    backup:'Copy a store to a URL or a folder, also while its server runs.'
     backups:'List, check or remove the backups at a URL.'
     batch:'Tag, copy, lock or delete many objects with a job.'
     cluster:'Try and operate a cluster of several nodes.'

@@ -70,7 +70,7 @@ from bleepstore_backend_local.backup.run_record import (
     run_recorded,
 )
 from bleepstore_backend_local.backup.safeguards import Safeguards, add_keep_option, states_named_if_full
-from bleepstore_backend_local.backup.settings import add_key_option, is_url
+from bleepstore_backend_local.backup.settings import ACTIONS, add_key_option, is_url
 from bleepstore_backend_local.blobs.blob_paths import is_blob_name
 from bleepstore_backend_local.blobs.root_files import LOCK
 from bleepstore_backend_local.disks.store_settings import disk_timeout
@@ -126,6 +126,11 @@ def _arrange(options: Namespace) -> None:
 def _check_options(options: Namespace) -> None:
     """Raises CommandFailed for an option that this kind of destination would ignore."""
     text: str = options.destination
+    has_target = getattr(options.settings.sections.get("backup"), "to", "")
+    if has_target and text in ACTIONS and not os.path.lexists(text):
+        raise CommandFailed(
+            f"did you mean `bleepstore backups {text}`? For a backup into a new folder, write ./{text}"
+        )
     if not is_url(text):
         refused = {
             "--key-file: a backup in a folder is not encrypted. Name a file:// URL": options.key_file,

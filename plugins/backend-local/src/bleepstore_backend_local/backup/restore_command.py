@@ -30,6 +30,13 @@ def configure(parser: ArgumentParser) -> None:
     text = "read and check all restored data; with --missing, all files of the store"
     parser.add_argument("--verify", action="store_true", help=text)
     add_json_option(parser)
+    parser.set_defaults(arrange=_check_order)
+
+
+def _check_order(options: Namespace) -> None:
+    """Raises CommandFailed."""
+    if is_url(options.directory or ""):
+        raise CommandFailed("the data directory comes first, then the backups: bleepstore restore DIR URL")
 
 
 def run(options: Namespace) -> int:

@@ -13,6 +13,8 @@ if TYPE_CHECKING:
     from argparse import ArgumentParser
 
 DAY = Duration.UNITS["d"]
+ACTIONS = ("list", "check", "remove")
+"""Of ``bleepstore backups``."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -26,10 +26,10 @@ def key_file_of(options: Namespace) -> Path:
     """Raises CommandFailed."""
     file: Path | None = options.key_file or section_of(options).key_file
     if file is None:
-        raise CommandFailed(
-            "backups at a URL are encrypted: name their key with --key-file or backup.key_file. "
-            "For the first backup, `bleepstore key create FILE` creates one"
-        )
+        text = "backups at a URL are encrypted: name their key with --key-file or backup.key_file"
+        if "take_over" in options:  # a new key is of no use to a command that reads
+            text += ". For the first backup, `bleepstore key create FILE` creates one"
+        raise CommandFailed(text)
     return file
 
 

@@ -12,7 +12,7 @@ from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.storage.disk_files import is_present
 from bleepstore.terminal import CommandFailed, add_json_option
 
-from bleepstore_backend_local.backup.settings import add_key_option, is_url
+from bleepstore_backend_local.backup.settings import ACTIONS, add_key_option, is_url
 from bleepstore_backend_local.backup.target.files import POINTS
 from bleepstore_backend_local.backup.target.opening import section_of
 
@@ -32,6 +32,8 @@ def arrange(options: Namespace, words: Sequence[str | None]) -> None:
     if urls[1:] or not all(map(is_url, urls)):
         raise CommandFailed("expected one URL, such as s3://BUCKET/PREFIX or file:///mnt/backups")
     for folder in map(Path, folders):
+        if str(folder) in ACTIONS and not folder.is_dir():
+            raise CommandFailed(f"{folder}: the action comes first: bleepstore backups {folder} ...")
         if is_present(folder / POINTS):
             raise CommandFailed(f"{folder}: give this folder as a URL: file://{folder.absolute()}")
         if is_present(folder / BACKUP_MARKER):

@@ -1,0 +1,56 @@
+"""What people type without reading the manual."""
+
+import pytest
+
+pytestmark = pytest.mark.full
+
+
+def test_options_may_stand_between_the_arguments(aging):
+    aging.back_up()
+    aging.later(1)
+    new, key = aging.folder / "new data", ("--key-file", aging.key)
+    assert "from backup 1 " in aging.command("restore", new, *key, "--number", 1, aging.url)[0]
+    assert (new / "metadata.db").exists()
+    aging.command("backups", "remove", aging.url, *key, "--yes", 1)
+    assert aging.numbers() == [2]
+    with pytest.raises(SystemExit):
+        aging.command("restore", new, *key, aging.url, "more")
+
+
+def test_at_accepts_a_time_as_the_list_shows_it(aging):
+    aging.back_up()
+    aging.later(1)
+    shown = aging.run("backups").splitlines()[1].split("  ")
+    time = next(column.strip() for column in shown if "UTC" in column)
+    assert "backup 1 of" in aging.run("backups", "check", "--at", time)
+
+
+def test_words_in_the_wrong_place_are_named(aging, monkeypatch):
+    monkeypatch.chdir(aging.folder)
+    for words, message in {
+        ("restore", aging.url, "new"): "the data directory comes first",
+        ("backups", aging.url, "check"): "check: the action comes first",
+        ("backups", "--json", "list"): "list: the action comes first",
+        ("backup", aging.data, "check"): "backups check",
+    }.items():
+        assert message in aging.run(*words, status=2)
+    assert not (aging.folder / "check").exists()
+
+
+def test_only_backup_advises_a_new_key(aging):
+    assert "key create" in aging.command("backup", aging.data, aging.url, status=2)[1]
+    assert "key create" not in aging.command("restore", aging.folder / "new", aging.url, status=2)[1]
+
+
+@pytest.mark.parametrize(
+    ("section", "hint"),
+    [
+        ("s3://offsite/store", "found a URL; valid keys are to, key_file, every"),
+        ("{url: x}", "keys here are to, key_file, every"),
+        ("{access_key: x}", "did you mean backup.aws.access_key?"),
+    ],
+)
+def test_a_guessed_configuration_gets_the_right_keys(aging, section, hint):
+    file = aging.folder / "guessed.yaml"
+    file.write_text(f"backup: {section}\n")
+    assert hint in aging.command("config", "check", file, status=2)[1]
