@@ -54,3 +54,10 @@ def test_a_guessed_configuration_gets_the_right_keys(aging, section, hint):
     file = aging.folder / "guessed.yaml"
     file.write_text(f"backup: {section}\n")
     assert hint in aging.command("config", "check", file, status=2)[1]
+
+
+def test_the_url_that_is_advised_for_a_folder_is_one_word(aging):
+    aging.back_up()
+    moved = aging.target.rename(aging.folder / "my backups")
+    url = aging.run("backups", moved, status=2).split()[-1]
+    assert "1 backup." in aging.run("backups", url)

@@ -35,7 +35,7 @@ def arrange(options: Namespace, words: Sequence[str | None]) -> None:
         if str(folder) in ACTIONS and not folder.is_dir():
             raise CommandFailed(f"{folder}: the action comes first: bleepstore backups {folder} ...")
         if is_present(folder / POINTS):
-            raise CommandFailed(f"{folder}: give this folder as a URL: file://{folder.absolute()}")
+            raise CommandFailed(f"{folder}: give this folder as a URL: {folder.absolute().as_uri()}")
         if is_present(folder / BACKUP_MARKER):
             raise CommandFailed(
                 f"{folder}: is a backup in a plain folder, and this command is for backups at a URL. "
