@@ -142,7 +142,10 @@ def test_backup_values_are_merged_with_config_and_other_variables():
     config = {"backup": {"include_keys": False, "azure": {"account": "team"}}}
     objects = render({**MINIMAL, "backup": backup, "config": config, "envFrom": [own]})
     assert yaml.safe_load(objects[f"ConfigMap/{NAME}"]["data"]["bleepstore.yaml"])["backup"] == {
-        "to": "az://offsite", "every": "1h", "keep": "30d", "include_keys": False,
+        "to": "az://offsite",
+        "every": "1h",
+        "keep": "30d",
+        "include_keys": False,
         "azure": {"account": "team", "endpoint": "https://blobs.example"},
     }
     (container,) = pod_template(objects)["spec"]["containers"]
