@@ -6,6 +6,7 @@ import pytest
 from bleepstore.backups.recorded_runs import recorded_runs
 from bleepstore.storage import Unavailable
 from bleepstore_backend_local.backup.settings import DAY
+from bleepstore_backend_local.backup.target import backup_command
 from bleepstore_backend_local.backup.target.files import TargetFailed, TargetFiles
 
 from tests.faults.backups.aging_store import blob_of, change
@@ -106,3 +107,48 @@ def test_check_that_fails_is_a_finding_and_is_repeated_by_the_next_run(aging, mo
         assert "The check of the backups has failed: no answer" in aging.later(status=1)
     aging.back_up()
     assert (aging.numbers(), findings(aging)) == ([1, 2], "")
+
+
+@pytest.fixture
+def overdue_check(aging, monkeypatch):
+    """All 21 blobs are due to be read. Returns the names of those that were read since."""
+    aging.put({f"photos/{number}": blob_of(number) for number in range(20)})
+    aging.back_up()
+    aging.now += 30 * DAY
+    read, names = TargetFiles.read, []
+
+    def noted(files, name, *more):
+        names.extend([name] * name.startswith("blobs"))
+        return read(files, name, *more)
+
+    monkeypatch.setattr(TargetFiles, "read", noted)
+    return names
+
+
+@pytest.mark.full
+def test_interrupted_check_continues_where_it_was(aging, overdue_check, monkeypatch):
+    read = TargetFiles.read
+
+    def killed(files, *more):
+        if len(overdue_check) >= 15:
+            raise KeyboardInterrupt
+        return read(files, *more)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(TargetFiles, "read", killed)
+        aging.back_up(status=130)
+    aging.back_up()
+    assert len({*overdue_check}) == 21
+    assert len(overdue_check) < 30
+
+
+@pytest.mark.full
+def test_long_check_of_the_server_makes_way_for_backups(aging, overdue_check, monkeypatch):
+    checked = recorded_runs(aging.data)[-1].checked
+    monkeypatch.setattr(backup_command, "reading_seconds", lambda _: 0)
+    assert "The next backup continues the check" in aging.later(1)
+    assert (recorded_runs(aging.data)[-1].checked, aging.numbers()) == (checked, [1, 2])
+    assert len(overdue_check) < 21
+    while "continues the check" in aging.back_up():
+        assert len(overdue_check) <= 21
+    assert (recorded_runs(aging.data)[-1].checked, len({*overdue_check})) == (aging.now, 21)

@@ -95,6 +95,16 @@ def test_command_without_the_configuration_keeps_what_the_server_keeps(aging):
 
 
 @pytest.mark.full
+def test_shorter_keep_applies_with_each_spelling_of_the_url(aging):
+    aging.url, aging.section["keep"] = f"file://localhost{aging.target}", "365d"
+    aging.back_up()
+    aging.section["keep"] = "1d"
+    for _ in range(3):
+        aging.later()
+    assert 1 not in aging.numbers()
+
+
+@pytest.mark.full
 def test_restored_copy_deletes_nothing_and_after_a_take_over_keeps_the_last_backup_of_the_original(aging):
     aging.back_up()
     aging.put({"photos/late": blob_of(1)})

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 import signal
 from argparse import Namespace
 from collections.abc import Coroutine, Iterator
@@ -72,6 +73,12 @@ def back_up_to_url(options: Namespace, database: Path, objects: Path | None) -> 
             return FOUND if point.damaged or record.fact("findings") else DONE
 
 
+def reading_seconds(options: Namespace) -> float:
+    """A check delays the next backup of the server. So it reads for half an interval, at least 5 minutes."""
+    every: int = getattr(options, "every", 0)
+    return max(every / 2000, 300) if every else math.inf
+
+
 async def _back_up(options: Namespace, url: str, record: LocalRecord, destination: Destination) -> Point:
     may_be_new = options.take_over or not record.had_points(service_of(url, options.settings))
     async with (
@@ -79,7 +86,7 @@ async def _back_up(options: Namespace, url: str, record: LocalRecord, destinatio
         opened_target(options, url, writes=True, may_be_new=may_be_new) as files,
     ):
         options.target_files = files  # the server watches their progress
-        run, upkeep = Run(source, files, record), Upkeep(source, files, record)
+        run, upkeep = Run(source, files, record), Upkeep(source, files, record, reading_seconds(options))
         async with Line(as_json=options.json).ticking(lambda: run.progress()):
             point = await upkeep.run_and_check(run, take_over=options.take_over)
         _print_outcome(options, run, upkeep, point, files, destination, source.database.parent)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import secrets
 import shlex
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -51,10 +52,6 @@ class Found(NamedTuple):
     faults: Sequence[str]
     """Why the later ones cannot."""
 
-    @property
-    def next_number(self) -> int:
-        return max(self.listed, default=0) + 1
-
 
 async def find_points(files: TargetFiles) -> Found:
     """Raises CommandFailed if the key is wrong, or if a later release has written the newest point."""
@@ -89,23 +86,27 @@ async def claim(
 ) -> None:
     """Check that the target is that of this store, and choose its key. Raises CommandFailed."""
     owner, newest = await _owner(files, found), found.newest
-    for store in filter(None, (owner, newest and newest.store)):
+    for store in filter(None, (owner.get("store"), newest and newest.store)):
         if store != own.store:
             raise CommandFailed(
                 f"{files.url}: holds the backups of another store ({store}): use another prefix"
             )
-    is_gone = had_points and owner is None
+    is_gone = had_points and not owner
     if not take_over and (reason := _why_not(record, found, own, is_gone=is_gone, is_node=is_node)):
         command = f"bleepstore backup DIR {shlex.quote(files.url)} --take-over"
         raise CommandFailed(f"{files.url}: {reason}, run `{command}`")
-    if owner is None:
-        document = json.dumps({"store": own.store}).encode()
+    if not owner:
+        known = record.fact("target") if newest else None
+        owner = {"store": own.store, "target": secrets.token_hex(16) if known is None else str(known)}
+        document = json.dumps(owner).encode()
         if not await files.write(OWNER, whole(document), len(document), replace=newest is not None):
             raise CommandFailed(f"{files.url}: another backup has just begun there")
+    if (target := owner.get("target", "")) != record.fact("target"):  # disks can take turns at one URL
+        record.note(target=target, known_files=None, last_number=None, checked=None, queued=None)
 
 
-async def _owner(files: TargetFiles, found: Found) -> str | None:
-    """The id of the store, or ``None`` if its file must be written. It also sets the key of new files."""
+async def _owner(files: TargetFiles, found: Found) -> Mapping[str, str]:
+    """The ids of the store and the target; none if their file must be written. It also sets the key."""
     unsealing = files.unsealing(OWNER)
     try:
         document = b"".join([piece async for piece in files.read(OWNER, unsealing)])
@@ -121,9 +122,9 @@ async def _owner(files: TargetFiles, found: Found) -> str | None:
             raise CommandFailed(
                 f"{files.url}: {fault}, and no backup can be read: use another prefix"
             ) from None
-        return None
+        return {}
     files.key = unsealing.key
-    return str(json.loads(document)["store"])
+    return dict(json.loads(document))
 
 
 def _why_not(record: LocalRecord, found: Found, own: StoreState, *, is_gone: bool, is_node: bool) -> str:

@@ -77,6 +77,18 @@ def point_file(number: int) -> str:
     return f"{POINTS}/{number:010}"
 
 
+def removal_mark(number: int) -> str:
+    """The file that shows that a point was removed on purpose, and is not lost."""
+    return f"removed/{number:010}"
+
+
+async def number_after(files: TargetFiles, number: int) -> int:
+    """The next one that no removed point had. Its mark would hide the loss of the new point."""
+    while await files.size(removal_mark(number := number + 1)) is not None:
+        pass
+    return number
+
+
 async def listed_points(files: TargetFiles) -> dict[int, Listed]:
     """The files of all points by their numbers, oldest first."""
     matches = [(_NAME.fullmatch(one.name), one) async for one in files.listing(POINTS)]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bleepstore.settings import Settings
 
-from bleepstore_backend_local.backup.settings import BackupSettings
+from bleepstore_backend_local.backup.settings import BackupSettings, spelling_of
 from bleepstore_backend_local.backup.target.points import Point
 
 
@@ -20,5 +20,5 @@ def keep_for(settings: Settings, url: str, newest: Point | None) -> int:
         return int(section.keep)
     if "backup.keep" not in settings.sources:
         return newest.keep
-    is_for_this_target = section.to.rstrip("/") in ("", url.rstrip("/"))
+    is_for_this_target = not section.to or spelling_of(section.to) == spelling_of(url)
     return int(section.keep if is_for_this_target else max(section.keep, newest.keep))

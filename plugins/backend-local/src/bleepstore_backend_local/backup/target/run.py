@@ -27,7 +27,7 @@ from bleepstore_backend_local.backup.target.files import BASES, TargetFiles
 from bleepstore_backend_local.backup.target.included_keys import IncludedKeys, included_keys
 from bleepstore_backend_local.backup.target.local_record import LocalRecord
 from bleepstore_backend_local.backup.target.ownership import OWNER, Found, StoreState, claim, find_points
-from bleepstore_backend_local.backup.target.points import Point
+from bleepstore_backend_local.backup.target.points import Point, listed_points, number_after, point_file
 from bleepstore_backend_local.backup.target.retention_time import keep_for
 from bleepstore_backend_local.backup.target.safe_places import check_other_server, service_of
 from bleepstore_backend_local.backup.target.sending import Sending, list_sent_blobs
@@ -50,6 +50,7 @@ class Base(NamedTuple):
 class Run:
     found: Found
     keys: IncludedKeys
+    _number: int
 
     def __init__(self, source: Source, files: TargetFiles, record: LocalRecord) -> None:
         self._source, self._files, self._record = source, files, record
@@ -79,6 +80,7 @@ class Run:
         await claim(files, record, found, own, had_points=had_points, is_node=is_node, take_over=take_over)
         await source.catch_up()
         await check_other_server(files, OWNER, source.database)
+        await self._choose_number()
         point = await self._unchanged_point(source.database)
         if point is None:
             await self._know_sent_blobs()
@@ -86,7 +88,15 @@ class Run:
             point = await with_work_files(record.folder, source.database, self._save)
             record.note(sent_as_of=point.run)
         record.note_published(self._service)
+        record.note(last_number=point.number)
         return point
+
+    async def _choose_number(self) -> None:
+        """A lost point keeps its number, so that the check reports it and its file can be put back."""
+        self._number = await number_after(self._files, max(self.found.listed, default=0))
+        if (last := int(self._record.fact("last_number") or 0)) >= self._number:
+            self._number = await number_after(self._files, last)
+            self.found = self.found._replace(faults=[*self.found.faults, f"{point_file(last)} is missing"])
 
     async def _unchanged_point(self, database: Path, content: str = "") -> Point | None:
         """The newest point with the present ``seq``, if a new one would have the same content.
@@ -192,7 +202,7 @@ class Run:
         contents, damaged = await in_background(partial(summary, self._copy)), self._damaged()
         point = Point(
             **StoreState.of(self._copy)._asdict(),
-            number=self.found.next_number,
+            number=self._number,
             run=secrets.token_hex(16),
             time=time,
             objects=contents.objects,
@@ -214,10 +224,15 @@ class Run:
             keep=keep_for(self._source.settings, self._files.url, self.found.newest),
             folder_record=record_text(self._source.database.parent),
         )
-        record.note_run(point.run)
-        if not await self._send_packed(point.file, point.encode()):
-            raise CommandFailed(f"{self._files.url}: another backup was finished during this one: try again")
+        await self._send_point(point)
         return point
+
+    async def _send_point(self, point: Point) -> None:
+        """During a long run, another node can use the number, expire its point, and prune."""
+        self._record.note_run(point.run)
+        is_overtaken = (await listed_points(self._files)).keys() - self.found.listed.keys()
+        if is_overtaken or not await self._send_packed(point.file, point.encode()):
+            raise CommandFailed(f"{self._files.url}: another backup was finished during this one: try again")
 
     async def _earlier_base(self, hashes: Hashes) -> Base | None:
         """The base of the newest point, unless a new one saves bytes. Pages differ between nodes."""

@@ -1,12 +1,13 @@
 """What follows a run: the daily check if it is due, and then expiry and pruning.
 
-Facts of the record: ``checked`` and ``pruned`` are times, ``findings`` is a text for ``status``, and
-``broken_run`` is the id of a point that must not count as the present state.
+Facts of the record: ``queued``, ``checked`` and ``pruned`` are times, ``findings`` is a text for ``status``,
+and ``broken_run`` is the id of a point that must not count as the present state.
 """
 
 from __future__ import annotations
 
 import contextlib
+import math
 import sqlite3
 from time import time_ns
 
@@ -18,13 +19,18 @@ from bleepstore_backend_local.backup.settings import DAY
 from bleepstore_backend_local.backup.target.files import TargetFailed, TargetFiles
 from bleepstore_backend_local.backup.target.local_record import LocalRecord
 from bleepstore_backend_local.backup.target.ownership import StoreState
-from bleepstore_backend_local.backup.target.points import Point, point_file
+from bleepstore_backend_local.backup.target.points import Point
 from bleepstore_backend_local.backup.target.run import Run
 from bleepstore_backend_local.backup.target.source_store import Source
 from bleepstore_backend_local.backup.target.upkeep.blob_check import stored_blobs
 from bleepstore_backend_local.backup.target.upkeep.blob_tables import BlobTables, blob_tables
 from bleepstore_backend_local.backup.target.upkeep.catalog import Catalog, Listing
-from bleepstore_backend_local.backup.target.upkeep.daily_check import SHARES, DailyCheck, shares_since
+from bleepstore_backend_local.backup.target.upkeep.daily_check import (
+    SHARES,
+    DailyCheck,
+    queue_blobs,
+    shares_since,
+)
 from bleepstore_backend_local.backup.target.upkeep.expiry import history_of
 from bleepstore_backend_local.backup.target.upkeep.known_files import KnownFiles
 from bleepstore_backend_local.backup.target.upkeep.pruning import Pruning
@@ -38,8 +44,9 @@ _FAULTS = (TargetFailed, StorageFault, MetadataUnavailable, OSError, sqlite3.Err
 class Upkeep:
     """The caller holds the lock of the record."""
 
-    def __init__(self, source: Source, files: TargetFiles, record: LocalRecord) -> None:
-        self._source, self._files, self._record = source, files, record
+    def __init__(self, source: Source, files: TargetFiles, record: LocalRecord, seconds: float) -> None:
+        """``seconds``: for how long a check reads the blobs that are due. The next run reads the rest."""
+        self._source, self._files, self._record, self._seconds = source, files, record, seconds
         self.lines: list[str] = []
         """What was mended and deleted."""
 
@@ -101,8 +108,7 @@ class Upkeep:
 
     async def _compare(self) -> tuple[Listing, KnownFiles]:
         listing, known = await Listing.of(self._files), KnownFiles(self._record)
-        for number in await known.compare(self._files, listing):
-            self.lines.append(f"{point_file(number)} is missing, and its number will be used again.")
+        await known.compare(self._files, listing)
         if known.suspects:
             self._record.note(pruned=None, pruned_when_full=None)
         return listing, known
@@ -115,23 +121,33 @@ class Upkeep:
             known.suspects or self._record.fact("must_check") or ReportedFiles(self._record.folder).reports
         )
 
+    def _shares_since(self, fact: str, now: int) -> set[int]:
+        last = self._record.fact(fact)
+        return shares_since(last if isinstance(last, int) else None, now)
+
     async def _check(
         self, listing: Listing, known: KnownFiles, before: int | None, unproven: Point | None = None
     ) -> bool:
         """With ``before``, also delete. Returns whether it has. ``unproven``: the newest of a full target."""
         record, now, reported = self._record, _now(), ReportedFiles(self._record.folder)
-        checked = record.fact("checked")
-        shares = shares_since(checked if isinstance(checked, int) else None, now)
-        if unproven is not None and record.fact("proven_run") != unproven.run:
-            shares = set(range(SHARES))
         with blob_tables(record) as tables:
-            check = DailyCheck(self._files, tables, self._source)
+            shares, due = self._shares_since("checked", now), self._shares_since("queued", now)
+            if unproven is not None and record.fact("proven_run") != unproven.run:
+                shares = due = set(range(SHARES))
+                tables.run("DELETE FROM unread")
+            queue_blobs(tables, due)
+            record.note(queued=now, must_check=True)
+            check = DailyCheck(self._files, tables, self._source, math.inf if unproven else self._seconds)
             suspects = {*known.suspects, *known.broken, *reported.points_and_bases()}
             await check.run(listing, shares, suspects, reported.blobs())
             if count := check.blobs.mended:
                 self.lines.append(f"Sent {counted(count, 'bad file')} again: {check.blobs.example}.")
             self._note_check(check, known)
-            record.note(checked=now, must_check=None, proven_run=unproven.run if unproven else None)
+            record.note(proven_run=unproven.run if unproven else None)
+            if tables.value("SELECT 1 FROM unread"):
+                self.lines.append("The next backup continues the check of the files at the target.")
+            else:
+                record.note(checked=now, must_check=None)
             reported.remove()
             if before is None:
                 return False

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Collection, Iterable, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from pathlib import Path
+from time import monotonic
 
 from bleepstore.sqlite.scan import Scan
 from bleepstore.storage import ENDINGS, Blob, StorageFault
@@ -22,8 +23,10 @@ _NOTE_MISSING = """
     AND (name NOT IN (SELECT name FROM dropped) OR name IN (SELECT name FROM sizes))"""
 _CHOOSE = """
     INSERT OR IGNORE INTO chosen SELECT name FROM bad
-    UNION ALL SELECT name FROM needed WHERE instr(?, substr(name, -1))
     UNION ALL SELECT name FROM listed JOIN sizes USING (name) WHERE listed.size != sizes.size"""
+_UNREAD = """
+    SELECT name FROM needed WHERE name > ? AND substr(name, -1) = ?
+    AND name IN (SELECT name FROM listed) AND name NOT IN chosen ORDER BY name LIMIT 64"""
 _NEW_SIZE = "SELECT size FROM listed WHERE name = ?1 AND NOT EXISTS (SELECT 1 FROM sizes WHERE name = ?1)"
 
 
@@ -53,8 +56,8 @@ class BlobCheck:
         self.example = ""
         """The fault of one file that was mended."""
 
-    async def run(self, endings: Collection[int], suspects: Iterable[bytes], unsent: Iterable[bytes]) -> None:
-        """``endings``: the last bytes of the names of the blobs that are read in any case.
+    async def run(self, seconds: float, suspects: Iterable[bytes], unsent: Iterable[bytes]) -> None:
+        """``seconds``: for how long the blobs of the table ``unread`` are read.
 
         ``suspects``: further blobs to read. ``unsent``: blobs that points name as damaged in the store. They
         are missing only if the target had them.
@@ -63,9 +66,10 @@ class BlobCheck:
         await self._list()
         tables.run("DELETE FROM sent WHERE name NOT IN (SELECT name FROM listed)")
         tables.run_for_each("INSERT OR IGNORE INTO chosen VALUES (?)", zip(suspects))
-        await self._choose(endings)
+        await self._choose()
         for names in tables.chosen():
             await self._read(names)
+        await self._read_due(monotonic() + seconds)
         tables.run("DELETE FROM dropped")
         tables.run_for_each("INSERT OR IGNORE INTO dropped VALUES (?, 0)", zip(unsent))
         tables.run(_NOTE_MISSING, MISSING)
@@ -97,10 +101,10 @@ class BlobCheck:
                 rows.clear()
         self._tables.run_for_each(statement, rows)
 
-    async def _choose(self, endings: Collection[int]) -> None:
+    async def _choose(self) -> None:
         """Only a read proves damage, so an unexpected size just adds a file to those that are read."""
         tables = self._tables
-        tables.run(_CHOOSE, bytes(endings))
+        tables.run(_CHOOSE)
         if self._store and tables.value("SELECT 1 FROM listed WHERE name NOT IN (SELECT name FROM sizes)"):
             async for blobs in stored_blobs(self._database, lambda name: tables.value(_NEW_SIZE, name)):
                 odd = filter(None, await in_groups(self._name_if_odd, blobs))
@@ -114,6 +118,18 @@ class BlobCheck:
         return (
             None if self._tables.value(_NEW_SIZE, name) == sealed_size(2 + len(label) + blob.size) else name
         )
+
+    async def _read_due(self, deadline: float) -> None:
+        """Each step is recorded, so the next check continues after the deadline or a kill."""
+        tables = self._tables
+        for ending, done in tables.run("SELECT ending, done FROM unread ORDER BY rowid").fetchall():
+            after = done
+            while names := [name for (name,) in tables.run(_UNREAD, after, ending)]:
+                await self._read(names)
+                tables.run("UPDATE unread SET done = ? WHERE ending = ?", after := names[-1], ending)
+                if monotonic() >= deadline:
+                    return
+            tables.run("DELETE FROM unread WHERE ending = ?", ending)
 
     async def _read(self, names: Sequence[bytes]) -> None:
         async def fault_of(name: bytes) -> str:

@@ -13,6 +13,7 @@ PAGE = 1000
 _TABLES = """
     CREATE TABLE IF NOT EXISTS sizes (name BLOB PRIMARY KEY, size INTEGER) WITHOUT ROWID;
     CREATE TABLE IF NOT EXISTS bad (name BLOB PRIMARY KEY, fault TEXT) WITHOUT ROWID;
+    CREATE TABLE IF NOT EXISTS unread (ending BLOB UNIQUE, done BLOB NOT NULL DEFAULT x'');
     PRAGMA survey.journal_mode = OFF;
     PRAGMA survey.synchronous = OFF;
     CREATE TABLE survey.listed (name BLOB PRIMARY KEY, size INTEGER, modified INTEGER) WITHOUT ROWID;
@@ -23,9 +24,10 @@ _TABLES = """
 
 
 class BlobTables:
-    """The first two tables are in the record. The others last for one check.
+    """The first three tables are in the record. The others last for one check.
 
     ``sizes``: the stored size that the last check saw. ``bad``: needed blobs that are missing or damaged.
+    ``unread``: the last bytes of the names that are due, oldest first, each with the last name that was read.
     ``listed``: the blobs at the target. ``needed``: those that points name. ``dropped``: how many points lack
     a blob of their base. ``chosen``: those that are read or deleted next.
     """

@@ -77,11 +77,6 @@ async def check_key(files: TargetFiles, catalog: Catalog) -> None:
         raise CommandFailed(f"{files.url}: {fault}, and no backup can be read") from None
 
 
-def removal_mark(number: int) -> str:
-    """The file that shows that a point was removed on purpose, and is not lost."""
-    return f"removed/{number:010}"
-
-
 def as_ranges(numbers: Iterable[int]) -> list[str]:
     """``["1-3", "7"]``."""
     groups = groupby(enumerate(sorted(numbers)), lambda pair: pair[1] - pair[0])

@@ -33,11 +33,18 @@ def shares_since(checked: int | None, now: int) -> set[int]:
     return {(now // DAY - back) % SHARES for back in range(min(days, SHARES))}
 
 
+def queue_blobs(tables: BlobTables, shares: Collection[int]) -> None:
+    """Make the blobs of these shares due. Those that are due already keep their place."""
+    endings = (bytes([one]) for one in ENDINGS if one % SHARES in shares)
+    tables.run_for_each("INSERT OR IGNORE INTO unread (ending) VALUES (?)", zip(endings))
+
+
 class DailyCheck:
     """Its methods raise TargetFailed."""
 
-    def __init__(self, files: TargetFiles, tables: BlobTables, source: Source) -> None:
-        self._files, self._tables = files, tables
+    def __init__(self, files: TargetFiles, tables: BlobTables, source: Source, seconds: float) -> None:
+        """``seconds``: for how long it reads the blobs that are due."""
+        self._files, self._tables, self._seconds = files, tables, seconds
         self.blobs = BlobCheck(files, tables, source)
         self.points: Sequence[Point] = ()
         self.broken: dict[str, str] = {}
@@ -49,7 +56,7 @@ class DailyCheck:
     async def run(
         self, listing: Listing, shares: Collection[int], suspects: Collection[str], blobs: Iterable[bytes]
     ) -> None:
-        """``suspects``: the points and bases, and ``blobs`` the blobs, that are read besides the shares."""
+        """``shares`` and ``suspects`` choose points and bases. ``blobs`` are read besides those due."""
         self.points, unreadable = await Catalog.of(self._files, listing.points)
         points, self._unreadable = self.points, unreadable.keys()
         whole = {*suspects, *(name for point in points[-1:] for name in (point.file, point.base_file))}
@@ -59,7 +66,7 @@ class DailyCheck:
         self.broken = {point_file(number): str(unreadable[number]) for number in sorted(unreadable)}
         self.broken |= await collect_needed(self._files, self._tables, points, whole)
         unsent = (bytes.fromhex(name) for point in points for name in point.damaged if is_blob_name(name))
-        await self.blobs.run([one for one in ENDINGS if one % SHARES in shares], blobs, unsent)
+        await self.blobs.run(self._seconds, blobs, unsent)
         if not self.broken:
             self.blobs.forget_unneeded()
         if len(bad := set(self.blobs.findings(MAX_TRACED))) == MAX_TRACED:

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Mapping
 
 from bleepstore_backend_local.backup.target.files import POINTS, TargetFiles
 from bleepstore_backend_local.backup.target.local_record import LocalRecord
-from bleepstore_backend_local.backup.target.points import point_file
-from bleepstore_backend_local.backup.target.upkeep.catalog import Catalog, Listing, removal_mark
+from bleepstore_backend_local.backup.target.points import point_file, removal_mark
+from bleepstore_backend_local.backup.target.upkeep.catalog import Catalog, Listing
 
 
 class KnownFiles:
@@ -25,9 +25,9 @@ class KnownFiles:
         self.lost: set[int] = set(noted.get("lost", ()))
         """The numbers of the points that are missing, although they have not expired and were not removed."""
 
-    async def compare(self, files: TargetFiles, listing: Listing) -> list[int]:
-        """Note the present files. Returns the lost points whose numbers are or will be used again."""
-        sizes, newest = listing.sizes, max(listing.points, default=0)
+    async def compare(self, files: TargetFiles, listing: Listing) -> None:
+        """Note the present files."""
+        sizes = listing.sizes
         numbers = {int(name[-10:]) for name in self._sizes if name.startswith(POINTS)}
         gone = numbers - listing.points.keys()
         if gone and await self._has_other_writer(files, [n for n in listing.points if n > max(numbers)]):
@@ -37,9 +37,8 @@ class KnownFiles:
         self.suspects |= {name for name, size in self._sizes.items() if sizes.get(name) != size}
         self.suspects |= self.broken.keys() & sizes.keys() - self._sizes.keys()
         self.suspects |= {point_file(number) for number in self.lost - lost}
-        self._sizes, self.lost = sizes, {number for number in lost if number < newest}
+        self._sizes, self.lost = sizes, lost
         self._save()
-        return sorted(lost - self.lost)
 
     async def _has_other_writer(self, files: TargetFiles, new: Iterable[int]) -> bool:
         return not all(self._record.has_written(one.run) for one in (await Catalog.of(files, new)).points)

@@ -8,7 +8,7 @@ from bleepstore.terminal import counted, format_bytes
 
 from bleepstore_backend_local.backup.blobs import in_groups
 from bleepstore_backend_local.backup.target.files import TargetFiles, blob_file
-from bleepstore_backend_local.backup.target.points import Point, point_file
+from bleepstore_backend_local.backup.target.points import Point, number_after, point_file
 from bleepstore_backend_local.backup.target.upkeep.blob_tables import BlobTables
 from bleepstore_backend_local.backup.target.upkeep.catalog import Listing
 from bleepstore_backend_local.backup.target.upkeep.known_files import KnownFiles
@@ -57,7 +57,8 @@ class Pruning:
     async def _deleted(self, names: Sequence[str], size: int) -> bool:
         newest = max(self._listing.points)
         is_ours = await self._files.size(point_file(newest)) == self._listing.points[newest].size
-        if not is_ours or await self._files.size(point_file(newest + 1)) is not None:
+        following = point_file(await number_after(self._files, newest))
+        if not is_ours or await self._files.size(following) is not None:
             return False
         await in_groups(self._files.delete, names)
         self.bytes += size

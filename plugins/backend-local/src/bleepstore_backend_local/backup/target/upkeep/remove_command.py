@@ -13,8 +13,8 @@ from bleepstore_backend_local.backup.folder import Contents
 from bleepstore_backend_local.backup.target.choosing import describe_point
 from bleepstore_backend_local.backup.target.files import TargetFiles, whole
 from bleepstore_backend_local.backup.target.opening import opened_target
-from bleepstore_backend_local.backup.target.points import listed_points, point_file
-from bleepstore_backend_local.backup.target.upkeep.catalog import Catalog, as_ranges, check_key, removal_mark
+from bleepstore_backend_local.backup.target.points import listed_points, point_file, removal_mark
+from bleepstore_backend_local.backup.target.upkeep.catalog import Catalog, as_ranges, check_key
 from bleepstore_backend_local.backup.target.upkeep.target_arguments import (
     add_target_arguments,
     arrange,
