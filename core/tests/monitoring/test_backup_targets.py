@@ -53,6 +53,7 @@ def problems(*nodes):
 CASES = {
     "in time": (lambda: node(run(20)), []),
     "late": (lambda: node(run(25)), OVERDUE),
+    "late, made with a clock that was ahead": (lambda: node(replace(run(25), newest=ago(-DAY))), OVERDUE),
     "unchanged store": (lambda: node(run(59), confirmed=10), []),
     "large database": (lambda: node(run(25, copy_time=MINUTE)), []),
     "late, one is running": (lambda: node(run(60), running(45)), []),

@@ -2,6 +2,7 @@
 
 import io
 import shutil
+import signal
 from pathlib import Path
 
 import pytest
@@ -9,8 +10,21 @@ from bleepstore.backups.recorded_runs import recorded_runs
 
 from tests.faults.backups.aging_store import blob_of, change
 from tests.faults.backups.saved_store import FILES, files_in
+from tests.support.commands import run_command
 from tests.support.encryption import key_file
 from tests.support.server import ServerProcess
+from tests.support.shell import environment
+
+TERMINATED = """
+import asyncio, signal
+from bleepstore_backend_local.backup.target.upkeep import point_check
+
+async def terminated(*_):
+    signal.raise_signal(signal.SIGTERM)
+    await asyncio.Event().wait()
+
+point_check.check_keys = terminated
+"""
 
 
 def notes(store):
@@ -126,3 +140,12 @@ def test_remove_needs_the_key_and_consent_also_for_an_unreadable_backup(aging, m
     assert aging.numbers() == [1]
     assert "removed backup 1" in aging.run("backups", "remove", 1)
     assert aging.numbers() == []
+
+
+@pytest.mark.full
+def test_terminated_check_leaves_no_decrypted_database(store):
+    store.back_up()
+    (temporary := store.folder / "tmp").mkdir()
+    prelude = f"{TERMINATED}import tempfile; tempfile.tempdir = {str(temporary)!r}\n"
+    done = run_command("backups", "check", "--config", store.configure(), env=environment(), prelude=prelude)
+    assert (done.returncode, [*temporary.iterdir()]) == (-signal.SIGTERM, []), done.stderr

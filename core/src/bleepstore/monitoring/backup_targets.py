@@ -39,7 +39,8 @@ class Target:
         """The last time at which the newest backup was known to have the state of the store."""
         if self.saved is None:
             return 0
-        return max(self.saved.began, self.saved.newest, *(one.confirmed for one in self._schedules.values()))
+        newest = min(self.saved.newest, self.saved.finished)  # an earlier run may have had a wrong clock
+        return max(self.saved.began, newest, *(one.confirmed for one in self._schedules.values()))
 
     def node_of(self, run: BackupRun | None) -> str:
         """The node of a run, or one that has the schedule."""

@@ -5,11 +5,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
-import signal
 from argparse import Namespace
-from collections.abc import Coroutine, Iterator
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, TypeVar
 
 from bleepstore.backups.needed_files import files_to_save
 from bleepstore.sqlite.snapshot import why_read_only
@@ -34,21 +32,16 @@ from bleepstore_backend_local.backup.target.safe_places import (
 )
 from bleepstore_backend_local.backup.target.source_store import opened_source
 from bleepstore_backend_local.backup.target.status_record import recorded_run
+from bleepstore_backend_local.backup.target.termination import cancelled_by_sigterm, ended_by_sigterm
 from bleepstore_backend_local.backup.target.upkeep.after_run import Upkeep
 from bleepstore_backend_local.backup.target.work_files import remove_work_files
-
-T = TypeVar("T")
-
-
-class _Terminated(BaseException):
-    """The process has received SIGTERM."""
 
 
 def back_up_to_url(options: Namespace, database: Path, objects: Path | None) -> int:
     """Back up, print, and return the exit code. Raises CommandFailed."""
     given, directory = options.destination, database.parent
     url = spelling_of(given if folder_of(given) else place_of(given))  # an invalid URL may have a password
-    with _ended_by_sigterm(), failures(directory):
+    with ended_by_sigterm(), failures(directory):
         if not is_present(database):
             raise CommandFailed(f"{database}: {NO_STORE}")
         if options.ended:
@@ -66,7 +59,7 @@ def back_up_to_url(options: Namespace, database: Path, objects: Path | None) -> 
             options.storage_at(given, "backup", writes=False)  # it refuses an invalid URL
             check_places(options.settings, url, key_file_of(options))
             destination = checked_destination(options, url)
-            point = asyncio.run(_cancelled_by_sigterm(_back_up(options, url, record, destination)))
+            point = asyncio.run(cancelled_by_sigterm(_back_up(options, url, record, destination)))
             note_point(point, destination)
             if not point.damaged:
                 note_time(database, objects, point.time / 1000)
@@ -147,34 +140,3 @@ def _damage_named(options: Namespace, database: Path) -> Iterator[None]:
             raise
         remedy = salvage_remedy(is_node=options.settings.metadata.engine != "sqlite")
         raise CommandFailed(f"{database}: is damaged ({finding}), so no backup was made: {remedy}") from error
-
-
-async def _cancelled_by_sigterm(work: Coroutine[Any, Any, T]) -> T:
-    """``asyncio.run`` does the same for Ctrl-C. A second signal ends the process at once."""
-    loop, task, is_terminated = asyncio.get_running_loop(), asyncio.current_task(), False
-    assert task is not None
-
-    def cancel() -> None:
-        nonlocal is_terminated
-        is_terminated = True
-        loop.remove_signal_handler(signal.SIGTERM)
-        task.cancel()
-
-    with contextlib.suppress(ValueError, RuntimeError):  # only the main thread gets signals
-        loop.add_signal_handler(signal.SIGTERM, cancel)
-    try:
-        return await work
-    except asyncio.CancelledError:
-        if is_terminated:
-            raise _Terminated from None
-        raise
-
-
-@contextlib.contextmanager
-def _ended_by_sigterm() -> Iterator[None]:
-    """After the cleanup, the parent sees the signal as the cause of the end."""
-    try:
-        yield
-    except _Terminated:
-        signal.raise_signal(signal.SIGTERM)
-        raise SystemExit(128 + signal.SIGTERM) from None  # the first process of a container ignores it

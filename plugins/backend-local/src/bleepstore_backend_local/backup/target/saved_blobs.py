@@ -19,7 +19,14 @@ from bleepstore.storage import (
     Target,
 )
 
-from bleepstore_backend_local.backup.target.files import FILE_FAULTS, FileStream, TargetFiles, blob_file
+from bleepstore_backend_local.backup.target.files import (
+    BLOBS,
+    FILE_FAULTS,
+    FileStream,
+    TargetFiles,
+    blob_file,
+)
+from bleepstore_backend_local.blobs.blob_paths import is_blob_name
 
 FAR = 1024 * 1024
 
@@ -38,6 +45,18 @@ async def send_blob(files: TargetFiles, source: StorageBackend, blob: Blob, *, r
         await files.write(blob_file(blob.name), pieces(), 2 + len(label) + blob.size, replace=replace)
     finally:
         await reader.close()
+
+
+async def listed_blobs(files: TargetFiles) -> AsyncIterator[list[tuple[bytes, int, int]]]:
+    """The name, stored size and time of each blob at a target, in batches. Raises TargetFailed."""
+    rows = []
+    async for file in files.listing(BLOBS):
+        if is_blob_name(name := file.name[-32:]) and file.name == blob_file(name):
+            rows.append((bytes.fromhex(name), file.size, file.modified))
+        if len(rows) == 10_000:
+            yield rows
+            rows = []
+    yield rows
 
 
 class SavedBlobs(StorageBackend):

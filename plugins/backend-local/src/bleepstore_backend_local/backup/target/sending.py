@@ -14,10 +14,9 @@ from bleepstore.terminal import counted, format_bar, format_bytes
 
 from bleepstore_backend_local.backup.blobs import AT_ONCE, BATCH, fault_of_row
 from bleepstore_backend_local.backup.notes import MAX_DAMAGED
-from bleepstore_backend_local.backup.target.files import BLOBS, TargetFiles, blob_file
+from bleepstore_backend_local.backup.target.files import TargetFiles
 from bleepstore_backend_local.backup.target.local_record import LocalRecord, Names
-from bleepstore_backend_local.backup.target.saved_blobs import send_blob
-from bleepstore_backend_local.blobs.blob_paths import is_blob_name
+from bleepstore_backend_local.backup.target.saved_blobs import listed_blobs, send_blob
 from bleepstore_backend_local.disks.database_room import file_system_of, kept_for_database
 
 LARGE, LARGE_AT_ONCE = 4 * 1024 * 1024, 3
@@ -27,14 +26,8 @@ LARGE, LARGE_AT_ONCE = 4 * 1024 * 1024, 3
 async def list_sent_blobs(files: TargetFiles, record: LocalRecord) -> None:
     """Replace the record of the blobs at the target by its listing."""
     record.sent.clear()
-    names: list[bytes] = []
-    async for file in files.listing(BLOBS):
-        if is_blob_name(name := file.name[-32:]) and file.name == blob_file(name):
-            names.append(bytes.fromhex(name))
-        if len(names) == 10 * BATCH:
-            record.sent.add(names)
-            names.clear()
-    record.sent.add(names)
+    async for rows in listed_blobs(files):
+        record.sent.add(name for name, _, _ in rows)
 
 
 class Sending:

@@ -10,12 +10,11 @@ from bleepstore.sqlite.scan import Scan
 from bleepstore.storage import ENDINGS, Blob, StorageFault
 
 from bleepstore_backend_local.backup.blobs import BATCH, fault_of_row, in_groups
-from bleepstore_backend_local.backup.target.files import BLOBS, FILE_FAULTS, TargetFiles, blob_file
-from bleepstore_backend_local.backup.target.saved_blobs import send_blob
+from bleepstore_backend_local.backup.target.files import FILE_FAULTS, TargetFiles, blob_file
+from bleepstore_backend_local.backup.target.saved_blobs import listed_blobs, send_blob
 from bleepstore_backend_local.backup.target.sealing import sealed_size
 from bleepstore_backend_local.backup.target.source_store import Source
 from bleepstore_backend_local.backup.target.upkeep.blob_tables import BlobTables
-from bleepstore_backend_local.blobs.blob_paths import is_blob_name
 
 MISSING = "is missing"
 _NOTE_MISSING = """
@@ -63,7 +62,8 @@ class BlobCheck:
         are missing only if the target had them.
         """
         tables = self._tables
-        await self._list()
+        async for rows in listed_blobs(self._files):
+            tables.run_for_each("INSERT OR REPLACE INTO listed VALUES (?, ?, ?)", rows)
         tables.run("DELETE FROM sent WHERE name NOT IN (SELECT name FROM listed)")
         tables.run_for_each("INSERT OR IGNORE INTO chosen VALUES (?)", zip(suspects))
         await self._choose()
@@ -90,16 +90,6 @@ class BlobCheck:
 
     def _fault(self, name: bytes) -> str:
         return _described(name, self._tables.value("SELECT fault FROM bad WHERE name = ?", name) or "")
-
-    async def _list(self) -> None:
-        rows, statement = list[tuple[bytes, int, int]](), "INSERT OR REPLACE INTO listed VALUES (?, ?, ?)"
-        async for file in self._files.listing(BLOBS):
-            if is_blob_name(name := file.name[-32:]) and file.name == blob_file(name):
-                rows.append((bytes.fromhex(name), file.size, file.modified))
-            if len(rows) == 10 * BATCH:
-                self._tables.run_for_each(statement, rows)
-                rows.clear()
-        self._tables.run_for_each(statement, rows)
 
     async def _choose(self) -> None:
         """Only a read proves damage, so an unexpected size just adds a file to those that are read."""

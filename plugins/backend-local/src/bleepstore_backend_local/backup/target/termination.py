@@ -1,0 +1,46 @@
+"""Lets a command remove its work files after SIGTERM. They have the database, which is not encrypted."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import signal
+from collections.abc import Coroutine, Iterator
+from typing import Any, TypeVar
+
+T = TypeVar("T")
+
+
+class _Terminated(BaseException):
+    """The process has received SIGTERM."""
+
+
+async def cancelled_by_sigterm(work: Coroutine[Any, Any, T]) -> T:
+    """``asyncio.run`` does the same for Ctrl-C. A second signal ends the process at once."""
+    loop, task, is_terminated = asyncio.get_running_loop(), asyncio.current_task(), False
+    assert task is not None
+
+    def cancel() -> None:
+        nonlocal is_terminated
+        is_terminated = True
+        loop.remove_signal_handler(signal.SIGTERM)
+        task.cancel()
+
+    with contextlib.suppress(ValueError, RuntimeError):  # only the main thread gets signals
+        loop.add_signal_handler(signal.SIGTERM, cancel)
+    try:
+        return await work
+    except asyncio.CancelledError:
+        if is_terminated:
+            raise _Terminated from None
+        raise
+
+
+@contextlib.contextmanager
+def ended_by_sigterm() -> Iterator[None]:
+    """After the cleanup, the parent sees the signal as the cause of the end."""
+    try:
+        yield
+    except _Terminated:
+        signal.raise_signal(signal.SIGTERM)
+        raise SystemExit(128 + signal.SIGTERM) from None  # the first process of a container ignores it
