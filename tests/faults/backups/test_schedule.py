@@ -146,6 +146,18 @@ def test_command_at_the_same_time_is_no_failure(store):
 
 
 @pytest.mark.full
+def test_backups_are_overdue_while_a_command_keeps_the_lock(store):
+    prelude = "from bleepstore.monitoring import backup_targets; backup_targets.MINUTE = 1000"
+    store.back_up()
+    with ExitStack() as command:
+        command.enter_context(locked_record(store.data, store.url))
+        with backing_up(store, prelude=prelude) as server:
+            assert "is due every 1 s" in wait_for_problem(server, "backup-overdue")["text"]
+            command.close()
+            wait_until_mended(server)
+
+
+@pytest.mark.full
 @pytest.mark.system
 @pytest.mark.parametrize("ending", ["stop", "kill", "stop both"])
 def test_silent_target_delays_no_client_and_the_run_ends_with_the_server(store, ending):

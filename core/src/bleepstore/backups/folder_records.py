@@ -8,53 +8,20 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from bleepstore.config.data_directory import FILES, FOLDER_RECORD, has_folder_record
-from bleepstore.config.served_folder import (
-    ServedFolder,
-    check_outside,
-    check_places,
-    configured_folder,
-    folder_in,
-    path_below,
-    recorded_folder,
-    serve_command,
-)
+from bleepstore.backups.record_texts import check_fits, check_serves_none
+from bleepstore.config.data_directory import FOLDER_RECORD, has_folder_record
+from bleepstore.config.served_folder import check_outside, configured_folder, recorded_folder, serve_command
 from bleepstore.settings import Settings
 from bleepstore.storage.disk_files import write_file
-from bleepstore.terminal import CommandFailed, printable
+from bleepstore.terminal import printable
 
-__all__ = [
-    "backup_line",
-    "check_outside",
-    "copy_record",
-    "path_below",
-    "record_text",
-    "restores_folder",
-    "restores_record",
-    "served_path",
-    "start_line",
-    "write_record",
-]
+__all__ = ["backup_line", "check_outside", "copy_record", "restores_folder", "start_line"]
 
 
 def copy_record(source: Path, target: Path) -> None:
     """Copy the record of a data directory or backup to another one, if it exists. Raises OSError."""
     if has_folder_record(source):
         write_file(target / FOLDER_RECORD, (source / FOLDER_RECORD).read_bytes())
-
-
-def record_text(directory: Path) -> str:
-    """The content of the record, or an empty text if the store serves no folder. Raises OSError."""
-    return (
-        (directory / FOLDER_RECORD).read_text(errors="replace") or "{}"
-        if has_folder_record(directory)
-        else ""
-    )
-
-
-def served_path(settings: Settings) -> Path | None:
-    """The served folder, or ``None`` with another backend."""
-    return None if (folder := configured_folder(settings)) is None else folder.path
 
 
 def backup_line(directory: Path) -> str:
@@ -69,43 +36,11 @@ def backup_line(directory: Path) -> str:
 def restores_folder(backup: Path, settings: Settings, database: Path) -> bool:
     """Whether a backup is of a store that serves a folder. Raises CommandFailed if it does not fit here."""
     if has_folder_record(backup):
-        _check_fits(str(backup), recorded_folder(backup), settings, database)
+        check_fits(str(backup), recorded_folder(backup), settings, database)
         return True
     if backup.joinpath("metadata.db").exists():
-        _check_serves_none(str(backup), settings)
+        check_serves_none(str(backup), settings)
     return False
-
-
-def restores_record(url: str, record: str, settings: Settings, database: Path) -> bool:
-    """:func:`restores_folder` for a backup at a URL, which has the text of the record or an empty one."""
-    if record:
-        _check_fits(url, folder_in(record.encode()), settings, database)
-    else:
-        _check_serves_none(url, settings)
-    return bool(record)
-
-
-def write_record(directory: Path, record: str) -> None:
-    """Raises OSError."""
-    write_file(directory / FOLDER_RECORD, record.encode())
-
-
-def _check_serves_none(backup: str, settings: Settings) -> None:
-    if settings.storage.backend == FILES:
-        raise CommandFailed(
-            f"{backup}: is not the backup of a store that serves a folder: restore it into a new "
-            "directory, with its own configuration"
-        )
-
-
-def _check_fits(backup: str, recorded: ServedFolder | None, settings: Settings, database: Path) -> None:
-    if (backend := settings.storage.backend) != FILES and "storage.backend" in settings.sources:
-        raise CommandFailed(
-            f"{backup}: is the backup of a store that serves a folder: restore it without storage.backend: "
-            f"{backend}"
-        )
-    if folder := configured_folder(settings) or recorded:
-        check_places(settings, database, folder)
 
 
 def start_line(directory: Path, settings: Settings) -> str:

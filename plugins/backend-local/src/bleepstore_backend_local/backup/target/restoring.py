@@ -13,10 +13,11 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from bleepstore.backups.due_rules import due_rules
-from bleepstore.backups.folder_records import restores_record, start_line, write_record
+from bleepstore.backups.folder_records import start_line
 from bleepstore.backups.found_damage import describe_holder, record_damaged_blobs
 from bleepstore.backups.needed_files import files_to_bring_back
 from bleepstore.backups.point_options import check_apart
+from bleepstore.backups.record_texts import restores_record, write_record
 from bleepstore.metadata import Holder
 from bleepstore.sqlite.unused_store import remove_store
 from bleepstore.storage.disk_files import is_present, make_folder, sync_file

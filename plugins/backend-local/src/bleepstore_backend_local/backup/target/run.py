@@ -11,7 +11,7 @@ from pathlib import Path
 from time import monotonic, time_ns
 from typing import NamedTuple, TypeVar
 
-from bleepstore.backups.folder_records import record_text
+from bleepstore.backups.record_texts import record_text
 from bleepstore.metadata import Holder
 from bleepstore.sqlite.copying import copy_database, garbage_kept
 from bleepstore.sqlite.scan import Scan

@@ -8,7 +8,7 @@ from argparse import Namespace
 from collections.abc import Iterator
 from pathlib import Path
 
-from bleepstore.backups import folder_records
+from bleepstore.backups import record_texts
 from bleepstore.backups.recorded_runs import recorded_runs
 from bleepstore.settings import Settings
 from bleepstore.sqlite.schema import connect
@@ -77,7 +77,7 @@ def check_configured_places(settings: Settings) -> None:
 def _folders_of_store(settings: Settings) -> Iterator[tuple[str, Path]]:
     database, objects = places_of(settings)
     yield "the data directory", database.parent
-    if (served := folder_records.served_path(settings)) is not None:
+    if (served := record_texts.served_path(settings)) is not None:
         yield "the served folder", served
     if objects is not None:
         yield "the store's folder", objects
@@ -87,7 +87,7 @@ def _folders_of_store(settings: Settings) -> Iterator[tuple[str, Path]]:
 
 def _is_inside(path: Path, folder: Path) -> bool:
     with contextlib.suppress(TimeoutError):  # a disk hangs
-        if in_time(lambda folder: folder_records.path_below(path, folder), folder) is not None:
+        if in_time(lambda folder: record_texts.path_below(path, folder), folder) is not None:
             return True
     # Before the first start, the folder does not exist.
     return Path(os.path.normpath(path.absolute())).is_relative_to(os.path.normpath(folder.absolute()))

@@ -1,0 +1,58 @@
+"""The record of a served folder as a text, for backups at a URL. This module has no recorded API."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from bleepstore.config.data_directory import FILES, FOLDER_RECORD, has_folder_record
+from bleepstore.config.served_folder import ServedFolder, check_places, configured_folder, folder_in
+from bleepstore.config.served_folder import path_below as path_below
+from bleepstore.settings import Settings
+from bleepstore.storage.disk_files import write_file
+from bleepstore.terminal import CommandFailed
+
+
+def record_text(directory: Path) -> str:
+    """The content of the record, or an empty text if the store serves no folder. Raises OSError."""
+    return (
+        (directory / FOLDER_RECORD).read_text(errors="replace") or "{}"
+        if has_folder_record(directory)
+        else ""
+    )
+
+
+def write_record(directory: Path, record: str) -> None:
+    """Raises OSError."""
+    write_file(directory / FOLDER_RECORD, record.encode())
+
+
+def restores_record(url: str, record: str, settings: Settings, database: Path) -> bool:
+    """``restores_folder`` for a backup at a URL, which has the text of the record or an empty one."""
+    if record:
+        check_fits(url, folder_in(record.encode()), settings, database)
+    else:
+        check_serves_none(url, settings)
+    return bool(record)
+
+
+def served_path(settings: Settings) -> Path | None:
+    """The served folder, or ``None`` with another backend."""
+    return None if (folder := configured_folder(settings)) is None else folder.path
+
+
+def check_serves_none(backup: str, settings: Settings) -> None:
+    if settings.storage.backend == FILES:
+        raise CommandFailed(
+            f"{backup}: is not the backup of a store that serves a folder: restore it into a new "
+            "directory, with its own configuration"
+        )
+
+
+def check_fits(backup: str, recorded: ServedFolder | None, settings: Settings, database: Path) -> None:
+    if (backend := settings.storage.backend) != FILES and "storage.backend" in settings.sources:
+        raise CommandFailed(
+            f"{backup}: is the backup of a store that serves a folder: restore it without storage.backend: "
+            f"{backend}"
+        )
+    if folder := configured_folder(settings) or recorded:
+        check_places(settings, database, folder)
