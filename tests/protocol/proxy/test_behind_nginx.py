@@ -1,5 +1,6 @@
 """Behind a reverse proxy that ends TLS: wire trap 13, and what S3 promises beyond one hop."""
 
+import contextlib
 import hashlib
 import io
 import json
@@ -45,7 +46,11 @@ def set_policy(s3, bucket, *statements):
 
 def written(server):
     """The files that the server is writing, by name, with their sizes."""
-    return {path.name: path.stat().st_size for path in (server.directory / "data/objects/tmp").iterdir()}
+    sizes = {}
+    for path in (server.directory / "data/objects/tmp").iterdir():
+        with contextlib.suppress(FileNotFoundError):  # the server has just removed it
+            sizes[path.name] = path.stat().st_size
+    return sizes
 
 
 # --- signatures and addresses -----------------------------------------------------------------------------

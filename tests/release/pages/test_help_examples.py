@@ -23,7 +23,7 @@ WITH_SERVER = (
     *("user add", "user list", "user key", "user session", "admin", "user remove"),
     *("replication add", "replication status", "replication check", "replication remove"),
     *("lifecycle", "events", "alerts", "batch", "undo", "conformance", "key", "rekey"),
-    *("scrub", "backup", "restore", "export", "import"),
+    *("scrub", "backup", "restore", "backups", "export", "import"),
     "disks",
 )
 """In the order in which they run."""
@@ -73,6 +73,9 @@ def prepare(server, shell, command):
             TAGGING, generated("lake"), ConfirmationRequired=waits
         )
         server.jobs.wait(job, "Suspended" if waits else "Complete")
+    if command == "backups check":
+        shell.variables["BLEEPSTORE_BACKUP_TO"] = shell.replaced["s3://offsite/store"]
+        shell.variables["BLEEPSTORE_BACKUP_KEY_FILE"] = "backup.key"
     if command == "replication check":  # its exit code is 1 while versions wait
         check = ("replication", "check", "photos", "--endpoint", server.url, "--config", server.configure())
         wait_for(lambda: run_command(*check).returncode == 0)
@@ -102,6 +105,9 @@ def test_examples_for_a_store_work(tmp_path, programs):
             replaced = {"http://127.0.0.1:9000": server.url, "--to 1h": "--to 1s"}  # the bucket is younger
             replaced["/mnt/disk2"] = str(tmp_path / "disk2")
             (tmp_path / "disk2").mkdir()
+            replaced["s3://offsite/store"] = f"file://{tmp_path}/offsite"
+            replaced |= {"--at 2h": "--at 2100-01-01", " 7 --key-file": " 1 --key-file"}
+            key_file(tmp_path / "backup.key")
             shell = Shell(tmp_path, variables, replaced, programs)
             for command in runnable(*WITH_SERVER):
                 prepare(server, shell, command)

@@ -309,7 +309,7 @@ class LocalPlugin:
                 group="Backup and repair",
                 examples=(
                     "bleepstore restore ./restored ./backup  # the new store, then its backup",
-                    "bleepstore restore ./restored s3://offsite/store --key-file backup.key --at 2h",
+                    "bleepstore restore ./before s3://offsite/store --key-file backup.key --at 2h",
                     "bleepstore restore ./data ./backup --missing",
                 ),
             ),
