@@ -106,7 +106,7 @@ def test_examples_for_a_store_work(tmp_path, programs):
             replaced["/mnt/disk2"] = str(tmp_path / "disk2")
             (tmp_path / "disk2").mkdir()
             replaced["s3://offsite/store"] = f"file://{tmp_path}/offsite"
-            replaced |= {"--at 2h": "--at 2100-01-01", " 7 --key-file": " 1 --key-file"}
+            replaced |= {"--at 2h": "--number 1", " 7 --key-file": " 1 --key-file"}
             key_file(tmp_path / "backup.key")
             shell = Shell(tmp_path, variables, replaced, programs)
             for command in runnable(*WITH_SERVER):
