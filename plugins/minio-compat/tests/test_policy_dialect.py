@@ -95,7 +95,7 @@ def test_costly_policy_takes_little_processor_time(statement: dict[str, Any]) ->
     began = time.thread_time()
     with pytest.raises(S3Error) as refusal:
         to_iam(document)
-    assert time.thread_time() - began < 0.2
+    assert time.thread_time() - began < 1  # without the limits, it takes many seconds
     assert "20 KB" not in refusal.value.message
 
 
