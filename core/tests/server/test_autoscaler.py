@@ -22,10 +22,10 @@ from bleepstore.server.autoscaler import Autoscaler
 from bleepstore.server.rebalancer import Rebalancer
 from bleepstore.server.sockets import bind
 from bleepstore.server.worker import exit_when_idle
-from bleepstore.server.worker_limits import processors
 from bleepstore.settings import ServerSettings, Settings
 from bleepstore.sqlite.directory_locks import TOKEN
 from bleepstore.sqlite.plugin import SqliteSettings
+from bleepstore.storage.processor_count import processors
 from bleepstore_backend_local.plugin import LocalSettings
 
 from tests.support.waiting import PATIENCE, async_wait_for

@@ -3,12 +3,13 @@
 import asyncio
 import errno
 import os
+import runpy
 import threading
 
 import pytest
 from bleepstore.storage import OutOfSpace, Unavailable
 from bleepstore.testing.storage import random_bytes
-from bleepstore_backend_local.blobs import staging
+from bleepstore_backend_local.blobs import blob_folder, staging
 from bleepstore_backend_local.blobs.blob_folder import HASHERS, WRITERS
 
 pytestmark = pytest.mark.anyio
@@ -20,6 +21,12 @@ def load(request, storage):
     """Whether other uploads occupy the threads that hash."""
     storage._hashing = HASHERS if request.param == "busy" else 0
     return request.param
+
+
+def test_number_of_hashing_threads_follows_the_affinity_and_not_the_machine(monkeypatch):
+    monkeypatch.setattr(os, "cpu_count", lambda: 64)
+    monkeypatch.setattr(os, "sched_getaffinity", lambda _: {0, 1}, raising=False)
+    assert runpy.run_path(blob_folder.__file__)["HASHERS"] == 2
 
 
 async def test_busy_server_hashes_and_then_writes_a_piece_in_one_thread(storage, read, monkeypatch):

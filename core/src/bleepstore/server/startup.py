@@ -29,10 +29,11 @@ from bleepstore.server.autoscaler import Autoscaler
 from bleepstore.server.open_files import raise_limit
 from bleepstore.server.reaper import has_foreign_children, serve_in_child
 from bleepstore.server.sighup import HangUp
-from bleepstore.server.worker_limits import MAX_PROCESSES, SERVER_EXIT_TIMEOUT, processors
+from bleepstore.server.worker_limits import MAX_PROCESSES, SERVER_EXIT_TIMEOUT
 from bleepstore.settings import Settings
 from bleepstore.sqlite import directory_locks
 from bleepstore.sqlite.claims import has_working_locks
+from bleepstore.storage.processor_count import processors
 
 if TYPE_CHECKING:
     from bleepstore.server.http_server import HttpServer

@@ -6,10 +6,6 @@ it a second later.
 
 from __future__ import annotations
 
-import contextlib
-import os
-from pathlib import Path
-
 WORKER_EXIT_TIMEOUT, WORKER_KILL_TIMEOUT, SERVER_EXIT_TIMEOUT = 2.0, 3.0, 4.0
 """Seconds after ``server.shutdown_grace``: a worker exits even if something still runs in it; its parent
 kills it; the first process of the server exits."""
@@ -17,14 +13,3 @@ MAX_PROCESSES = 8
 """Maximum with ``server.workers: auto``. More processes would only wait for the metadata writer."""
 MIN_RESTART_DELAY, MAX_RESTART_DELAY = 1.0, 60.0
 """Seconds before a worker is restarted: after the first failure, and the maximum."""
-CGROUP_QUOTA = Path("/sys/fs/cgroup/cpu.max")
-
-
-def processors(quota: Path = CGROUP_QUOTA) -> int:
-    """The number of processors that the affinity and the control group allow."""
-    count = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-    with contextlib.suppress(OSError, ValueError):
-        allowed, period = quota.read_text().split()
-        if allowed != "max":
-            count = min(count, max(1, int(allowed) // int(period)))
-    return count

@@ -20,7 +20,6 @@ from bleepstore_select.sql.statement_parser import parse
 NICENESS = 10
 WATCH_INTERVAL = 0.05
 PROGRESS_INTERVAL = 1.0
-MAX_THREADS = 4
 RESERVED_ADDRESSES = 1024**3
 """Stacks and allocators reserve memory that they do not use, and the kernel's limit counts it."""
 
@@ -80,7 +79,7 @@ def main() -> None:
     _restrict(memory)
     channel = ServerChannel(socket.socket(fileno=reads), socket.socket(fileno=results), size)
     threading.Thread(target=_watch, args=(channel, memory, os.getppid()), daemon=True).start()
-    limits = Limits(memory, record_bytes, threads or min(os.cpu_count() or 1, MAX_THREADS))
+    limits = Limits(memory, record_bytes, threads)
     try:
         _answer(channel, channel.receive(document_length), limits)
     except QueryError as error:

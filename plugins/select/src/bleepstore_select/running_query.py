@@ -19,6 +19,7 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.objects.store import CHANGED
 from bleepstore.shares import ACCOUNT, Slots
+from bleepstore.storage.processor_count import processors
 from bleepstore.turns import cancel_all
 
 from bleepstore_select import event_stream
@@ -30,6 +31,8 @@ KEEP_ALIVE = 5.0
 CLIENT_CHECK_INTERVAL = 0.25
 MIN_UNREAD = 1.0
 """Seconds for which a client can always pause reading its result."""
+MAX_THREADS = 4
+"""For one query, unless ``threads`` is set."""
 SOCKET_BUFFER = 4 * 1024 * 1024
 INHERITED = ("LD_LIBRARY_PATH", "PYTHONHOME", "PYTHONPYCACHEPREFIX", "PYTHONDONTWRITEBYTECODE")
 """The only variables that the query process gets. Others can contain the secrets of the server."""
@@ -156,7 +159,7 @@ class RunningQuery:
     def _spawn(self, reads: socket.socket, results: socket.socket) -> subprocess.Popen[bytes]:
         settings, descriptors = self._settings, (reads.fileno(), results.fileno())
         numbers = (*descriptors, self._x.loaded_object.size, len(self._x.document))
-        limits = (settings.memory, settings.record_bytes, settings.threads)
+        limits = (settings.memory, settings.record_bytes, settings.threads or min(processors(), MAX_THREADS))
         environment = {name: os.environ[name] for name in INHERITED if name in os.environ}
         with reads, results:
             return subprocess.Popen(  # noqa: S603 - the arguments are numbers

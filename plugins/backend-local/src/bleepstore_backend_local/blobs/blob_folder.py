@@ -16,6 +16,7 @@ from typing import ParamSpec, TypeVar
 
 from bleepstore.shares import SharedThreads
 from bleepstore.storage import Blob, Unavailable
+from bleepstore.storage.processor_count import processors
 
 from bleepstore_backend_local.blobs.blob_paths import blob_path, temporary_path
 from bleepstore_backend_local.blobs.faults import faults
@@ -26,7 +27,7 @@ from bleepstore_backend_local.blobs.reading import LocalReader, released_if_canc
 WRITERS = 16
 """Number of threads for writes. A file system can sync many files at once. Reads use other threads, so that
 they do not wait for syncs."""
-HASHERS = max(2, min(os.cpu_count() or 1, WRITERS))
+HASHERS = max(2, min(processors(), WRITERS))
 """Number of these threads that hash at the same time. More than processors only interrupt each other."""
 DISK_TIMEOUT = 10.0
 """Seconds after which a further disk that does not answer counts as missing."""
