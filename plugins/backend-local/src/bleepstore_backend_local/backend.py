@@ -52,6 +52,7 @@ from bleepstore.storage.disk_files import make_folder, open_lock, sync_folder
 from bleepstore_backend_local.blobs import inventory
 from bleepstore_backend_local.blobs.blob_folder import DISK_TIMEOUT, BlobFolder
 from bleepstore_backend_local.blobs.blob_paths import blob_path, is_blob_name
+from bleepstore_backend_local.blobs.direct_writes import bypass_cache
 from bleepstore_backend_local.blobs.faults import faults
 from bleepstore_backend_local.blobs.journal import Journal
 from bleepstore_backend_local.blobs.reading import LocalReader
@@ -224,7 +225,7 @@ class LocalBackend(BlobFolder, StorageBackend):
         """Begin a write. The file is created with the first piece."""
         label = target.label if target and self.keeps_labels else None
         if (disks := self.disk_set()) is None:
-            return LocalStaged(self, name, label)
+            return LocalStaged(self, name, label, size)
         from bleepstore_backend_local.disks.writing import stage
 
         return await stage(disks, name, size, label)
@@ -304,9 +305,11 @@ class LocalBackend(BlobFolder, StorageBackend):
             self._disk_set.left_free[file_system] = size
 
     async def measures(self) -> Sequence[Measure]:
-        """Disk space, whether files get labels, and the times of the last scrub and backup."""
+        """Disk space, whether labels and direct writes work, and the times of the last scrub and backup."""
         text = "1 if new files record their bucket and key for `bleepstore salvage`, otherwise 0."
         found = [*await self._space(), Measure(name="labels", value=self._can_label(), help=text)]
+        text = "1 if large uploads are written past the page cache, otherwise 0."
+        found.append(Measure(name="direct_writes", value=self._can_write_directly(), help=text))
         for file, (name, text) in TIMES.items():
             with contextlib.suppress(FileNotFoundError):
                 at = (self._root / file).stat().st_mtime
@@ -333,6 +336,16 @@ class LocalBackend(BlobFolder, StorageBackend):
         except OSError:
             return 0
         return 1
+
+    def _can_write_directly(self) -> int:
+        """Try it with the lock file, unless the file system has refused a write of this process."""
+        if not self.direct_size or self._refused_direct_writes:
+            return 0
+        try:
+            with open_lock(self._root / LOCK) as file:
+                return int(bypass_cache(file.fileno()))
+        except OSError:
+            return 0
 
     async def scrubbed(self) -> None:
         """Store the time of the scrub, which has read the whole store."""

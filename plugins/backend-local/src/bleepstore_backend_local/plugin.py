@@ -17,7 +17,7 @@ from bleepstore.plugin import (
     StorageSpec,
     hookimpl,
 )
-from bleepstore.settings import Duration, Settings, setting
+from bleepstore.settings import ByteSize, Duration, Settings, setting
 from bleepstore.storage import StorageBackend, StorageFault
 
 from bleepstore_backend_local.backup.settings import BackupSettings
@@ -45,6 +45,10 @@ class LocalSettings:
     disk_timeout: Duration = setting(
         Duration(10_000), "A further disk that does not answer for this long counts as missing."
     )
+    direct_write_size: ByteSize = setting(
+        ByteSize(5 * 1024 * 1024),
+        "Uploads and parts of at least this size are written past the page cache. 0 turns this off.",
+    )
 
     def __post_init__(self) -> None:
         """Raises ValueError."""
@@ -62,6 +66,7 @@ def build(context: Context) -> StorageBackend:
     engine = context.settings.sections.get(f"metadata.{context.settings.metadata.engine}")
     backend.database = getattr(engine, "path", None)
     backend.takes_uploads = True
+    backend.direct_size = section.direct_write_size if durable else 0
     context.shared[LocalBackend] = backend  # ``Services.storage`` may be a wrapper
     return backend
 

@@ -55,6 +55,9 @@ class BlobFolder:
         """Number of bytes that writes have received and that are not in a file yet."""
         self.label_failed = False
         """Whether a label of this process could not be written."""
+        self.direct_size = 0
+        """Blobs of at least this many bytes are written past the page cache. With 0, none is."""
+        self._refused_direct_writes = False
         self.remover = FileRemover()
         self._root = root
         self.root = str(root)
@@ -79,6 +82,20 @@ class BlobFolder:
     def create(self, path: str) -> int:
         """Create a file in ``tmp/``, and return its descriptor. Raises OSError."""
         return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
+
+    def writes_directly(self, size: int | None) -> bool:
+        """Whether a blob of this size bypasses the page cache. One of unknown size may become large enough."""
+        return self.direct_size > 0 and (size is None or size >= self.direct_size)
+
+    def note_no_direct_writes(self) -> None:
+        """Log the first refusal. Each file tries again, because the refusal may concern only one write."""
+        if not self._refused_direct_writes:
+            self._refused_direct_writes = True
+            log.info(
+                "%s: the file system refuses direct writes (storage.local.direct_write_size): large uploads "
+                "use the page cache, which needs more processor time",
+                self._root,
+            )
 
     def remove(self, name: str) -> None:
         """Remove the finished and the unfinished file of a blob, if they exist. Raises StorageFault."""

@@ -2,7 +2,8 @@
 
 File operations run in threads, one at a time for each blob. While a piece is written, the next one is
 received. On a busy server one thread hashes a piece and then writes it, while it is in the cache of the
-processor. On a quiet one two threads do that at the same time.
+processor. On a quiet one two threads do that at the same time. Large blobs are written past the page cache
+(``direct_writes``).
 
 Readers cannot find the blob before it is renamed. It is durable after its folder is synced too.
 
@@ -27,6 +28,7 @@ from bleepstore.storage.disk_files import sync_file, sync_folder, write_all
 
 from bleepstore_backend_local.blobs.blob_folder import BlobFolder
 from bleepstore_backend_local.blobs.blob_paths import temporary_path
+from bleepstore_backend_local.blobs.direct_writes import DirectWriter
 from bleepstore_backend_local.blobs.faults import faults
 from bleepstore_backend_local.blobs.format import BlockSums
 from bleepstore_backend_local.blobs.system_calls import begin_writing
@@ -46,13 +48,20 @@ class LocalStaged(StagedBlob):
 
     verifies_pieces = True
 
-    def __init__(self, backend: BlobFolder, name: str, label: bytes | None = None) -> None:
+    def __init__(
+        self, backend: BlobFolder, name: str, label: bytes | None = None, size: int | None = None
+    ) -> None:
+        """``size``: the expected number of bytes, if it is known."""
         self.name = name
         self._label = label
+        self._size = size
         self._backend = backend
         self._temporary = temporary_path(backend.root, name)
         self._sums = BlockSums()
         self._file = -1
+        self._is_large = backend.writes_directly(size)
+        self._direct: DirectWriter | None = None
+        """Writes the file of a blob that is large, or may become so."""
         self._begun = 0
         """Number of bytes that the disk has started to write."""
         self._noted = False
@@ -74,6 +83,8 @@ class LocalStaged(StagedBlob):
 
     async def _start(self, running: asyncio.Future[None], size: int) -> None:
         backend, self._running = self._backend, running
+        if self._is_large:
+            size *= 2  # the piece and its aligned copy
         backend.unwritten += size
         running.add_done_callback(lambda _: backend.written(size))
         if backend.unwritten > MAX_UNWRITTEN:
@@ -90,7 +101,10 @@ class LocalStaged(StagedBlob):
             if self._file < 0:
                 self._create()
             self._sums.update(data)
-            write_all(self._file, data)
+            if self._direct is None:
+                write_all(self._file, data)
+            else:
+                self._direct.write(data)
             if self._backend.durable and self._sums.size - self._begun >= WRITE_BEHIND:
                 self._begin_writing()
 
@@ -103,6 +117,9 @@ class LocalStaged(StagedBlob):
         self._noted = True
         self._file = self._backend.create(self._temporary)
         self._path = self._temporary
+        if self._is_large:
+            least, on_refusal = self._backend.direct_size, self._backend.note_no_direct_writes
+            self._direct = DirectWriter(self._file, self._size, least, on_refusal)
 
     async def publish(self, *, expect: str | None = None) -> Blob:
         """Make the blob durable and readable. Only native backends use ``expect``."""
@@ -132,7 +149,10 @@ class LocalStaged(StagedBlob):
         with faults(self.name):
             if self._file < 0:
                 self._create()
-            write_all(self._file, self._sums.trailer(self.name))
+            if self._direct is None:
+                write_all(self._file, self._sums.trailer(self.name))
+            else:
+                self._direct.finish(self._sums.trailer(self.name))
             if self._label is not None:  # after the data, which needs the last free block more
                 self._backend.label(self._file, self.name, self._label)
             durable = self._backend.durable

@@ -42,14 +42,13 @@ class DiskFile(LocalStaged):
     """Its methods raise DiskRefused for the faults of the disk. Then :meth:`pieces` has the whole content."""
 
     def __init__(self, choice: Choice, name: str, size: int | None, label: bytes | None) -> None:
-        super().__init__(choice.space.disk, name, label)
+        super().__init__(choice.space.disk, name, label, size)
         self.space = choice.space
         self.keep_free = choice.keep_free
         self.stored = 0
-        """Number of bytes that are in the file."""
+        """Number of bytes that are in the file, or in the tail of its direct writer."""
         self.refused = b""
         """The piece after them, if its write failed."""
-        self._size = size
         self._allocated = self._measured = self._promised = 0
         self._is_verified = True
         self._promise(space_for(PIECE if size is None else size))
@@ -96,12 +95,14 @@ class DiskFile(LocalStaged):
 
     async def pieces(self) -> AsyncIterator[bytes]:
         """All bytes of this write. Compare a copy with :meth:`has_content_of`. Raises StorageFault."""
-        for start in range(0, self.stored, PIECE):
+        tail = b"" if self._direct is None else self._direct.tail
+        in_file = self.stored - len(tail)
+        for start in range(0, in_file, PIECE):
             with faults(self.name):
-                piece = await self._backend.call(self._read, start, min(PIECE, self.stored - start))
+                piece = await self._backend.call(self._read, start, min(PIECE, in_file - start))
             yield piece
-        if self.refused:
-            yield self.refused
+        if rest := tail + self.refused:
+            yield rest
 
     def has_content_of(self, source: DiskFile) -> bool:
         """After a failed sync, a file may not contain what was written to it."""

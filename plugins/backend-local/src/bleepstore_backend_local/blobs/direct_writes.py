@@ -1,0 +1,102 @@
+"""Appends to a file past the page cache, which saves most of the processor time of a write.
+
+Authority: the notes on ``O_DIRECT`` in https://man7.org/linux/man-pages/man2/open.2.html. The address, the
+length and the position of such a write must be aligned. So each piece is copied to aligned memory, and its
+last incomplete page waits for the next piece. A direct write is not durable before the file is synced.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import errno
+import fcntl
+import os
+import resource
+from collections.abc import Callable
+
+from bleepstore.storage.disk_files import write_all
+from bleepstore.storage.piece_memory import PieceMemory
+
+PAGE = resource.getpagesize()
+"""The alignment. File systems that need a larger one refuse the write."""
+MIN_PIECE = 256 * 1024
+"""Smaller pieces are written to the page cache, which joins them. Otherwise each would cost a disk access."""
+O_DIRECT: int = getattr(os, "O_DIRECT", 0)
+"""It is 0 on macOS."""
+
+
+class DirectWriter:
+    """Writes a new file from its first byte. Only one thread may call it at a time."""
+
+    def __init__(self, file: int, size: int | None, least: int, on_refusal: Callable[[], None]) -> None:
+        """If the ``size`` of the file is not known, direct writes begin when it reaches ``least`` bytes.
+
+        ``on_refusal`` is called if the file system refuses them. The file then continues in the page cache.
+        """
+        self._file = file
+        self._start = least if size is None else 0
+        self._min_piece = min(MIN_PIECE, least // PAGE * PAGE)
+        self._on_refusal = on_refusal
+        self._position = 0
+        self._is_direct = self._is_refused = False
+        self.tail = b""
+        """The bytes after the last whole page. They are not in the file before :meth:`finish`."""
+
+    def write(self, data: bytes) -> None:
+        """Append a piece. If this raises OSError, ``tail`` is unchanged."""
+        view, held = memoryview(data), len(self.tail)
+        length = (held + len(view)) // PAGE * PAGE
+        if not length:
+            self.tail += data
+            return
+        pages = aligned_memory(length)
+        pages[:held] = self.tail
+        pages[held:] = view[: length - held]
+        self._set_direct(is_direct=length >= self._min_piece and self._position + length >= self._start)
+        self._write_pages(pages)
+        self._position += length
+        self.tail = data[length - held :]
+
+    def finish(self, trailer: bytes) -> None:
+        """Write the tail and the trailer to the page cache. Raises OSError."""
+        self._set_direct(is_direct=False)
+        write_all(self._file, self.tail + trailer)
+
+    def _write_pages(self, pages: memoryview) -> None:
+        while pages:
+            try:
+                pages = pages[os.write(self._file, pages) :]
+            except OSError as error:
+                if error.errno != errno.EINVAL or not self._is_direct:
+                    raise
+                self._refused()  # this call wrote nothing, so it may be repeated
+                self._set_direct(is_direct=False)
+
+    def _set_direct(self, *, is_direct: bool) -> None:
+        if self._is_direct and not is_direct:
+            fcntl.fcntl(self._file, fcntl.F_SETFL, 0)
+            self._is_direct = False
+        elif is_direct and not (self._is_direct or self._is_refused):
+            self._is_direct = bypass_cache(self._file)
+            if not self._is_direct:
+                self._refused()
+
+    def _refused(self) -> None:
+        self._is_refused = True
+        self._on_refusal()
+
+
+def bypass_cache(file: int) -> bool:
+    """Set ``O_DIRECT`` for an open file. Returns whether the system accepts it."""
+    try:
+        fcntl.fcntl(file, fcntl.F_SETFL, O_DIRECT)
+    except OSError:
+        return False
+    return O_DIRECT != 0
+
+
+def aligned_memory(length: int) -> memoryview:
+    """Writable memory that begins at a page. It contains earlier data of this process."""
+    memory = PieceMemory(length + PAGE).free()
+    start = -ctypes.addressof(ctypes.c_char.from_buffer(memory)) % PAGE
+    return memory[start : start + length]
