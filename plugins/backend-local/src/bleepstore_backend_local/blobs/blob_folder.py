@@ -84,7 +84,7 @@ class BlobFolder:
         return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
 
     def writes_directly(self, size: int | None) -> bool:
-        """Whether a blob of this size bypasses the page cache. One of unknown size may become large enough."""
+        """Whether a blob of this size bypasses the page cache. With ``None``, it may become large enough."""
         return self.direct_size > 0 and (size is None or size >= self.direct_size)
 
     def note_no_direct_writes(self) -> None:
