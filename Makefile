@@ -55,6 +55,7 @@ help:
 	@echo "make torture [MINUTES=30] [SEED=...] [LOG=postgres]   test failures of cluster nodes under load"
 	@echo "make torture-log                               test a damaged log in each order of starts"
 	@echo "make bench [QUICK=1] [PEERS=\"--peer N=URL\"]    compare the speed with other servers"
+	@echo "make bench-large [QUICK=1]                     compare it for objects of 10 MiB and more"
 	@echo
 	@echo "make docs                                      build the manual as a site in build/site, and check its links"
 	@echo "make wheels                                    build all distributions in dist/"

@@ -29,6 +29,7 @@ BENCH_startup = --starts 2 $(QUICK_SERVERS)
 BENCH_throughput = $(QUICK_SERVERS)
 BENCH_latency = --clients 1 100 1000 $(QUICK_SERVERS)
 BENCH_multipart = --size 256 $(QUICK_SERVERS)
+BENCH_large = --megabytes 200
 BENCH_listing = --keys 10000 50000 --peer-keys 10000 --fill-seconds 5 $(QUICK_SERVERS)
 BENCH_disks = --megabytes 768 --clients 16
 BENCH_backups = --stores 20000:200 2000:20000 --runs 3
@@ -50,7 +51,7 @@ $(SDK_LOAD): $(GO_CLIENTS)/go.mod $(GO_CLIENTS)/go.sum $(wildcard $(GO_CLIENTS)/
 	cd $(GO_CLIENTS) && CGO_ENABLED=0 go build -buildvcs=false -o $(abspath $@) ./load
 	@touch $@
 
-.PHONY: bench bench-scale bench-folders bench-backups bench-peers sdk-load
+.PHONY: bench bench-large bench-scale bench-folders bench-backups bench-peers sdk-load
 sdk-load: $(SDK_LOAD)
 bench-peers: $(BENCH_PEERS)/.installed $(EMULATORS)/moto/.installed $(EMULATORS)/seaweedfs/.installed
 
@@ -63,6 +64,10 @@ bench: $(BENCH_ENVIRONMENT)/.installed system-tools bench-peers sdk-load
 	$(foreach name,$(BENCH_PROGRAMS),run $(name) $(BENCH_$(name));) \
 	$(BENCH_PYTHON) $(BENCH)/summary.py $(BENCH_OUTPUT) || status=1; \
 	printf "\n$$times"; exit $$status
+
+bench-large: $(BENCH_ENVIRONMENT)/.installed bench-peers sdk-load
+	$(BENCH_PYTHON) $(BENCH)/bench_large.py $(BENCH_OPTIONS) $(BENCH_large) $(PEERS)
+	$(BENCH_PYTHON) $(BENCH)/summary.py $(BENCH_OUTPUT)
 
 bench-scale: $(BENCH_ENVIRONMENT)/.installed system-tools
 	$(BENCH_PYTHON) $(BENCH)/bench_scale.py --output docs/benchmarks

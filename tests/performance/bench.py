@@ -19,7 +19,7 @@ import peers
 import wrk
 from figures import Figure, Run, taken_together
 from load import Load
-from processes import Peak, cpu_seconds, resident
+from processes import Peak, cpu_seconds, disk_reads, resident
 from servers import Given, Server, remove
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -63,8 +63,13 @@ def arguments(description: str | None) -> argparse.ArgumentParser:
 class Bench:
     """The running servers of a benchmark, and its results."""
 
-    def __init__(self, options: argparse.Namespace, *, start: bool = True, generator: str = "") -> None:
-        """``generator``: name and version of the load generator, if it is not wrk."""
+    def __init__(
+        self, options: argparse.Namespace, *, start: bool = True, generator: str = "", medians: bool = False
+    ) -> None:
+        """``generator``: name and version of the load generator, if it is not wrk.
+
+        ``medians``: results are the medians of the rounds, instead of the means of all requests.
+        """
         machine.allow_open_files()
         if options.quick:
             options.rounds = 1
@@ -74,6 +79,7 @@ class Bench:
         self.notes: list[str] = []
         self._start = start
         self._generator = generator
+        self._medians = medians
         self._stack = ExitStack()
         folder = tempfile.TemporaryDirectory(
             prefix="bleepstore-bench-", dir=options.directory, ignore_cleanup_errors=True
@@ -116,15 +122,16 @@ class Bench:
     def run(
         self, server: Server, case: str, round_: int, load: Callable[[], Load], *, size: int | None = None
     ) -> Load:
-        """Run one load, and record the processor time and memory of the server."""
+        """Run one load, and record the processor time, memory and disk reads of the server."""
         os.sync()  # otherwise this run would pay for writes of the previous one
         self.settle()
         pids = server.pids()
-        before = cpu_seconds(pids)
+        before, read_before = cpu_seconds(pids), disk_reads(pids)
         with Peak(lambda: resident(pids)) as peak:
             done = load()
         cpu = cpu_seconds(pids) - before if pids else None
-        self.runs.append(Run(case, server.name, round_, done, cpu, peak.highest, size))
+        read = disk_reads(pids) - read_before if pids else None
+        self.runs.append(Run(case, server.name, round_, done, cpu, peak.highest, size, read))
         rate = done.requests / done.seconds if done.seconds else 0.0
         cost = f"{1e6 * cpu / done.requests:7.0f} us" if cpu is not None and done.requests else ""
         wrong = f"  {done.errors} errors {done.told[:200]!r}" if done.errors else ""
@@ -152,7 +159,7 @@ class Bench:
 
     def found(self) -> list[Figure]:
         """Return all results."""
-        return [*taken_together(self.runs, os.cpu_count() or 1), *self.figures]
+        return [*taken_together(self.runs, os.cpu_count() or 1, medians=self._medians), *self.figures]
 
     def facts(self) -> dict[str, str]:
         """Return the machine and the load generator, for the report."""

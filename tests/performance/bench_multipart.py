@@ -4,8 +4,7 @@
     python tests/performance/bench_multipart.py [--size 1024] [--part 16] [--clients 4] [--servers NAME...]
 
 The upload starts with CreateMultipartUpload and ends with the response to CompleteMultipartUpload. Several
-clients send the parts at once. Afterwards, size and ETag are checked. The ceiling is a process that receives
-the same data over loopback, hashes, writes and syncs it (``ceiling.py``).
+clients send the parts at once. Afterwards, size and ETag are checked.
 """
 
 from __future__ import annotations
@@ -17,7 +16,6 @@ from dataclasses import replace
 from functools import partial
 
 import buckets
-import ceiling
 import clients
 import report
 from bench import BUCKET, Bench, arguments
@@ -92,15 +90,14 @@ def main() -> None:
     parser.add_argument(
         "--clients", type=int, default=4, help="number of clients that send parts or request ranges"
     )
+    parser.set_defaults(rounds=5)
     options = parser.parse_args()
     content = Content(options.size * MIB, options.part * MIB)
     name = f"{content.size / MIB:,.0f} MiB"
-    with Bench(options) as bench:
+    with Bench(options, medians=True) as bench:
         for server in bench.servers:
             buckets.make(server, BUCKET)
-        limits = []
         for round_ in bench.turns():
-            limits.append(ceiling.measure(bench.directory, 0.5, size=options.size))
             key = f"large-{round_}"
             cases = (
                 (f"up, {name}, {options.clients} clients", partial(up, count=options.clients)),
@@ -112,23 +109,21 @@ def main() -> None:
                     bench.run(server, case, round_, partial(work, server, content, key), size=content.size)
             for server in bench.servers:
                 buckets.client(server).delete_object(Bucket=BUCKET, Key=key)
-        finish(bench, limits)
+        finish(bench)
 
 
-def finish(bench: Bench, limits: list[dict[str, float]]) -> None:
+def finish(bench: Bench) -> None:
     found = bench.found()
-    bench.figures += report.ceilings(limits, ("PUT", "GET", "MD5", "write and fdatasync"))
     servers = [server.name for server in bench.servers]
     bench.notes.append(
-        "Each cell has the throughput, the processor time of the server for the object, and in bold the "
-        "throughput of the first server divided by this one."
+        f"In each of {bench.options.rounds} rounds, a new object is uploaded, downloaded, and then "
+        f"downloaded in ranges. {report.SPREAD_NOTE}"
     )
-    text = report.table(found, servers)
+    text = report.table(found, servers, report.cell_with_spread)
     text += "\n\n## Maximum memory in MiB\n\n"
     memory = [Figure(f.case, f.server, f.peak, "MiB") for f in found if f.peak]
     text += report.table(memory, servers, generator=False)
-    text += "\n\n## Ceiling\n\n" + report.table(bench.figures, ["ceiling"], generator=False)
-    report.write(bench, "multipart", "Large objects", text, found)
+    report.write(bench, "multipart", "Multipart uploads", text, found)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures requests as SDKs send them, with objects of 4 KiB, 1 MiB and 10 MiB.
+"""Measures requests as SDKs send them, with objects of 4 KiB and 1 MiB.
 
     python tests/performance/bench_sdk.py [--servers NAME...] [--sizes SIZE...] [--only WORD...]
 
@@ -21,21 +21,13 @@ import report
 import sdk_load
 from bench import BUCKET, Bench, arguments
 from figures import Figure, best_peer
-from sdk_requests import GET, REQUESTS, SdkRequest
+from sdk_requests import GET, LEGEND, REQUESTS, SdkRequest
 from servers import Server, remove
 
 from tests.support.certificates import Authority
 
 MIB = 1024 * 1024
 CLI_CASE = "aws s3 cp"
-LEGEND = """\
-| in the name of a row | request | sent by |
-|---|---|---|
-| signed chunks | each 64 KiB of the body has a signature | minio-go over HTTP |
-| signed hash and CRC32 | headers have the SHA-256 and the CRC32 | boto3 and the AWS CLI over HTTP |
-| signed chunks and trailing CRC32C | a signed checksum follows the chunks | minio-go with checksums, HTTP |
-| HTTPS and trailing CRC32 | a checksum follows the unsigned body | boto3 and the AWS CLI over HTTPS |
-| MIXED | 45 % GET, 30 % HEAD, 15 % PUT with signed chunks, 10 % DELETE | |"""
 
 
 @dataclass(frozen=True)
@@ -46,7 +38,7 @@ class Size:
     """Number of objects from which reads choose at random."""
 
 
-SIZES = (Size("4 KiB", 4096, 1000), Size("1 MiB", MIB, 100), Size("10 MiB", 10 * MIB, 10))
+SIZES = (Size("4 KiB", 4096, 1000), Size("1 MiB", MIB, 100))
 
 
 def measure(bench: Bench, servers: Sequence[Server], *, tls: bool) -> None:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures throughput with objects of 1 KB, 64 KB, 1 MB and 100 MB, with one and with many connections.
+"""Measures throughput with objects of 1 KB, 64 KB and 1 MB, with one and with many connections.
 
     python tests/performance/bench_throughput.py [--servers NAME...] [--peer NAME=URL] [--only WORD...]
 
@@ -17,13 +17,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 import buckets
-import ceiling
 import clients
 import report
 import wrk
 from bench import BUCKET, Bench, arguments
 from clients import Sent
-from figures import Figure
 from load import Load
 from presigned import Request
 from servers import Server
@@ -34,8 +32,6 @@ SMALL_ONLY = ("rclone", "moto")
 """Servers that are measured only with the smallest objects, to save time."""
 MOCK = "moto"
 """It is measured only with one connection, and without LIST, of which it answers too few."""
-TIMEOUT = 60.0
-"""Seconds for a run with a fixed number of requests."""
 
 
 @dataclass(frozen=True)
@@ -48,16 +44,14 @@ class Size:
     connections: Sequence[int]
     rate: int
     """PUTs per second to prepare: more than any server answers."""
-    count: int = 0
-    """PUTs of a run, for objects so large that its time would allow too few."""
 
 
 SIZES = (
     Size("1 KB", 1024, ("PUT", "GET", "HEAD", "LIST", "COPY", "DELETE"), (1, MANY), 12_000),
     Size("64 KB", 64 * 1024, ("PUT", "GET", "DELETE"), (1, MANY), 5_000),
     Size("1 MB", 1024**2, ("PUT", "GET", "COPY"), (MANY,), 1_000),
-    Size("100 MB", 100 * 1024**2, ("PUT", "GET"), (1,), 0, count=10),
 )
+BODY = os.urandom(max(size.bytes for size in SIZES))
 
 
 class Keys:
@@ -79,9 +73,8 @@ class Keys:
 
 def once(server: Server, operation: str, size: Size, connections: int, keys: Keys, seconds: float) -> Load:
     """Run one operation on one server."""
-    count = size.count or int(size.rate * seconds) + connections
+    count = int(size.rate * seconds) + connections
     if operation == "PUT":
-        seconds = TIMEOUT if size.count else seconds
         fresh = keys.requests("PUT", count)
         done = send(server, fresh, size, connections, seconds, body=BODY[: size.bytes], finite=True)
         keys.stored = done.requests
@@ -145,13 +138,11 @@ def main() -> None:
             buckets.make(server, BUCKET)
             buckets.make(server, LISTED)
             buckets.fill(server, LISTED, [f"key/{number:06d}" for number in range(1000)])
-        limits = []
         for round_ in bench.turns():
-            limits.append(ceiling.measure(bench.directory, 0.5))
             for size in SIZES:
                 for connections in size.connections if size.name in options.sizes else ():
                     alternate(bench, size, connections, round_)
-        finish(bench, limits)
+        finish(bench)
 
 
 def alternate(bench: Bench, size: Size, connections: int, round_: int) -> None:
@@ -177,35 +168,24 @@ def alternate(bench: Bench, size: Size, connections: int, round_: int) -> None:
 
 def skipped(options: argparse.Namespace, size: Size, connections: int, operation: str, case: str) -> bool:
     """Whether the options skip a case. ``--only`` never skips PUT, because others need its keys."""
-    if options.quick and (operation == "COPY" or (connections == 1 and 1024 < size.bytes < LARGEST)):
+    if options.quick and (operation == "COPY" or (connections == 1 and size.bytes > 1024)):
         return True
     return bool(options.only) and operation != "PUT" and not any(word in case for word in options.only)
 
 
-def finish(bench: Bench, limits: Sequence[dict[str, float]]) -> None:
+def finish(bench: Bench) -> None:
     measured = bench.found()
-    bench.figures += report.ceilings(limits)
     servers = [server.name for server in bench.servers]
     bench.notes += [
         "Each cell has the throughput, the processor time of the server per request, and in bold the "
         "throughput of the first server divided by this one. The last column has the share of all "
         f"{os.cpu_count()} processors that the load generator used, lowest to highest. Requests are "
         "presigned, and their bodies are not signed.",
-        "DELETE deletes the keys that PUT created. Each run starts after a sync of the disk. "
-        f"A run of PUT {SIZES[-1].name} has {SIZES[-1].count} requests.",
+        "DELETE deletes the keys that PUT created. Each run starts after a sync of the disk.",
     ]
-    text = f"{report.table(measured, servers, report.cell_with_warning)}\n\n## Ceiling\n\n"
-    text += report.table(bench.figures, ["ceiling"], generator=False)
-    report.write(bench, "throughput", "Throughput", text, [f for f in measured if plotted(f)])
+    text = report.table(measured, servers, report.cell_with_warning)
+    report.write(bench, "throughput", "Throughput", text, [f for f in measured if f", {MANY} conn" in f.case])
 
-
-def plotted(figure: Figure) -> bool:
-    """Whether the plot has this case: those with many connections, and all of the largest size."""
-    return f", {MANY} conn" in figure.case or "100 MB" in figure.case
-
-
-LARGEST = max(size.bytes for size in SIZES)
-BODY = os.urandom(LARGEST)
 
 if __name__ == "__main__":
     main()

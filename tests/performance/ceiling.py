@@ -4,13 +4,16 @@
 
 All measurements are simple loops of system calls, like those of ``dd``. *PUT* is a process that receives data
 over loopback, and hashes and writes it at the same time, with a sync at the end. *GET* is a process that
-sends a cached file.
+sends a cached file. *Direct* writes and reads bypass the page cache with ``O_DIRECT``, in several threads.
+They are left out if the file system refuses that flag.
 """
 
 from __future__ import annotations
 
 import argparse
+import errno
 import hashlib
+import mmap
 import multiprocessing
 import os
 import socket
@@ -18,11 +21,15 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from queue import SimpleQueue
 
 MIB = 1024 * 1024
 BLOCK = os.urandom(MIB)
+DIRECT_THREADS = 4
+DIRECT_BLOCKS = 4
+"""MiB in one direct write or read."""
 
 
 def repeat(once: Callable[[], int], seconds: float) -> float:
@@ -47,6 +54,51 @@ def written(directory: Path, size: int = 100) -> Callable[[], int]:
         return size
 
     return once
+
+
+def _write_direct(path: Path, buffer: mmap.mmap, seconds: float) -> int:
+    """Write a new file for ``seconds`` and fdatasync it. Returns its size in MiB."""
+    descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_DIRECT, 0o600)
+    try:
+        end, size = time.perf_counter() + seconds, 0
+        while not size or time.perf_counter() < end:
+            size += os.write(descriptor, buffer)
+        os.fdatasync(descriptor)
+    finally:
+        os.close(descriptor)
+    return size // MIB
+
+
+def _read_direct(path: Path) -> int:
+    """Read a whole file. Returns its size in MiB."""
+    with os.fdopen(os.open(path, os.O_RDONLY | os.O_DIRECT), "rb", buffering=0) as file:
+        buffer, size = mmap.mmap(-1, DIRECT_BLOCKS * MIB), 0
+        while count := file.readinto(buffer):
+            size += count
+    return size // MIB
+
+
+def direct(directory: Path, seconds: float) -> dict[str, float]:
+    """MiB per second that the disk takes and gives without the page cache."""
+    paths = [directory / f"direct-{number}" for number in range(DIRECT_THREADS)]
+    buffer = mmap.mmap(-1, DIRECT_BLOCKS * MIB)  # O_DIRECT needs aligned memory
+    buffer.write(BLOCK * DIRECT_BLOCKS)
+
+    def rate(work: Callable[[Path], int]) -> float:
+        begun = time.perf_counter()
+        with ThreadPoolExecutor(DIRECT_THREADS) as threads:
+            return sum(threads.map(work, paths)) / (time.perf_counter() - begun)
+
+    os.sync()
+    try:
+        return {
+            "direct write and fdatasync": rate(lambda path: _write_direct(path, buffer, seconds)),
+            "direct read": rate(_read_direct),
+        }
+    except OSError as error:
+        if error.errno != errno.EINVAL:
+            raise
+        return {}
 
 
 def synced(directory: Path) -> Callable[[], int]:
@@ -166,6 +218,7 @@ def measure(directory: Path, seconds: float = 1.0, size: int = 100) -> dict[str,
     with tempfile.TemporaryDirectory(prefix="bleepstore-ceiling-", dir=directory) as folder:
         here = Path(folder)
         found = {
+            **direct(here, seconds),
             "write and fdatasync": repeat(written(here, size), seconds),
             "fdatasync of 1 KiB, a second": repeat(synced(here), seconds),
             "MD5": repeat(hashed, seconds),

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from statistics import median
 
 from load import Load
 
 LEAST_CPU = 0.03
 """Minimum processor time for a result, in seconds, because the system counts hundredths."""
+LEAST_DOWNLOAD = 1_000_000
+"""A server that sent fewer bytes has sent only headers."""
 PEERS = ("minio", "seaweedfs")
 """The servers with which requests of SDKs are compared."""
 
@@ -27,6 +30,8 @@ class Run:
     """Maximum resident memory of the server during the run, in bytes."""
     size: int | None = None
     """Size of the objects in bytes, if the result is a throughput in MB/s."""
+    disk_bytes: int | None = None
+    """Bytes that the server read from the disk, and not from the page cache."""
 
 
 @dataclass
@@ -54,6 +59,10 @@ class Figure:
     """Maximum resident memory in MiB."""
     requests: int | None = None
     """Number of successful requests in all rounds."""
+    cpu_spread: tuple[float, float] | None = None
+    """Lowest and highest ``cpu`` of the rounds."""
+    from_disk: float | None = None
+    """The bytes that the server read from the disk, divided by the bytes that it sent."""
 
     @property
     def more_is_better(self) -> bool:
@@ -73,12 +82,26 @@ def best_peer(figures: Iterable[Figure], case: str) -> Figure | None:
     return max(results, key=lambda figure: figure.value, default=None)
 
 
-def taken_together(runs: Iterable[Run], cpus: int) -> list[Figure]:
+def taken_together(runs: Iterable[Run], cpus: int, *, medians: bool = False) -> list[Figure]:
     """Return a result for each case and server, in the order of their first runs."""
     groups: dict[tuple[str, str], list[Run]] = {}
     for run in runs:
         groups.setdefault((run.case, run.server), []).append(run)
-    return [_figure(group, cpus) for group in groups.values()]
+    return [(_median_figure if medians else _figure)(group, cpus) for group in groups.values()]
+
+
+def _median_figure(runs: Sequence[Run], cpus: int) -> Figure:
+    rounds = [_figure([run], cpus) for run in runs]
+    costs = [figure.cpu for figure in rounds if figure.cpu is not None]
+    sent = sum(run.load.bytes for run in runs)
+    is_download = sent >= LEAST_DOWNLOAD and runs[0].disk_bytes is not None
+    return replace(
+        _figure(runs, cpus),
+        value=median(figure.value for figure in rounds),
+        cpu=median(costs) if costs else None,
+        cpu_spread=(min(costs), max(costs)) if costs else None,
+        from_disk=sum(run.disk_bytes or 0 for run in runs) / sent if is_download else None,
+    )
 
 
 def _figure(runs: Sequence[Run], cpus: int) -> Figure:

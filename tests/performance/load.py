@@ -27,6 +27,18 @@ class Load:
     """The text of the first error, if the generator provides it."""
 
 
+def combined(loads: Sequence[Load]) -> Load:
+    """Return the sum of consecutive runs, without their latencies."""
+    return Load(
+        requests=sum(load.requests for load in loads),
+        seconds=sum(load.seconds for load in loads),
+        bytes=sum(load.bytes for load in loads),
+        errors=sum(load.errors for load in loads),
+        generator_cpu=sum(load.generator_cpu for load in loads),
+        told=next((load.told for load in loads if load.told), ""),
+    )
+
+
 def percentiles(seconds: Sequence[float]) -> dict[str, float]:
     """Return the percentiles of latencies in milliseconds."""
     ordered = sorted(seconds)

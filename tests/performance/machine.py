@@ -9,6 +9,7 @@ import resource
 import shutil
 import subprocess
 import sysconfig
+import time
 from pathlib import Path
 
 
@@ -51,6 +52,20 @@ def _file_system(directory: Path) -> str:
     ).stdout
     kind, _, options = text.strip().partition(" ")
     return f"{kind} ({options.strip()})"
+
+
+def wait_for_discards(directory: Path, timeout: float = 30.0) -> None:
+    """Wait until the disk of ``directory`` has discarded the blocks of removed files."""
+    device = directory.stat().st_dev
+    counters = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    end, previous = time.monotonic() + timeout, None
+    while counters.exists() and time.monotonic() < end:
+        fields = counters.read_text().split()
+        running, discards = int(fields[8]), fields[11:12]
+        if discards == previous and not running:
+            return
+        previous = discards
+        time.sleep(0.1)
 
 
 def allow_open_files() -> None:

@@ -14,6 +14,7 @@ import ssl
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from servers import BleepStore, Cluster, Given, Program, Server, free_port
 
@@ -34,7 +35,7 @@ class MinIO(Program):
         return str(PROGRAMS / "minio")
 
     def arguments(self) -> list[str]:
-        (self.directory / "data").mkdir(exist_ok=True)
+        (self.directory / "data").mkdir(parents=True, exist_ok=True)
         arguments = ["server", f"{self.directory}/data", f"--address=127.0.0.1:{self.port}"]
         if self.tls:
             folder = self.directory / "certificates"
@@ -72,12 +73,12 @@ class SeaweedFS(Program):
 
     def arguments(self) -> list[str]:
         """All ports are free ones, so that several servers can run at once. Telemetry is off."""
+        (self.directory / "data").mkdir(parents=True, exist_ok=True)
         if not (self.directory / "ports").exists():
             names = ["master", "volume", "filer"]
             ports = [f"-{name}.port{kind}={free_port()}" for name in names for kind in ("", ".grpc")]
             ports.append(f"-s3.port.grpc={free_port()}")
             (self.directory / "ports").write_text(json.dumps(ports))
-        (self.directory / "data").mkdir(exist_ok=True)
         identity = {
             "name": "first",
             "credentials": [{"accessKey": self.access_key, "secretKey": self.secret_key}],
@@ -123,7 +124,7 @@ class Rclone(Program):
         return str(PROGRAMS / "rclone")
 
     def arguments(self) -> list[str]:
-        (self.directory / "data").mkdir(exist_ok=True)
+        (self.directory / "data").mkdir(parents=True, exist_ok=True)
         return [
             "serve",
             "s3",
@@ -170,11 +171,14 @@ def server(name: str, directory: Path) -> Server:
     """Create the server for a name on the command line."""
     if name.startswith("bleepstore"):
         _, workers, *more = [*name.split(":"), "auto"] if ":" not in name else name.split(":")
-        settings: dict[str, dict[str, object]] = {}
+        settings: dict[str, Any] = {}
         for item in more:
             path, _, value = item.partition("=")
-            section, _, key = path.partition(".")
-            settings.setdefault(section, {})[key] = int(value) if value.isdigit() else value
+            *parents, key = path.split(".")
+            section = settings
+            for parent in parents:
+                section = section.setdefault(parent, {})
+            section[key] = int(value) if value.isdigit() else value
         return BleepStore(name, directory / name.replace(":", "-"), workers=workers, settings=settings)
     if name not in KINDS:
         raise SystemExit(

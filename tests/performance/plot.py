@@ -17,10 +17,14 @@ LETTER = 7
 BAR, GAP, TOP = 13, 11, 64
 
 
+def number_text(number: float) -> str:
+    """A number with at least three digits."""
+    return f"{number:,.0f}" if number >= 100 else f"{number:.3g}"
+
+
 def value_text(figure: Figure) -> str:
     """A value with its unit and at least three digits."""
-    number = f"{figure.value:,.0f}" if figure.value >= 100 else f"{figure.value:.3g}"
-    return f"{number}{'' if figure.unit.startswith('/') else ' '}{figure.unit}"
+    return f"{number_text(figure.value)}{'' if figure.unit.startswith('/') else ' '}{figure.unit}"
 
 
 def svg(title: str, figures: Sequence[Figure]) -> str:
@@ -51,7 +55,7 @@ def svg(title: str, figures: Sequence[Figure]) -> str:
         legend.append(f'<rect x="{x}" y="36" width="11" height="11" fill="{colour[server]}"/>')
         legend.append(_text(x + 16, 46, server))
         x += 34 + LETTER * len(server)
-    width = labels + WIDTH + VALUES
+    width = max(labels + WIDTH + VALUES, x)
     return "\n".join(
         [
             f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {y + 8}" width="{width}" '

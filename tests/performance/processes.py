@@ -1,4 +1,4 @@
-"""Reads the processor time and memory of processes and their children from ``/proc``."""
+"""Reads the processor time, memory and disk reads of processes and their children from ``/proc``."""
 
 from __future__ import annotations
 
@@ -37,6 +37,15 @@ def cpu_seconds(pids: Iterable[int]) -> float:
             fields = Path(f"/proc/{member}/stat").read_text().rpartition(")")[2].split()
             ticks += sum(map(int, fields[11:15]))
     return ticks / TICKS
+
+
+def disk_reads(pids: Iterable[int]) -> int:
+    """Bytes that these processes and their descendants have read from disks, and not from the page cache."""
+    total = 0
+    for member in families(pids):
+        with contextlib.suppress(OSError):
+            total += int(Path(f"/proc/{member}/io").read_text().partition("read_bytes:")[2].split()[0])
+    return total
 
 
 def resident(pids: Iterable[int]) -> int:

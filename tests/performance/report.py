@@ -5,13 +5,20 @@ from __future__ import annotations
 import dataclasses
 import json
 from collections.abc import Callable, Sequence
+from statistics import median
 
 from bench import Bench
 from figures import Figure
-from plot import svg, value_text
+from plot import number_text, svg, value_text
 
 MIN_REQUESTS = 20
 """A result from fewer requests is marked."""
+SPREAD_NOTE = (
+    "Each cell has the throughput and the processor time of the server for one request or object. Both are "
+    "medians, with the lowest and the highest round in parentheses. *From disk* is the bytes that the server "
+    "read from the disk, as a share of the bytes that it sent. The bold ratio is the throughput of the first "
+    "server divided by this one."
+)
 
 
 def cell(figure: Figure | None, first: Figure | None) -> str:
@@ -47,6 +54,23 @@ def cell_with_warning(figure: Figure | None, first: Figure | None) -> str:
     return text
 
 
+def cell_with_spread(figure: Figure | None, first: Figure | None) -> str:
+    """Value and processor time with their lowest and highest rounds, the share from disk, and the ratio."""
+    if figure is None or not figure.value or not figure.spread:
+        return cell(figure, first)
+    words = [f"{value_text(figure)} ({' to '.join(map(number_text, figure.spread))})"]
+    if figure.cpu and figure.cpu_spread:
+        costs = " to ".join(number_text(cost / 1e3) for cost in figure.cpu_spread)
+        words.append(f"{number_text(figure.cpu / 1e3)} ms ({costs})")
+    if figure.from_disk is not None:
+        words.append(f"{figure.from_disk:.0%} from disk")
+    if first and first is not figure and first.value:
+        words.append(f"**{first.ahead(figure):.2f}x**")
+    if figure.errors:
+        words.append(f"{figure.errors} errors")
+    return " · ".join(words)
+
+
 def latency_cell(figure: Figure | None, first: Figure | None) -> str:
     """Percentiles in milliseconds, and the ratio of the p99 to that of the first server."""
     if figure is None or not figure.latency:
@@ -78,14 +102,14 @@ def as_latency(figures: Sequence[Figure], percentile: str) -> list[Figure]:
     ]
 
 
-def ceilings(limits: Sequence[dict[str, float]], names: Sequence[str] = ()) -> list[Figure]:
-    """Convert the results of ``ceiling.measure`` in each round to figures."""
+def ceilings(limits: Sequence[dict[str, float]]) -> list[Figure]:
+    """Convert several results of ``ceiling.measure`` to figures."""
     found = []
-    for name in names or limits[0]:
+    for name in limits[0]:
         unit = "/s" if name.endswith("a second") else "MB/s"
         values = [limit[name] * (1.0 if unit == "/s" else 1.048576) for limit in limits]
-        mean = sum(values) / len(values)
-        found.append(Figure(f"ceiling: {name}", "ceiling", mean, unit, spread=(min(values), max(values))))
+        spread = (min(values), max(values))
+        found.append(Figure(f"ceiling: {name}", "ceiling", median(values), unit, spread=spread))
     return found
 
 

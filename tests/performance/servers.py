@@ -73,7 +73,7 @@ class Server(ABC):
 
     @abstractmethod
     def pids(self) -> list[int]:
-        """The main processes of the server. Empty if it runs on another machine."""
+        """The main processes of the server. Empty if it is stopped or runs on another machine."""
 
     @abstractmethod
     def version(self) -> str:
@@ -135,9 +135,7 @@ class BleepStore(Server):
             self._process = None
 
     def pids(self) -> list[int]:
-        assert self._process is not None
-        assert self._process.process is not None
-        return [self._process.process.pid]
+        return [self._process.process.pid] if self._process and self._process.process else []
 
     def version(self) -> str:
         return self.commit or this_version()
@@ -232,8 +230,7 @@ class Program(Server):
         self._child = None
 
     def pids(self) -> list[int]:
-        assert self._child is not None
-        return [self._child.pid]
+        return [self._child.pid] if self._child else []
 
     def command_line(self) -> str:
         """The command line without the directory and the ports."""

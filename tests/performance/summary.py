@@ -19,8 +19,9 @@ from bench import ROOT
 from figures import Figure, best_peer
 
 PROGRAMS = {
-    "throughput": "requests and megabytes per second, for 1 KB to 100 MB",
-    "sdk": "requests as SDKs send them, for 4 KiB to 10 MiB, also with HTTPS",
+    "throughput": "requests and megabytes per second, for 1 KB to 1 MB",
+    "sdk": "requests as SDKs send them, for 4 KiB and 1 MiB, also with HTTPS",
+    "large": "uploads and downloads of 10 MiB and 100 MB, with and without the page cache",
     "latency": "percentiles with 1 to 1,000 clients",
     "multipart": "upload and download of 1 GB",
     "listing": "listings of up to a million keys",
@@ -42,14 +43,17 @@ RATIOS = (
     ("PUT 64 KB, 32 conn.", 1.0),
     ("GET 1 MB, 32 conn.", 2.0),
     ("PUT 1 MB, 32 conn.", 1.5),
-    ("PUT 100 MB, 1 conn.", 1.7),
-    ("GET 100 MB, 1 conn.", 1.5),
-    ("up, ", 1.7),
-    ("down, ", 1.5),
 )
 """Goals: the beginning of a case, and the ratio of the first server to REFERENCE."""
+LARGE_RATIOS = (
+    ("large", "PUT 100 MB, 1 client", 1.7, "PUT"),
+    ("large", "GET 100 MB, 1 client, warm", 1.5, "GET"),
+    ("multipart", "up, ", 1.7, "PUT"),
+    ("multipart", "down, ", 1.5, "GET"),
+)
+"""Goals: the program, the beginning of a case, the ratio to REFERENCE, and the name of its ceiling."""
 REFERENCE = "seaweedfs"
-SDK_RATIOS = {" 4 KiB": 1.0, " 1 MiB": 1.2, " 10 MiB": 1.2}
+SDK_RATIOS = {" 4 KiB": 1.0, " 1 MiB": 1.2}
 """Goals for requests of SDKs: the size in a case, and the ratio of the first server to the best peer."""
 STARTUP = (
     ("start, best", None, 1, "s"),
@@ -91,15 +95,17 @@ class Found:
         self.servers = [server["name"] for server in content["servers"]]
 
     def get(self, case: str, server: str | None = None) -> Figure | None:
-        """The result of the first case that begins with ``case``, by default of the first server."""
+        """The result of ``case`` or of the first case that begins with it, by default of the first server."""
         wanted = server or (self.servers[0] if self.servers else "")
-        return next((f for f in self.figures if f.case.startswith(case) and f.server == wanted), None)
+        matches = [f for f in self.figures if f.case.startswith(case) and f.server == wanted]
+        return next((f for f in matches if f.case == case), matches[0] if matches else None)
 
 
 def goals(found: dict[str, Found]) -> Iterator[Goal]:
     """Compare all measured goals."""
-    for case, bound in RATIOS:
-        part = found["multipart" if case in ("up, ", "down, ") else "throughput"]
+    ratios = [("throughput", *goal) for goal in RATIOS] + [goal[:3] for goal in LARGE_RATIOS]
+    for program, case, bound in ratios:
+        part = found[program]
         ours, theirs = part.get(case), part.get(case, REFERENCE)
         ratio = ours.ahead(theirs) if ours and theirs else None
         if ours and ratio is not None:
@@ -107,13 +113,8 @@ def goals(found: dict[str, Found]) -> Iterator[Goal]:
     get = found["throughput"].get("GET 1 KB, 32 conn.")
     if get and get.cpu:
         yield Goal(f"{get.case}; processor time", "under 150 µs", f"{get.cpu:.0f} µs", get.cpu < 150)
-    for part, case, limit in (
-        ("throughput", "PUT 100 MB, 1 ", "PUT"),
-        ("throughput", "GET 100 MB, 1 ", "GET"),
-        ("multipart", "up, ", "PUT"),
-        ("multipart", "down, ", "GET"),
-    ):
-        ours, ceiling = found[part].get(case), found[part].get(f"ceiling: {limit}", "ceiling")
+    for program, case, _, limit in LARGE_RATIOS:
+        ours, ceiling = found[program].get(case), found["large"].get(f"ceiling: {limit}", "ceiling")
         if ours and ceiling and ours.value:
             times = ceiling.value / ours.value
             yield Goal(f"{ours.case}; ceiling divided by it", "at most 1.5x", f"{times:.2f}x", times <= 1.5)
@@ -121,6 +122,11 @@ def goals(found: dict[str, Found]) -> Iterator[Goal]:
     yield from _pages(found["listing"])
     yield from _pages(found["scale"])
     yield from _sdk(found["sdk"])
+    disk = found["large"].get("ceiling: direct write", "ceiling")
+    yield from _large(found["large"], disk)
+    yield from _direct_writes(found["large"])
+    if (ours := found["multipart"].get("up, ")) and (minio := found["multipart"].get("up, ", "minio")):
+        yield from _upload(ours, minio, disk)
     yield from _startup(found["startup"])
     yield from _drain(found["disks"])
     yield from _folders(found["folders"])
@@ -144,9 +150,47 @@ def _sdk(part: Found) -> Iterator[Goal]:
                     ours, "at most 1x the processor time of minio", f"{ratio:.2f}x", reached=ratio <= 1
                 )
         elif peer := best_peer(part.figures, ours.case):
-            [bound] = [bound for size, bound in SDK_RATIOS.items() if size in ours.case]
-            ratio = ours.value / peer.value
-            yield _goal(ours, f"at least {bound:g}x {peer.server}", f"{ratio:.2f}x", reached=ratio >= bound)
+            yield from (_faster(ours, peer, bound) for size, bound in SDK_RATIOS.items() if size in ours.case)
+
+
+def _faster(ours: Figure, theirs: Figure, bound: float) -> Goal:
+    ratio = ours.ahead(theirs) or 0.0
+    return _goal(ours, f"at least {bound:g}x {theirs.server}", f"{ratio:.2f}x", reached=ratio >= bound)
+
+
+def _large(part: Found, disk: Figure | None) -> Iterator[Goal]:
+    for ours in (figure for figure in part.figures if figure.server == part.servers[0]):
+        if ours.case.endswith(", cold") and ours.from_disk is not None:
+            share = ours.from_disk
+            yield _goal(ours, "at least 95% from disk", f"{share:.0%}", reached=share >= 0.95)
+        if ours.case.endswith(", warm"):
+            if " 10 MiB" in ours.case and (peer := best_peer(part.figures, ours.case)):
+                yield _faster(ours, peer, 1.2)
+        elif minio := part.get(ours.case, "minio"):
+            yield from (
+                _upload(ours, minio, disk) if ours.case.startswith("PUT") else [_faster(ours, minio, 1)]
+            )
+
+
+def _upload(ours: Figure, minio: Figure, disk: Figure | None) -> Iterator[Goal]:
+    if ours.cpu and minio.cpu:
+        cost = ours.cpu / minio.cpu
+        yield _goal(ours, "at most 0.8x the processor time of minio", f"{cost:.2f}x", reached=cost <= 0.8)
+    ratio, share = ours.ahead(minio) or 0.0, ours.value / disk.value if disk else 0.0
+    result = f"{ratio:.2f}x, {share:.0%} of the disk" if disk else f"{ratio:.2f}x"
+    yield _goal(ours, "at least 1.2x minio or 90% of the disk", result, reached=ratio >= 1.2 or share >= 0.9)
+
+
+def _direct_writes(part: Found) -> Iterator[Goal]:
+    """Compare the first server with the one that has the other value of ``direct_write_size``."""
+    for other in (f for f in part.figures if "direct_write_size=" in f.server and f.case.startswith("PUT")):
+        first = part.get(other.case)
+        if first and first is not other and first.cpu and other.cpu:
+            direct, cached = (first, other) if other.server.endswith("write_size=0") else (other, first)
+            rate, cost = direct.value / cached.value, direct.cpu / cached.cpu
+            limit = "direct writes have 1.2x the rate or 0.8x the processor time of the page cache"
+            result = f"{rate:.2f}x the rate, {cost:.2f}x the processor time"
+            yield _goal(direct, limit, result, reached=rate >= 1.2 or cost <= 0.8)
 
 
 def _startup(part: Found) -> Iterator[Goal]:
@@ -212,8 +256,8 @@ def page(found: dict[str, Found]) -> str:
         "",
         "## BleepStore and other servers",
         "",
-        "`make bench`, `make bench-scale`, `make bench-folders` and `make bench-backups` write these pages "
-        "([method](../../tests/performance/README.md#method)).",
+        "`make bench`, `make bench-large`, `make bench-scale`, `make bench-folders` and `make bench-backups` "
+        "write these pages ([method](../../tests/performance/README.md#method)).",
         "",
         "| page | content | version and commit | processors | data |",
         "|---|---|---|---|---|",

@@ -27,6 +27,10 @@ SHORT = {
         "DELETE 1 KB, 32",
     ],
     "sdk": ["--sizes", "1 MiB", "--seconds", "0.05", "--requests", "5", "--cli-size", "0"],
+    "large": [
+        *("--seconds", "0.01", "--clients", "2", "--megabytes", "10"),
+        *("--only", "GET 10 MiB", "PUT 10 MiB, HTTPS"),
+    ],
     "small_reads": ["--commit", "HEAD", "--keys", "20", "--seconds", "0.1"],
     "latency": ["--clients", "1", "40"],
     "multipart": ["--size", "32", "--part", "8"],
@@ -59,9 +63,18 @@ def test_a_benchmark_reports_figures_without_an_error(name: str, tmp_path: Path)
     assert (output / f"{name}.md").read_text().startswith("# ")
     assert ET.parse(output / f"{name}.svg").getroot().tag.endswith("svg")
     assert [path.name for path in tmp_path.iterdir()] == ["report"]
+    if name == "large" and has_disk(tmp_path):
+        from_disk = {figure["case"]: figure["from_disk"] for figure in figures}
+        assert from_disk["GET 10 MiB, cold"] > 0.95
+        assert from_disk["GET 10 MiB, warm"] < 0.5
     summary_of(output)
     is_in_manual = name != "small_reads"
     assert (f"[{name}]({name}.md)" in (output / "README.md").read_text()) == is_in_manual
+
+
+def has_disk(folder: Path) -> bool:
+    """Whether a folder is on a block device, and not in memory or in an overlay."""
+    return os.major(folder.stat().st_dev) != 0
 
 
 def summary_of(folder: Path) -> list[str]:
@@ -83,10 +96,10 @@ def write_results(path: Path, figures: list[tuple[str, str, float, str, float | 
 
 
 def test_summary_compares_results_with_the_best_peer_and_limits(tmp_path: Path) -> None:
-    rates = {"GET 4 KiB": (110, 100, 50), "GET 1 MiB": (110, 50, 100), "HEAD 10 MiB": (200, 100, 50)}
+    rates = {"GET 4 KiB": (110, 100, 50), "GET 1 MiB": (110, 50, 100), "HEAD 1 MiB": (200, 100, 50)}
     servers = ("bleepstore", "minio", "seaweedfs")
     sdk = [
-        (case, server, rate, "/s", None, int(case == "HEAD 10 MiB"))
+        (case, server, rate, "/s", None, int(case == "HEAD 1 MiB"))
         for case, values in rates.items()
         for server, rate in zip(servers, values, strict=True)
     ]
@@ -104,11 +117,34 @@ def test_summary_compares_results_with_the_best_peer_and_limits(tmp_path: Path) 
     assert summary_of(tmp_path) == [
         "reached  GET 4 KiB: 1.10x, goal: at least 1x minio",
         "MISSED   GET 1 MiB: 1.10x, goal: at least 1.2x seaweedfs",
-        "MISSED   HEAD 10 MiB: 2.00x, 1 errors, goal: at least 1.2x minio",
+        "MISSED   HEAD 1 MiB: 2.00x, 1 errors, goal: at least 1.2x minio",
         "MISSED   aws s3 cp, 1 MiB: 1.40x, goal: at most 1x the processor time of minio",
         "reached  resident, idle: 46.1 MB, goal: under 50 MB for bleepstore",
         "MISSED   resident, idle after the first large object: 51.4 MB, goal: under 50 MB for bleepstore",
         "reached  resident, idle after the load: 105 MB, goal: under 160 MB for bleepstore:2",
+    ]
+
+
+def test_summary_compares_large_objects_with_minio_the_disk_and_the_page_cache(tmp_path: Path) -> None:
+    cached = "bleepstore:auto:storage.local.direct_write_size=0"
+    results = [
+        ("PUT 10 MiB", "bleepstore", 460, 90),
+        ("PUT 10 MiB", cached, 400, 120),
+        ("PUT 10 MiB", "minio", 460, 100),
+        ("GET 10 MiB, cold", "bleepstore", 90, 1),
+        ("GET 10 MiB, cold", "minio", 100, 1),
+        ("MIXED 10 MiB", "bleepstore", 110, 1),
+        ("MIXED 10 MiB", "minio", 100, 1),
+        ("ceiling: direct write and fdatasync", "ceiling", 500, None),
+    ]
+    write_results(tmp_path / "large.json", [(*row[:3], "MB/s", row[3], 0) for row in results])
+    assert summary_of(tmp_path) == [
+        "MISSED   PUT 10 MiB: 0.90x, goal: at most 0.8x the processor time of minio",
+        "reached  PUT 10 MiB: 1.00x, 92% of the disk, goal: at least 1.2x minio or 90% of the disk",
+        "MISSED   GET 10 MiB, cold: 0.90x, goal: at least 1x minio",
+        "reached  MIXED 10 MiB: 1.10x, goal: at least 1x minio",
+        "reached  PUT 10 MiB: 1.15x the rate, 0.75x the processor time, "
+        "goal: direct writes have 1.2x the rate or 0.8x the processor time of the page cache",
     ]
 
 

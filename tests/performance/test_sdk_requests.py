@@ -24,9 +24,8 @@ from tests.support.certificates import Authority
 pytestmark = [pytest.mark.system, pytest.mark.full]
 
 PROGRAM = TOOLS / "go" / "bin" / "load"
-REQUESTS = {
-    row.name: row for row in runpy.run_path(str(Path(__file__).with_name("sdk_requests.py")))["REQUESTS"]
-}
+DEFINED = runpy.run_path(str(Path(__file__).with_name("sdk_requests.py")))
+REQUESTS = {row.name: row for row in DEFINED["REQUESTS"]}
 SIZE = 2 * 65536 + 100
 SIGNED_CHUNKS = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
 
@@ -40,6 +39,7 @@ class Recorder(ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.authority, self.status, self.length = authority, status, length
         self.requests: list[tuple[str, Any, bytes]] = []
+        self.paths: list[str] = []
         if authority:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(authority.certificate, authority.key)
@@ -47,7 +47,7 @@ class Recorder(ThreadingHTTPServer):
 
     def receive(self, name: str, count: int = 1) -> dict[str, Any]:
         """Let the generator send the requests of a row, and return its result."""
-        row = REQUESTS[name]
+        row = REQUESTS.get(name) or DEFINED[name]
         command = [str(PROGRAM), f"-endpoint={'https' if row.tls else 'http'}://127.0.0.1:{self.server_port}"]
         command += ["-access-key=access", "-secret-key=secret", f"-operation={row.operation}"]
         command += [f"-kind={row.kind}", f"-size={SIZE}", "-seconds=0", f"-requests={count}"]
@@ -66,6 +66,7 @@ class Handler(BaseHTTPRequestHandler):
             while self.rfile.readline().strip():
                 pass
         self.server.requests.append((self.command, self.headers, body))
+        self.server.paths.append(self.path)
         length = self.server.length if self.command in ("GET", "HEAD") else 0
         self.send_response(204 if self.command == "DELETE" else self.server.status)
         self.send_header("Content-Length", str(length))
@@ -148,6 +149,19 @@ def test_mixed_load_has_the_stated_shares() -> None:
         assert recorder.receive("MIXED", 100)["requests"] == 100
     methods = Counter(method for method, _, _ in recorder.requests)
     assert methods == {"GET": 45, "HEAD": 30, "PUT": 15, "DELETE": 10}
+
+
+def test_cold_load_reads_each_object_once_and_ends() -> None:
+    with recording() as recorder:
+        assert recorder.receive("GET_ONCE", 150)["requests"] == 100  # the default of -objects
+    assert len(set(recorder.paths)) == len(recorder.paths) == 100
+
+
+def test_upload_and_download_use_the_same_key_and_count_once() -> None:
+    with recording() as recorder:
+        assert recorder.receive("PUT_THEN_GET")["requests"] == 1
+    assert [method for method, _, _ in recorder.requests] == ["PUT", "GET"]
+    assert len(set(recorder.paths)) == 1
 
 
 @pytest.mark.parametrize(

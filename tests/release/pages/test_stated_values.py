@@ -73,13 +73,18 @@ def readme_table(heading: str) -> list[list[str]]:
     return [row.split(" | ") for row in re.findall(r"^\| (.+) \|$", section, re.MULTILINE)[1:]]
 
 
-def test_readme_has_the_figures_of_the_sdk_benchmark():
-    results = json.loads((ROOT / "docs/benchmarks/sdk.json").read_text(encoding="utf-8"))
-    figures = {(figure["case"], figure["server"]): figure for figure in results["figures"]}
+def test_readme_has_the_figures_of_the_benchmarks():
+    files = [path for path in ROOT.glob("docs/benchmarks/*.json") if path.stem in ("sdk", "large")]
+    results = [figure for path in files for figure in json.loads(path.read_text(encoding="utf-8"))["figures"]]
+    figures = {(figure["case"], figure["server"]): figure for figure in results}
     rows = readme_table("Performance")
     assert rows
     for case, *cells in rows:
+        assert (case, "bleepstore") in figures
         for server, cell in zip(("bleepstore", "minio", "seaweedfs"), cells, strict=True):
+            if (case, server) not in figures:
+                assert cell == "not measured", (case, server)
+                continue
             value, unit = figures[case, server]["value"], figures[case, server]["unit"]
             number = f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
             assert cell.replace(" ", "") == number + unit, (case, server)

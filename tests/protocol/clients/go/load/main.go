@@ -1,4 +1,4 @@
-// The load generator of tests/performance/bench_sdk.py. It sends requests with minio-go and prints the result as JSON.
+// The load generator of tests/performance/sdk_load.py. It sends requests with minio-go and prints the result as JSON.
 package main
 
 import (
@@ -21,7 +21,7 @@ var (
 	certificate = flag.String("certificate", "", "PEM file with a certificate to trust")
 	bucket      = flag.String("bucket", "benchmark", "bucket")
 	prefix      = flag.String("prefix", "load", "start of all keys")
-	operation   = flag.String("operation", "", "fill (create the bucket and the objects to read), get, head, put or mixed")
+	operation   = flag.String("operation", "", "fill (create the bucket and the objects to read), get, get-once (ends after the last object), head, put, put-get or mixed")
 	kind        = flag.String("kind", "chunks", "how bodies are sent: chunks, chunks-trailer, hash, trailer or unsigned")
 	size        = flag.Int64("size", 4096, "size of the objects in bytes")
 	objects     = flag.Int64("objects", 100, "number of objects that fill creates, and that others read at random")
@@ -73,6 +73,9 @@ func run(requests *Requests) Result {
 	finished := func(number int64) bool {
 		if *operation == "fill" {
 			return number >= *objects
+		}
+		if *operation == "get-once" && number >= *objects {
+			return true
 		}
 		return number >= *minimum && time.Since(start).Seconds() >= *seconds
 	}

@@ -43,7 +43,7 @@ type Requests struct {
 }
 
 func prepare() (*Requests, error) {
-	if !slices.Contains([]string{"fill", "get", "head", "put", "mixed"}, *operation) {
+	if !slices.Contains([]string{"fill", "get", "get-once", "head", "put", "put-get", "mixed"}, *operation) {
 		return nil, fmt.Errorf("unknown operation %q, see -help", *operation)
 	}
 	address, err := url.Parse(*endpoint)
@@ -51,8 +51,11 @@ func prepare() (*Requests, error) {
 		return nil, err
 	}
 	secure := address.Scheme == "https"
-	r := &Requests{body: make([]byte, *size), run: rand.Text()[:8], deletable: make(chan string, 1<<16)}
-	rand.Read(r.body)
+	r := &Requests{run: rand.Text()[:8], deletable: make(chan string, 1<<16)}
+	if sendsBodies() {
+		r.body = make([]byte, *size)
+		rand.Read(r.body)
+	}
 	if err := r.chooseKind(secure); err != nil {
 		return nil, err
 	}
@@ -77,11 +80,13 @@ func prepare() (*Requests, error) {
 	return r, err
 }
 
+func sendsBodies() bool { return !slices.Contains([]string{"get", "get-once", "head"}, *operation) }
+
 // chooseKind sets the options with which the SDK sends bodies as -kind says.
 func (r *Requests) chooseKind(secure bool) error {
 	switch *kind {
 	case "chunks", "chunks-trailer":
-		if secure && *operation != "get" && *operation != "head" {
+		if secure && sendsBodies() {
 			return errors.New("minio-go signs chunks only over HTTP, choose another -kind")
 		}
 		if *kind == "chunks-trailer" {
@@ -134,6 +139,8 @@ func (r *Requests) send(number int64, buffer []byte) (int64, error) {
 		return 0, r.put(filledKey(number))
 	case "get":
 		return r.get(filledKey(random.Int64N(*objects)), buffer)
+	case "get-once":
+		return r.get(filledKey(number), buffer)
 	case "head":
 		info, err := r.core.StatObject(ctx, *bucket, filledKey(random.Int64N(*objects)), minio.StatObjectOptions{})
 		if err != nil {
@@ -150,6 +157,9 @@ func (r *Requests) send(number int64, buffer []byte) (int64, error) {
 	}
 	key := fmt.Sprintf("%s/%d/new-%s/%07d", *prefix, *size, r.run, number)
 	err := r.put(key)
+	if err == nil && name == "put-get" {
+		return r.get(key, buffer)
+	}
 	if *operation == "mixed" {
 		select {
 		case r.deletable <- key:
