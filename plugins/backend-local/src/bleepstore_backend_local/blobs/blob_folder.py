@@ -19,10 +19,12 @@ from bleepstore.storage import Blob, Unavailable
 from bleepstore.storage.processor_count import processors
 
 from bleepstore_backend_local.blobs.blob_paths import blob_path, temporary_path
+from bleepstore_backend_local.blobs.direct_writes import DirectWriter
 from bleepstore_backend_local.blobs.faults import faults
 from bleepstore_backend_local.blobs.file_removal import FileRemover
 from bleepstore_backend_local.blobs.journal import Journal, is_name
 from bleepstore_backend_local.blobs.reading import LocalReader, released_if_cancelled
+from bleepstore_backend_local.blobs.write_buffers import WriteBuffers
 
 WRITERS = 16
 """Number of threads for writes. A file system can sync many files at once. Reads use other threads, so that
@@ -58,6 +60,7 @@ class BlobFolder:
         self.direct_size = 0
         """Blobs of at least this many bytes are written past the page cache. With 0, none is."""
         self._refused_direct_writes = False
+        self.buffers = WriteBuffers()
         self.remover = FileRemover()
         self._root = root
         self.root = str(root)
@@ -87,7 +90,11 @@ class BlobFolder:
         """Whether a blob of this size bypasses the page cache. With ``None``, it may become large enough."""
         return self.direct_size > 0 and (size is None or size >= self.direct_size)
 
-    def note_no_direct_writes(self) -> None:
+    def direct_writer(self, file: int, size: int | None) -> DirectWriter:
+        """The writer for the new file of a blob for which :meth:`writes_directly` is true."""
+        return DirectWriter(file, size, self.direct_size, self.buffers, self._note_refusal)
+
+    def _note_refusal(self) -> None:
         """Log the first refusal. Each file tries again, because the refusal may concern only one write."""
         if not self._refused_direct_writes:
             self._refused_direct_writes = True

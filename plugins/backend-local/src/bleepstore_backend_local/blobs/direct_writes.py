@@ -1,13 +1,12 @@
 """Appends to a file past the page cache, which saves most of the processor time of a write.
 
 Authority: the notes on ``O_DIRECT`` in https://man7.org/linux/man-pages/man2/open.2.html. The address, the
-length and the position of such a write must be aligned. So each piece is copied to aligned memory, and its
+length and the position of such a write must be aligned. So each piece is copied to an aligned buffer, and its
 last incomplete page waits for the next piece. A direct write is not durable before the file is synced.
 """
 
 from __future__ import annotations
 
-import ctypes
 import errno
 import fcntl
 import os
@@ -15,7 +14,8 @@ import resource
 from collections.abc import Callable
 
 from bleepstore.storage.disk_files import write_all
-from bleepstore.storage.piece_memory import PieceMemory
+
+from bleepstore_backend_local.blobs.write_buffers import BUFFER, WriteBuffers
 
 PAGE = resource.getpagesize()
 """The alignment. File systems that need a larger one refuse the write."""
@@ -28,7 +28,9 @@ O_DIRECT: int = getattr(os, "O_DIRECT", 0)
 class DirectWriter:
     """Writes a new file from its first byte. Only one thread may call it at a time."""
 
-    def __init__(self, file: int, size: int | None, least: int, on_refusal: Callable[[], None]) -> None:
+    def __init__(
+        self, file: int, size: int | None, least: int, buffers: WriteBuffers, on_refusal: Callable[[], None]
+    ) -> None:
         """If the ``size`` of the file is not known, direct writes begin when it reaches ``least`` bytes.
 
         ``on_refusal`` is called if the file system refuses them. The file then continues in the page cache.
@@ -36,6 +38,7 @@ class DirectWriter:
         self._file = file
         self._start = least if size is None else 0
         self._min_piece = min(MIN_PIECE, least // PAGE * PAGE)
+        self._buffers = buffers
         self._on_refusal = on_refusal
         self._position = 0
         self._is_direct = self._is_refused = False
@@ -44,18 +47,17 @@ class DirectWriter:
 
     def write(self, data: bytes) -> None:
         """Append a piece. If this raises OSError, ``tail`` is unchanged."""
-        view, held = memoryview(data), len(self.tail)
-        length = (held + len(view)) // PAGE * PAGE
-        if not length:
-            self.tail += data
-            return
-        pages = aligned_memory(length)
-        pages[:held] = self.tail
-        pages[held:] = view[: length - held]
-        self._set_direct(is_direct=length >= self._min_piece and self._position + length >= self._start)
-        self._write_pages(pages)
-        self._position += length
-        self.tail = data[length - held :]
+        head, rest = self.tail, memoryview(data)
+        while length := min((len(head) + len(rest)) // PAGE * PAGE, BUFFER):
+            self._position += length
+            self._set_direct(is_direct=length >= self._min_piece and self._position >= self._start)
+            taken = length - len(head)
+            with self._buffers.borrowed() as buffer:
+                buffer[: len(head)] = head
+                buffer[len(head) : length] = rest[:taken]
+                self._write_pages(buffer[:length])
+            head, rest = b"", rest[taken:]
+        self.tail = head + rest
 
     def finish(self, trailer: bytes) -> None:
         """Write the tail and the trailer to the page cache. Raises OSError."""
@@ -93,10 +95,3 @@ def bypass_cache(file: int) -> bool:
     except OSError:
         return False
     return O_DIRECT != 0
-
-
-def aligned_memory(length: int) -> memoryview:
-    """Writable memory that begins at a page. It contains earlier data of this process."""
-    memory = PieceMemory(length + PAGE).free()
-    start = -ctypes.addressof(ctypes.c_char.from_buffer(memory)) % PAGE
-    return memory[start : start + length]

@@ -59,6 +59,7 @@ class LocalReader(BlobReader):
         reader = cls(file, blob, start, end, from_disk=from_disk)
         if from_disk:
             uncache(file)
+        reader._read_ahead(start)
         try:
             with faults(blob.name):
                 trailer = os.pread(file, trailer_size(blob.size) + 1, blob.size)
@@ -118,6 +119,14 @@ class LocalReader(BlobReader):
         front, back = max(self._start - at, 0), self._end - at
         return data if front == 0 and back >= len(data) else data[front:back]
 
+    def _read_ahead(self, at: int) -> None:
+        """If much of the span is left, let the kernel read twice as far ahead as usual (posix_fadvise(2)).
+
+        ``POSIX_FADV_WILLNEED`` could read further, but uses small pages, which makes reads three times slower.
+        """
+        if self._end - at > PIECE:
+            _advise(self._file, "POSIX_FADV_SEQUENTIAL")
+
     def _read(self, at: int) -> bytes:
         want = self._bounds(at, PIECE)
         with faults(self._blob.name):
@@ -153,6 +162,7 @@ class LocalReader(BlobReader):
                 if piece:
                     continue
                 self._is_cached = False
+                self._read_ahead(at)
                 self._running = running = self._read_in_thread(at)
             # If the caller is cancelled, the read continues, and ``close`` waits for it.
             piece = await asyncio.shield(running)
@@ -199,9 +209,13 @@ def _release_unwanted(opening: asyncio.Future[LocalReader]) -> None:
 
 def uncache(file: int, start: int = 0, length: int = 0) -> None:
     """Remove a span, or the whole file, from the page cache."""
+    _advise(file, "POSIX_FADV_DONTNEED", start, length)
+
+
+def _advise(file: int, advice: str, start: int = 0, length: int = 0) -> None:
     if hasattr(os, "posix_fadvise"):  # missing on macOS
         with contextlib.suppress(OSError):
-            os.posix_fadvise(file, start, length, os.POSIX_FADV_DONTNEED)
+            os.posix_fadvise(file, start, length, getattr(os, advice))
 
 
 def _look(running: asyncio.Future[bytes] | None) -> None:

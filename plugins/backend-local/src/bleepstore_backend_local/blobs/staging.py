@@ -83,12 +83,15 @@ class LocalStaged(StagedBlob):
 
     async def _start(self, running: asyncio.Future[None], size: int) -> None:
         backend, self._running = self._backend, running
-        if self._is_large:
-            size *= 2  # the piece and its aligned copy
+        self._free_buffers_after(running)
         backend.unwritten += size
         running.add_done_callback(lambda _: backend.written(size))
         if backend.unwritten > MAX_UNWRITTEN:
             await self._finish()
+
+    def _free_buffers_after(self, running: asyncio.Future[None]) -> None:
+        if self._is_large:
+            running.add_done_callback(lambda _: self._backend.buffers.free_when_idle())
 
     async def _finish(self) -> None:
         """Wait for the running operation. If it failed, this and each later call raises its error."""
@@ -118,8 +121,7 @@ class LocalStaged(StagedBlob):
         self._file = self._backend.create(self._temporary)
         self._path = self._temporary
         if self._is_large:
-            least, on_refusal = self._backend.direct_size, self._backend.note_no_direct_writes
-            self._direct = DirectWriter(self._file, self._size, least, on_refusal)
+            self._direct = self._backend.direct_writer(self._file, self._size)
 
     async def publish(self, *, expect: str | None = None) -> Blob:
         """Make the blob durable and readable. Only native backends use ``expect``."""
@@ -135,6 +137,7 @@ class LocalStaged(StagedBlob):
         """
         await self._finish()
         self._running = self._backend.in_thread(self._publish_whole, data, verify)
+        self._free_buffers_after(self._running)
         await self._finish()
         return Blob(name=self.name, size=self._sums.size)
 
