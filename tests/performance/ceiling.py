@@ -11,6 +11,7 @@ They are left out if the file system refuses that flag.
 from __future__ import annotations
 
 import argparse
+import contextlib
 import errno
 import hashlib
 import mmap
@@ -56,6 +57,14 @@ def written(directory: Path, size: int = 100) -> Callable[[], int]:
     return once
 
 
+def _huge_pages() -> mmap.mmap:
+    """Aligned memory for ``O_DIRECT``. A disk takes huge pages faster than small ones."""
+    buffer = mmap.mmap(-1, DIRECT_BLOCKS * MIB, flags=mmap.MAP_PRIVATE)
+    with contextlib.suppress(OSError):
+        buffer.madvise(mmap.MADV_HUGEPAGE)
+    return buffer
+
+
 def _write_direct(path: Path, buffer: mmap.mmap, seconds: float) -> int:
     """Write a new file for ``seconds`` and fdatasync it. Returns its size in MiB."""
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_DIRECT, 0o600)
@@ -72,7 +81,7 @@ def _write_direct(path: Path, buffer: mmap.mmap, seconds: float) -> int:
 def _read_direct(path: Path) -> int:
     """Read a whole file. Returns its size in MiB."""
     with os.fdopen(os.open(path, os.O_RDONLY | os.O_DIRECT), "rb", buffering=0) as file:
-        buffer, size = mmap.mmap(-1, DIRECT_BLOCKS * MIB), 0
+        buffer, size = _huge_pages(), 0
         while count := file.readinto(buffer):
             size += count
     return size // MIB
@@ -81,7 +90,7 @@ def _read_direct(path: Path) -> int:
 def direct(directory: Path, seconds: float) -> dict[str, float]:
     """MiB per second that the disk takes and gives without the page cache."""
     paths = [directory / f"direct-{number}" for number in range(DIRECT_THREADS)]
-    buffer = mmap.mmap(-1, DIRECT_BLOCKS * MIB)  # O_DIRECT needs aligned memory
+    buffer = _huge_pages()
     buffer.write(BLOCK * DIRECT_BLOCKS)
 
     def rate(work: Callable[[Path], int]) -> float:
