@@ -1,17 +1,19 @@
 """Large blobs are written past the page cache, and their files equal those of other writes."""
 
+import asyncio
 import errno
 import fcntl
 import logging
 import os
 import secrets
+import weakref
 
 import pytest
 from bleepstore.plugin import Context
 from bleepstore.settings import MetadataSettings, Settings
 from bleepstore.storage import BackendFailed, OutOfSpace
 from bleepstore.testing.storage import MIB, random_bytes
-from bleepstore_backend_local.blobs import direct_writes
+from bleepstore_backend_local.blobs import direct_writes, write_buffers
 from bleepstore_backend_local.blobs.direct_writes import MIN_PIECE, PAGE
 from bleepstore_backend_local.blobs.format import BlockSums
 from bleepstore_backend_local.plugin import LocalSettings, build
@@ -19,6 +21,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.support.runs.chance import WITH_FIXTURES
+from tests.support.waiting import async_wait_for
 
 pytestmark = pytest.mark.anyio
 DATA = random_bytes(3 * MIB + 77)
@@ -124,6 +127,25 @@ async def test_short_writes_are_continued(storage, writes):
     writes.fault = lambda view: view[: 64 * PAGE]
     await store(storage, PIECES)
     assert writes.direct == WHOLE_PAGES
+
+
+async def test_uploads_share_few_buffers_that_are_freed_when_idle(storage, writes, monkeypatch):
+    allocated, allocate = [], write_buffers._allocate
+
+    def counted():
+        allocated.append(weakref.ref((buffer := allocate()).obj))
+        return buffer
+
+    async def are_freed():
+        return not any(memory() for memory in allocated)
+
+    monkeypatch.setattr(write_buffers, "_allocate", counted)
+    monkeypatch.setattr(write_buffers, "IDLE_SECONDS", 600)
+    await asyncio.gather(*(store(storage, [piece[number:] for piece in PIECES]) for number in range(8)))
+    assert 0 < len(allocated) <= write_buffers.BUFFERS
+    monkeypatch.setattr(write_buffers, "IDLE_SECONDS", 0)
+    await store(storage, PIECES)
+    await async_wait_for(are_freed, "no buffers")
 
 
 @pytest.mark.parametrize("after", [0, 1])

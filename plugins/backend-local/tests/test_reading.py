@@ -222,6 +222,15 @@ async def test_rest_that_is_not_cached_is_read_by_threads(storage, blob, monkeyp
     assert calls.threads == [MIB]
 
 
+@pytest.mark.parametrize(("length", "count"), [(None, 1), (MIB, 0)])
+async def test_long_read_from_the_disk_reads_further_ahead(threads, read, blob, monkeypatch, length, count):
+    advice = []
+    monkeypatch.setattr(os, "posix_fadvise", lambda *arguments: advice.append(arguments[3]), raising=False)
+    monkeypatch.setattr(os, "POSIX_FADV_SEQUENTIAL", "sequential", raising=False)
+    assert await read(blob, 0, length) == DATA[:length]
+    assert advice == ["sequential"] * count
+
+
 @pytest.mark.usefixtures("page_cache")
 async def test_threads_open_blobs_after_a_slow_open(storage, blob, monkeypatch):
     monkeypatch.setattr(backend, "NOTICEABLE", -1.0)

@@ -122,7 +122,7 @@ class LocalReader(BlobReader):
     def _read_ahead(self, at: int) -> None:
         """If much of the span is left, let the kernel read twice as far ahead as usual (posix_fadvise(2)).
 
-        ``POSIX_FADV_WILLNEED`` could read further, but uses small pages, which makes reads three times slower.
+        ``POSIX_FADV_WILLNEED`` could read further, but it fills small pages, which makes reads much slower.
         """
         if self._end - at > PIECE:
             _advise(self._file, "POSIX_FADV_SEQUENTIAL")
