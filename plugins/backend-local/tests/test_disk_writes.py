@@ -59,7 +59,7 @@ class Disks:
     def usage_of(self, file):
         name = self.name_of(file)
         free = self.free[name] - sum(_status(path).st_size for path in self.paths(name))
-        usage = Usage(list(self.folders).index(name), SIZE, SIZE - free, free, True, False, monotonic())
+        usage = Usage(list(self.folders).index(name), SIZE, SIZE - free, free, 1e6, False, monotonic())
         return replace(usage, **self.changes.get(name, {}))
 
     def paths(self, name):
@@ -140,7 +140,7 @@ async def test_new_file_goes_to_smallest_share_and_not_to_most_free_bytes(storag
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("change", [{"free": MIB, "used": 0}, {"has_inodes": False}, {"is_read_only": True}])
+@pytest.mark.parametrize("change", [{"free": MIB, "used": 0}, {"free_inodes": 15}, {"is_read_only": True}])
 async def test_least_full_disk_is_skipped_if_it_cannot_take_the_file(storage, disks, change):
     disks.changes["second"] = change
     await send(await stage(storage, len(DATA)))

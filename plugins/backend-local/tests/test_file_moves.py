@@ -329,7 +329,7 @@ def is_lock_free(root):
         return is_mover
 
 
-@pytest.mark.parametrize("remover", ["move", "scrub"])
+@pytest.mark.parametrize("remover", ["move", pytest.param("scrub", marks=pytest.mark.full)])
 async def test_removal_that_ends_late_keeps_other_movers_out(store, storage, gate, read, remover):
     shutil.copy(store.source, store.copy)
     removing = gate(storage.disk_set().further[0].remover, "remove")
@@ -389,7 +389,7 @@ async def test_move_back_waits_for_a_move_that_has_no_journal_entry(store, stora
     await removing.wait()
     store.set_states("draining", "active")
     with pytest.raises(FileInUse):
-        await FileMove(Route(storage.disk_set(), "first"), store.blob.name, unpaced(), lambda _: None).run()
+        await FileMove(Route(storage.disk_set(), "first"), [store.blob.name], unpaced(), lambda _: None).run()
     removing.opened.set()
     await store.task
     assert await read(store.blob) == DATA

@@ -44,9 +44,13 @@ class Usage:
     size: int
     used: int
     free: int
-    has_inodes: bool
+    free_inodes: float
     is_read_only: bool
     time: float
+
+    @property
+    def has_inodes(self) -> bool:
+        return self.free_inodes >= SPARE_INODES
 
 
 def usage_of(file: int | str) -> Usage:
@@ -57,7 +61,7 @@ def usage_of(file: int | str) -> Usage:
         size=disk.f_blocks * disk.f_frsize,
         used=(disk.f_blocks - disk.f_bfree) * disk.f_frsize,
         free=disk.f_bavail * disk.f_frsize,
-        has_inodes=not disk.f_files or disk.f_favail >= SPARE_INODES,  # btrfs reports no inodes
+        free_inodes=disk.f_favail if disk.f_files else math.inf,  # btrfs reports no inodes
         is_read_only=bool(disk.f_flag & os.ST_RDONLY),
         time=began,
     )

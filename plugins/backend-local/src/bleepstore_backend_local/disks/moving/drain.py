@@ -6,8 +6,10 @@ import asyncio
 import contextlib
 import logging
 import math
+import resource
 import shlex
 import time
+from collections.abc import AsyncIterator, Collection, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -29,12 +31,16 @@ from bleepstore_backend_local.disks.moving.disk_content import (
     list_folder,
     stored_files,
 )
-from bleepstore_backend_local.disks.moving.file_move import MOVE_ERRORS, FileInUse, FileMove
+from bleepstore_backend_local.disks.moving.file_move import MOVE_ERRORS, FileInUse, FileMove, piece_size
 from bleepstore_backend_local.disks.moving.open_files import FileChanged, TargetFailed
 from bleepstore_backend_local.disks.moving.route import NoRoom, Route
 
 PARALLEL_MOVES = 4
 """Without clients. A file system can sync several files at once."""
+BATCH_FILES = 32
+"""Maximum number of small files that move together without clients. No move begins while this many files
+move, because the threads of several large batches would only compete for the interpreter."""
+DESCRIPTORS_PER_FILE = 4
 REPORT_INTERVAL = 0.25
 MIN_DELAY, MAX_DELAY = 0.1, 2.0
 """Seconds between two rounds that leave files."""
@@ -70,6 +76,7 @@ class Drain:
         self._pacer = pacer
         self.progress = replace(read_progress(self._root, route.id), waiting="", remedy="", is_stuck=False)
         self._reported_at = 0.0
+        self._batch_files = _most_files_of_batch()
         self._round = _Round()
         self._failed: dict[str, tuple[float, str]] = {}
         """Time and error of the last attempt, by name."""
@@ -109,16 +116,14 @@ class Drain:
         """Try each file once. A file that cannot move does not stop the others."""
         self._round = _Round()
         await self._route.disks.visit(BlobFolder.remove_unfinished, changes=True)
-        running: set[asyncio.Task[None]] = set()
+        running: dict[asyncio.Task[None], int] = {}
         try:
-            async for files in stored_files(self._disk):
-                for file in filter(self._is_due, files):
-                    while len(running) >= (1 if self._pacer.load else PARALLEL_MOVES):
-                        await _wait_for_one(running)
-                    if not self._route.is_open():
-                        return
-                    running.add(asyncio.create_task(self._move(file), name=f"move {file.name}"))
-                await self._pacer.pace()
+            async for batch in self._batches():
+                while not self._may_begin_move(running.values()):
+                    await _wait_for_one(running)
+                if not self._route.is_open():
+                    return
+                running[asyncio.create_task(self._move(batch), name=f"move {batch[0].name}")] = len(batch)
         except asyncio.CancelledError:
             for task in running:
                 task.cancel()
@@ -128,6 +133,28 @@ class Drain:
         for error in filter(None, results):
             raise error
 
+    def _may_begin_move(self, running: Collection[int]) -> bool:
+        """``running``: the number of files of each running move."""
+        return len(running) < (1 if self._pacer.load else PARALLEL_MOVES) and sum(running) < self._batch_files
+
+    async def _batches(self) -> AsyncIterator[list[StoredFile]]:
+        """The files that are due. A file is alone if it is large or has failed before."""
+        batch: list[StoredFile] = []
+        async for files in stored_files(self._disk):
+            for file in filter(self._is_due, files):
+                room = piece_size(self._pacer) - file.size
+                if room < 0 or file.name in self._failed:
+                    yield [file]
+                    continue
+                most = self._batch_files * self._pacer.scale
+                if len(batch) >= most or sum(other.size for other in batch) > room:
+                    yield batch
+                    batch = []
+                batch.append(file)
+            await self._pacer.pace()
+        if batch:
+            yield batch
+
     def _is_due(self, file: StoredFile) -> bool:
         at, error = self._failed.get(file.name, (0.0, ""))
         if error and time.monotonic() < at + RETRY_FAILED:
@@ -135,7 +162,7 @@ class Drain:
             return False
         return file.size < self._round.too_large
 
-    async def _move(self, file: StoredFile) -> None:
+    async def _move(self, files: Sequence[StoredFile]) -> None:
         """Raises DiskMissing if it is the source."""
         copied = 0
 
@@ -144,17 +171,25 @@ class Drain:
             copied += size
             self._advanced(size)
 
+        move = FileMove(self._route, [file.name for file in files], self._pacer, advanced)
+        left: list[StoredFile] = []
+        failure: Exception | None = None
         try:
-            size = await FileMove(self._route, file.name, self._pacer, advanced).run()
+            await move.run()
         except MOVE_ERRORS as error:
-            self._advanced(-copied)
-            self._note_failure(file, error)
+            left, failure = [file for file in files if file.name not in move.moved], error
         else:
-            self.progress.moved_files += bool(size)
             self.progress.waiting = self.progress.remedy = ""
             self.progress.is_stuck = False
-            self._advanced(file.size - copied)
+        self.progress.moved_files += len(move.moved)
+        self._advanced(sum(file.size for file in files if file not in left) - copied)
+        if failure is not None and len(files) == 1:
+            self._note_failure(files[0], failure)
         await self._pacer.pace()
+        if len(files) > 1:  # only a move of one file shows which file fails
+            for file in left:
+                if self._is_due(file) and self._route.is_open():
+                    await self._move([file])
 
     def _note_failure(self, file: StoredFile, error: Exception) -> None:
         if isinstance(error, DiskMissing) and isinstance(self._disk, FurtherDisk) and self._disk.fault:
@@ -254,10 +289,18 @@ class Drain:
         self._reported_at = time.monotonic()
 
 
-async def _wait_for_one(running: set[asyncio.Task[None]]) -> None:
+def _most_files_of_batch() -> int:
+    """Two batches use at most a quarter of the descriptors that the process may open."""
+    limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+    if limit == resource.RLIM_INFINITY:
+        return BATCH_FILES
+    return max(1, min(BATCH_FILES, limit // 4 // (2 * DESCRIPTORS_PER_FILE)))
+
+
+async def _wait_for_one(running: dict[asyncio.Task[None], int]) -> None:
     done, _ = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
     for task in done:
-        running.remove(task)
+        del running[task]
         task.result()
 
 

@@ -1,23 +1,32 @@
-"""Moves one file: copy, sync, verify, rename, sync the folder, and only then remove the source."""
+"""Moves files: copy, sync, verify, rename, sync the folder, and only then remove the source.
+
+A large file moves alone, in pieces. Small files move in batches, whose files take each step together.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 import errno
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from functools import partial
 from pathlib import Path
+from typing import Any
 
 from bleepstore.pacer import Pacer
 from bleepstore.storage import Aside, StorageFault
 
 from bleepstore_backend_local.blobs import inventory
+from bleepstore_backend_local.blobs.blob_folder import BlobFolder
 from bleepstore_backend_local.blobs.faults import TOO_MANY_FILES
 from bleepstore_backend_local.blobs.format import BLOCK
 from bleepstore_backend_local.disks.further_disk import DiskMissing, DiskRetired
 from bleepstore_backend_local.disks.moving.open_files import (
+    MISWRITTEN,
+    UNSTEADY,
     Copy,
     FileChanged,
+    FileGroup,
     NewCopy,
     OpenFile,
     TargetFailed,
@@ -38,41 +47,49 @@ class FileInUse(Exception):
 MOVE_ERRORS = (FileInUse, FileChanged, NoRoom, TargetFailed, StorageFault, OSError)
 
 
-class FileMove:
-    """One attempt. After any failure the source or a durable copy exists."""
+def piece_size(pacer: Pacer) -> int:
+    """The bytes that one call reads or writes now. It is also the limit of a batch."""
+    return max(int(PIECE_BLOCKS * pacer.scale), 1) * BLOCK
 
-    def __init__(self, route: Route, name: str, pacer: Pacer, advanced: Callable[[int], None]) -> None:
+
+class FileMove:
+    """One attempt for one file or a batch. After any failure, each source or its durable copy exists.
+
+    A batch fails if one of its files needs special treatment. Move its remaining files one by one then.
+    """
+
+    def __init__(
+        self, route: Route, names: Sequence[str], pacer: Pacer, advanced: Callable[[int], None]
+    ) -> None:
         """``advanced``: is called after each piece, with the number of bytes that were copied."""
+        self.moved: list[str] = []
+        """The names of the files that have moved, also after an error."""
         self._route = route
-        self._name = name
+        self._names = names
         self._pacer = pacer
         self._advanced = advanced
-        self._source = OpenFile(route.source, name)
-        self._files = [self._source]
+        self._sources = FileGroup(route.source, (OpenFile(route.source, name) for name in names))
+        self._groups: list[FileGroup[Any]] = [self._sources]
 
-    async def run(self) -> int:
-        """Return the size of the file. Raises the errors in :data:`MOVE_ERRORS`."""
+    async def run(self) -> None:
+        """Raises the errors in :data:`MOVE_ERRORS`."""
         moving = self._route.disks.moving
-        if self._name in moving:  # two moves in opposite directions could each remove their source
-            raise FileInUse(self._name)
-        moving.add(self._name)
+        if not moving.isdisjoint(self._names):  # two moves in opposite directions could each remove a source
+            raise FileInUse
+        moving.update(self._names)
         try:
-            if not await self._source.run(self._source.open):
-                return 0
-            earlier = await self._open_earlier_copies()
-            await self._enter_journal()
-            try:
-                await self._move(earlier)
-            finally:
-                self._route.source.journal.leave(self._name)
-            return self._source.size
+            self._sources = self._sources.only(await self._sources.run(OpenFile.open))
+            if self._sources.files:
+                earlier = await self._open_earlier_copies()
+                async with self._in_journal():
+                    await self._move(earlier)
         except TargetFailed as failure:
             self._avoid(failure)
             raise
         finally:
-            moving.remove(self._name)
-            for file in self._files:
-                file.release()
+            moving.difference_update(self._names)
+            for group in self._groups:
+                group.release()
 
     def _avoid(self, failure: TargetFailed) -> None:
         """Let the next moves and writes prefer another disk."""
@@ -82,64 +99,90 @@ class FileMove:
         elif failure.error.errno not in TOO_MANY_FILES:
             space.note_failure(str(failure.error.strerror))
 
-    async def _open_earlier_copies(self) -> list[OpenFile]:
-        copies: list[OpenFile] = []
+    async def _open_earlier_copies(self) -> list[Copy]:
+        earlier: list[Copy] = []
         for disk in self._route.targets():
-            self._files.append(file := Copy(disk, self._name))
+            copies = FileGroup(disk, (Copy(disk, source.name) for source in self._sources.files))
+            self._groups.append(copies)
             with contextlib.suppress(DiskMissing):
-                if await file.run(file.open):
-                    copies.append(file)
-        return copies
+                earlier += copies.only(await copies.run(Copy.open)).files
+        return earlier
 
-    async def _enter_journal(self) -> None:
-        """Call it after the files are open: a write enters the journal before it creates its file."""
-        first = self._route.disks.first
-        if self._name in await first.call(first.journal.living):
-            raise FileInUse(self._name)
-        try:
-            first.journal.enter(self._name)
-        except OSError as error:
-            # A full root_dir gets room only by moves. Without the entry, a crash can leave an unused file.
-            if error.errno not in FULL:
-                raise
+    @contextlib.asynccontextmanager
+    async def _in_journal(self) -> AsyncIterator[None]:
+        """Enter it after the files are open: a write enters the journal before it creates its file."""
+        first, names = self._route.disks.first, [source.name for source in self._sources.files]
+        if not (await first.call(first.journal.living)).isdisjoint(names):
+            raise FileInUse
+        with contextlib.ExitStack() as entries:
+            for name in names:
+                try:
+                    first.journal.enter(name)
+                    entries.callback(first.journal.leave, name)
+                except OSError as error:
+                    # A full root_dir gets room only by moves. A crash can then leave an unused file.
+                    if error.errno not in FULL:
+                        raise
+            yield
 
-    async def _move(self, earlier: list[OpenFile]) -> None:
+    async def _move(self, earlier: Sequence[Copy]) -> None:
+        sources = self._sources.files
+        size, is_batch = sum(source.size for source in sources), len(sources) > 1
+        if is_batch and (earlier or size > PIECE_BLOCKS * BLOCK):
+            raise FileChanged
         for copy in earlier:
-            if await self._adopt(copy):
-                await self._remove_source(copy)
+            if await self._adopt(copy, sources[0]):
+                await self._remove_sources(FileGroup(copy.disk, [copy]), are_new=False)
                 return
-        async with self._route.target_for(self._source.size) as target:
-            copy = NewCopy(target, self._name)
-            self._files.append(copy)
-            async with _removed_on_failure(copy):
-                await self._write(copy)
+        async with self._route.target_for(size, len(sources)) as target:
+            copies = FileGroup(target, (NewCopy(target, source.name) for source in sources))
+            self._groups.append(copies)
+            async with _removed_on_failure(copies):
+                if is_batch or size <= piece_size(self._pacer):
+                    await self._write_whole(copies)
+                else:
+                    await self._write_in_pieces(copies.files[0], sources[0])
+                self._check_direction(target)
         # Not interrupted: between its two steps, only the journal can reveal the copy of a deleted blob.
-        ending = asyncio.create_task(self._publish(copy), name=f"publish {self._name}")
+        ending = asyncio.create_task(self._publish(copies), name=f"publish {sources[0].name}")
         try:
             await asyncio.shield(ending)
         finally:
             await asyncio.gather(ending, return_exceptions=True)
 
-    async def _publish(self, copy: NewCopy) -> None:
-        async with _removed_on_failure(copy):
-            await copy.change(copy.publish)
-        await self._remove_source(copy)
+    async def _publish(self, copies: FileGroup[NewCopy]) -> None:
+        async with _removed_on_failure(copies):
+            await copies.change(NewCopy.publish, partial(NewCopy.sync_name, synced=set()))
+        await self._remove_sources(copies, are_new=True)
 
-    async def _adopt(self, copy: OpenFile) -> bool:
+    async def _adopt(self, copy: Copy, source: OpenFile) -> bool:
         """Whether a copy of an interrupted move can replace the source. If not, it is set aside."""
         await copy.change(copy.sync)
         await self._read(copy)
         if not copy.is_intact:
-            await self._read(self._source)
-            if (copy.size, copy.checksum) != (self._source.size, self._source.checksum):
+            await self._read(source)
+            if (copy.size, copy.checksum) != (source.size, source.checksum):
                 folder = Path(copy.disk.root)
-                await copy.change(inventory.set_aside, folder, self._name, Aside.QUARANTINE, durable=True)
+                await copy.change(inventory.set_aside, folder, copy.name, Aside.QUARANTINE, durable=True)
                 return False
-        await copy.change(copy.sync_name)
+        await copy.change(copy.sync_name, set())
         return True
 
-    async def _write(self, copy: NewCopy) -> None:
-        source, pieces = self._source, 0
+    async def _write_whole(self, copies: FileGroup[NewCopy]) -> None:
+        """All files are written before the first sync, so that the file system can commit them together."""
+        sources = dict(zip(copies.files, self._sources.files, strict=True))
+        contents = dict(zip(copies.files, await self._sources.run(OpenFile.read_whole), strict=True))
+        await copies.change(
+            lambda copy: copy.create(sources[copy]),
+            lambda copy: copy.append(contents[copy]),
+            NewCopy.sync,
+            lambda copy: copy.compare(contents[copy]),
+        )
+        self._advanced(sum(map(len, contents.values())))
+        await self._pacer.pace()
+
+    async def _write_in_pieces(self, copy: NewCopy, source: OpenFile) -> None:
+        pieces = 0
 
         async def append(data: bytes) -> None:
             nonlocal pieces
@@ -148,7 +191,7 @@ class FileMove:
             pieces += 1
             if pieces % PIECES_PER_SYNC == 0:
                 await copy.change(copy.sync)
-                self._check_direction(copy)
+                self._check_direction(copy.disk)
 
         await copy.change(copy.create, source)
         await self._read(source, append)
@@ -156,50 +199,51 @@ class FileMove:
         if not source.is_intact:  # damaged bytes move as they are, but an error of one read must not
             await self._read(source)
             if source.checksum != written:
-                raise OSError(errno.EIO, "two reads returned different bytes")
+                raise OSError(errno.EIO, UNSTEADY)
         await copy.change(copy.sync)
         await self._read(copy)
         if copy.checksum != written:
-            raise TargetFailed(copy.disk, OSError(errno.EIO, "it returns other bytes than were written"))
-        self._check_direction(copy)
+            raise TargetFailed(copy.disk, OSError(errno.EIO, MISWRITTEN))
 
     async def _read(self, file: OpenFile, use: Callable[[bytes], Awaitable[None]] | None = None) -> None:
         at = 0
         while at < file.size:
-            data = await file.run(file.read, at, max(int(PIECE_BLOCKS * self._pacer.scale), 1) * BLOCK)
+            data = await file.run(file.read, at, piece_size(self._pacer))
             at += len(data)
             if use is not None:
                 await use(data)
             self._advanced(0)
             await self._pacer.pace()
 
-    def _check_direction(self, copy: OpenFile) -> None:
-        if not self._route.leads_to(copy.disk):
-            raise DiskRetired(f"files do not move from {self._route.source.root} to {copy.disk.root} now")
+    def _check_direction(self, target: BlobFolder) -> None:
+        if not self._route.leads_to(target):
+            raise DiskRetired(f"files do not move from {self._route.source.root} to {target.root} now")
 
-    async def _remove_source(self, copy: OpenFile) -> None:
-        """A delete that removes the source after this look at it visits the target later, and finds the copy.
+    async def _remove_sources(self, copies: FileGroup[Any], *, are_new: bool) -> None:
+        """A delete that removes a source after this look at it visits the target later, and finds the copy.
 
         An earlier delete may have missed the copy. If the source does not answer, both files stay.
         """
-        source = self._source
-        if not await source.run(source.is_published):
-            if isinstance(copy, NewCopy):
-                await copy.discard()
-            raise FileChanged(self._name)
-        if not self._route.leads_to(copy.disk):  # deletes have another direction now
-            if isinstance(copy, NewCopy) and self._route.has_source():
-                await copy.discard()
-            raise FileChanged(self._name)
-        await source.discard()
-        await copy.run(copy.close)
+        exists = await self._sources.run(OpenFile.is_published)
+        if are_new:
+            await copies.only(not source_exists for source_exists in exists).discard()
+        sources, copies = self._sources.only(exists), copies.only(exists)
+        if not self._route.leads_to(copies.disk):  # deletes have another direction now
+            if are_new and self._route.has_source():
+                await copies.discard()
+            raise FileChanged
+        await sources.discard()
+        self.moved = [source.name for source in sources.files]
+        await copies.run(lambda copy: copy.close())
+        if not all(exists):
+            raise FileChanged
 
 
 @contextlib.asynccontextmanager
-async def _removed_on_failure(copy: NewCopy) -> AsyncIterator[None]:
+async def _removed_on_failure(copies: FileGroup[NewCopy]) -> AsyncIterator[None]:
     try:
         yield
     except Exception:
         with contextlib.suppress(TargetFailed, StorageFault):
-            await copy.discard()
+            await copies.discard()
         raise

@@ -4,18 +4,22 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import itertools
 import os
 import threading
 from array import array
-from collections.abc import Callable
+from collections import deque
+from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 from pathlib import Path
-from typing import ParamSpec, TypeVar
+from time import monotonic
+from typing import Generic, ParamSpec, TypeVar
 
 from bleepstore.storage import Damaged
 from bleepstore.storage.disk_files import sync_file, sync_folder, write_all
 
 from bleepstore_backend_local.blobs.blob_folder import BlobFolder
+from bleepstore_backend_local.blobs.blob_paths import blob_path, temporary_path
 from bleepstore_backend_local.blobs.format import (
     BLOCK,
     FOOTER,
@@ -31,9 +35,14 @@ from bleepstore_backend_local.disks.moving.mover_lock import keeping_lock
 
 UNCACHE_BEHIND = 4 * 1024 * 1024
 """Bytes before a piece that leave the page cache with it. Linux keeps large pages that a range cuts."""
+CALL_SHARE = 0.02
+"""The part of the timeout of a disk after which a call begins no further step. A slow disk must not seem to
+hang because a batch is long."""
+UNSTEADY, MISWRITTEN = "two reads returned different bytes", "it returns other bytes than were written"
 
 P = ParamSpec("P")
 T = TypeVar("T")
+F = TypeVar("F", bound="OpenFile")
 
 
 class FileChanged(Exception):
@@ -55,6 +64,8 @@ class OpenFile:
     def __init__(self, disk: BlobFolder, name: str) -> None:
         self.disk = disk
         self.name = name
+        self._path = Path(blob_path(disk.root, name))
+        self._folder_path = f"{disk.root}/blobs/{name[-2:]}"
         self.size = 0
         self.checksum = 0
         """Of all bytes that :meth:`read` has returned since the start of the file."""
@@ -76,10 +87,6 @@ class OpenFile:
         """As :meth:`run`, for a method that writes."""
         return await self.disk.change(self._locked, partial(step, *args, **kwargs))
 
-    async def discard(self) -> None:
-        """Call :meth:`remove` in a thread. Call it under the lock of the mover."""
-        await self.change(keeping_lock(self.remove))
-
     def _locked(self, step: Callable[[], T]) -> T:
         with self._lock:
             if self._is_closed:
@@ -88,18 +95,17 @@ class OpenFile:
 
     def open(self) -> bool:
         """Open the published file. Returns whether it exists."""
-        path = self.disk.path(self.name)
         try:
-            self._folder = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+            self._folder = os.open(self._folder_path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
             self._file = os.open(self.name, os.O_RDONLY | os.O_CLOEXEC, dir_fd=self._folder)
         except FileNotFoundError:
             self.close()
-            if path.is_symlink():
+            if self._path.is_symlink():
                 raise
             return False
         status = os.fstat(self._file)
         self.size, self.times = status.st_size, (status.st_atime_ns, status.st_mtime_ns)
-        self.label = read_label(path, self.name)
+        self.label = read_label(self._path, self.name)
         return True
 
     def read(self, at: int, length: int) -> bytes:
@@ -119,6 +125,14 @@ class OpenFile:
         uncache(self._file, start, at + length - start)
         return data
 
+    def read_whole(self) -> bytes:
+        """Read a small file. Damaged bytes move as they are, but an error of one read must not."""
+        length = (self.size // BLOCK + 1) * BLOCK
+        data = self.read(0, length)
+        if not self.is_intact and self.read(0, length) != data:
+            raise OSError(errno.EIO, UNSTEADY)
+        return data
+
     def _read_trailer(self) -> bool:
         if self.size < FOOTER.size:
             return False
@@ -136,14 +150,19 @@ class OpenFile:
         sync_file(self._file)
         uncache(self._file)
 
-    def sync_name(self) -> None:
-        """Make the name durable. Raises OSError if it does not belong to this file any more."""
-        path = self.disk.path(self.name)
-        sync_folder(path.parent)
+    def sync_name(self, synced: set[str]) -> None:
+        """Make the name durable. Raises FileChanged if it does not belong to this file any more.
+
+        ``synced``: the folders that were synced after the file got its name. The call adds to them.
+        """
+        folders = [self._folder_path]
         if self.disk.sparse or not self.disk.durable:  # the folders may be new
-            sync_folder(path.parent.parent)
-            sync_folder(self.disk.root)
-        self._expect_at(path)
+            folders += [f"{self.disk.root}/blobs", self.disk.root]
+        for folder in folders:
+            if folder not in synced:
+                sync_folder(folder)
+                synced.add(folder)
+        self._expect_at(self._path)
 
     def is_published(self) -> bool:
         """Whether the name still belongs to this file. The answer is also true after a lazy unmount."""
@@ -154,18 +173,18 @@ class OpenFile:
 
     def remove(self) -> None:
         """Remove this file, but no other one that has its name by now. Then close it."""
-        for path in (self.disk.path(self.name), self.disk.temporary(self.name)):
+        for path in (self._path, temporary_path(self.disk.root, self.name)):
             if self._is_at(path):
-                self.disk.remover.remove(path)
+                self.disk.remover.remove(Path(path))
         self.close()
 
-    def _is_at(self, path: Path) -> bool:
+    def _is_at(self, path: Path | str) -> bool:
         try:
-            return self._file >= 0 and os.path.samestat(path.stat(), os.fstat(self._file))
+            return self._file >= 0 and os.path.samestat(os.stat(path), os.fstat(self._file))  # noqa: PTH116
         except FileNotFoundError:
             return False
 
-    def _expect_at(self, path: Path) -> None:
+    def _expect_at(self, path: Path | str) -> None:
         if not self._is_at(path):
             raise FileChanged(self.name)
 
@@ -176,17 +195,6 @@ class OpenFile:
             if descriptor >= 0:
                 with contextlib.suppress(OSError):
                     os.close(descriptor)
-
-    def release(self) -> None:
-        """Close the file after the running step, which may hang. Call it on the event loop."""
-
-        def close() -> None:
-            with self._lock:
-                self.close()
-
-        if not self._is_closed:
-            self._is_closed = True
-            threading.Thread(target=close, name="bleepstore-move", daemon=True).start()
 
 
 class Copy(OpenFile):
@@ -208,8 +216,8 @@ class NewCopy(Copy):
 
     def create(self, source: OpenFile) -> None:
         """Create the file in ``tmp/``. Raises DiskRetired."""
-        path = self.disk.temporary(self.name)
-        self._writing = self.disk.create(str(path))
+        path = temporary_path(self.disk.root, self.name)
+        self._writing = self.disk.create(path)
         self._file = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
         self.times = source.times
         if source.label is not None:
@@ -225,17 +233,22 @@ class NewCopy(Copy):
         sync_file(self._writing)
         uncache(self._file)
 
+    def compare(self, data: bytes) -> None:
+        """Read a small file after :meth:`sync`, and expect these bytes."""
+        if os.pread(self._file, len(data) + 1, 0) != data:
+            raise OSError(errno.EIO, MISWRITTEN)
+        uncache(self._file)
+
     def publish(self) -> None:
-        """Rename the synced file, and make the name durable."""
-        temporary, path = self.disk.temporary(self.name), self.disk.path(self.name)
+        """Rename the synced file. Call :meth:`sync_name` next."""
+        temporary = temporary_path(self.disk.root, self.name)
         self._expect_at(temporary)
-        if os.path.lexists(path):  # repair in a cluster has stored the blob
+        if os.path.lexists(self._path):  # repair in a cluster has stored the blob
             raise FileChanged(self.name)
-        if not path.parent.is_dir():
-            path.parent.mkdir(mode=0o700, exist_ok=True)
-            sync_folder(path.parent.parent)
-        temporary.rename(path)
-        self.sync_name()
+        if not os.path.isdir(self._folder_path):  # noqa: PTH112 - pathlib takes longer than the system call
+            self._path.parent.mkdir(mode=0o700, exist_ok=True)
+            sync_folder(self._path.parent.parent)
+        os.rename(temporary, self._path)  # noqa: PTH104
 
     def close(self) -> None:
         writing, self._writing = self._writing, -1
@@ -243,3 +256,59 @@ class NewCopy(Copy):
             with contextlib.suppress(OSError):
                 os.close(writing)
         super().close()
+
+
+class FileGroup(Generic[F]):
+    """Files of one disk that take their steps together. A switch to a thread costs more than a step."""
+
+    def __init__(self, disk: BlobFolder, files: Iterable[F]) -> None:
+        self.disk = disk
+        self.files = list(files)
+
+    def only(self, chosen: Iterable[bool]) -> FileGroup[F]:
+        return FileGroup(self.disk, itertools.compress(self.files, chosen))
+
+    async def run(self, step: Callable[[F], T]) -> list[T]:
+        """Call ``step`` for each file, in a thread of the disk. The first error ends the work."""
+        return await self._take(self.disk.call, [step])
+
+    async def change(self, *steps: Callable[[F], object]) -> None:
+        """As :meth:`run`, for steps that write. A step begins after all files have taken the previous one."""
+        await self._take(self.disk.change, steps)
+
+    async def discard(self) -> None:
+        """Remove the files. Call it under the lock of the mover."""
+        removals = {file: keeping_lock(file.remove) for file in self.files}
+        await self.change(lambda file: removals[file]())
+
+    async def _take(
+        self, call: Callable[[Callable[[], None]], Awaitable[None]], steps: Iterable[Callable[[F], T]]
+    ) -> list[T]:
+        waiting = deque(itertools.product(steps, self.files))
+        results: list[T] = []
+
+        def take_some() -> None:
+            end = monotonic() + CALL_SHARE * self.disk.disk_timeout
+            while waiting:
+                step, file = waiting.popleft()
+                results.append(file._locked(partial(step, file)))
+                if monotonic() >= end:
+                    return
+
+        while waiting:
+            await call(take_some)
+        return results
+
+    def release(self) -> None:
+        """Close the files after the running step, which may hang. No further step begins."""
+        files = [file for file in self.files if not file._is_closed]
+        for file in files:
+            file._is_closed = True
+
+        def close() -> None:
+            for file in files:
+                with file._lock:
+                    file.close()
+
+        if files:
+            threading.Thread(target=close, name="bleepstore-move", daemon=True).start()

@@ -36,8 +36,10 @@ async def relieve(route: Route, pacer: Pacer) -> bool:
             async for files in stored_files(route.source):
                 await route.choose(1)  # ends the search if all disks are full
                 for name in (file.name for file in files if file.size <= largest):
+                    move = FileMove(route, [name], pacer, lambda _: None)
                     with contextlib.suppress(*MOVE_ERRORS):
-                        moved += bool(await FileMove(route, name, pacer, lambda _: None).run())
+                        await move.run()
+                    moved += len(move.moved)
                     usage = usage_of(root)
                     if usage.free >= kept_for_database(usage.size):
                         log.info(

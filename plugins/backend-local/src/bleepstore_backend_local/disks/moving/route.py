@@ -12,7 +12,11 @@ from bleepstore_backend_local.blobs.blob_folder import BlobFolder
 from bleepstore_backend_local.disks.choosing import choose_target
 from bleepstore_backend_local.disks.disk_list import FIRST
 from bleepstore_backend_local.disks.disk_set import DiskSet
+from bleepstore_backend_local.disks.free_space import BLOCK
 from bleepstore_backend_local.disks.further_disk import DiskMissing
+
+BATCH_INODES = 1024
+"""A disk with fewer free inodes takes no batches, because they could use the inodes of the database."""
 
 
 class NoRoom(Exception):
@@ -58,9 +62,12 @@ class Route:
             raise NoRoom(str(fault)) from fault
 
     @contextlib.asynccontextmanager
-    async def target_for(self, size: int) -> AsyncIterator[BlobFolder]:
-        """:meth:`choose`. Other writes of this process leave the room during the block."""
+    async def target_for(self, size: int, files: int) -> AsyncIterator[BlobFolder]:
+        """:meth:`choose` for files with this total size. Other writes leave the room during the block."""
+        size += (files - 1) * BLOCK
         space = self.disks.spaces[await self.choose(size)]
+        if files > 1 and space.usage and space.usage.free_inodes < BATCH_INODES:
+            raise NoRoom(f"the disk {space.disk.root} has too few inodes for a batch")
         space.promised += size
         try:
             yield space.disk

@@ -1,0 +1,123 @@
+"""A drain of small files, with a delete, a fault or a change of the list at each step of their batch."""
+
+import os
+import secrets
+
+import pytest
+from bleepstore_backend_local.blobs.file_removal import FileRemover
+from bleepstore_backend_local.disks.moving import open_files
+from bleepstore_backend_local.disks.moving.open_files import NewCopy
+
+from tests.support.waiting import async_wait_for
+
+from . import test_file_moves
+from .test_file_moves import STEPS
+
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+
+store = test_file_moves.store
+
+
+@pytest.fixture
+async def small(store, storage):
+    """The draining disk has only these small blobs. Two of them share a folder."""
+    store.source.unlink()
+    store.set_states("draining", "active")
+    blobs = []
+    for ending in ("01", "01", "02", "03"):
+        staged = await storage.stage(secrets.token_hex(15) + ending)
+        blobs.append(await staged.publish_whole(staged.name.encode(), lambda: None))
+        await staged.settle()
+    await async_wait_for(lambda: not storage.journal.living())
+    store.set_states("active", "draining")
+    return blobs
+
+
+async def assert_moved(store, read, blobs):
+    assert sorted(store.files()) == sorted(store.storage.path(blob.name) for blob in blobs)
+    assert [await read(blob) for blob in blobs] == [blob.name.encode() for blob in blobs]
+
+
+async def test_batch_syncs_all_copies_and_folders_before_it_removes_a_source(store, small, read, monkeypatch):
+    steps = []
+
+    def record(owner, name):
+        real = getattr(owner, name)
+        monkeypatch.setattr(owner, name, lambda *args: (steps.append(name), real(*args))[1])
+
+    for owner, name in [(open_files, "sync_file"), (NewCopy, "compare"), (NewCopy, "publish")]:
+        record(owner, name)
+    record(open_files, "sync_folder")
+    record(FileRemover, "remove")
+    await store.start()
+    assert (
+        steps == ["sync_file"] * 4 + ["compare"] * 4 + ["publish"] * 4 + ["sync_folder"] * 3 + ["remove"] * 4
+    )
+    await assert_moved(store, read, small)
+    assert (store.progress.moved_files, store.storage.journal.living()) == (4, set())
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("step", STEPS, ids=lambda step: step[1])
+async def test_delete_at_each_step_of_batch_affects_only_its_blob(store, small, storage, gate, read, step):
+    paused = gate(*step)
+    store.start()
+    await paused.wait()
+    await storage.delete(small.pop(2).name)
+    paused.opened.set()
+    await store.task
+    await assert_moved(store, read, small)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("step", STEPS[:4], ids=lambda step: step[1])
+async def test_cancelled_drain_leaves_a_batch_on_its_disk(store, small, gate, step):
+    sources, paused = store.files(), gate(*step)
+    store.start()
+    await paused.wait()
+    store.set_states("active", "active")
+    paused.opened.set()
+    await store.task
+    assert sorted(store.files()) == sorted(sources)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("fault", ["wrong write", "wrong read", "in use"])
+async def test_fault_of_one_file_keeps_it_and_moves_the_rest_of_its_batch(store, small, monkeypatch, fault):
+    content, real_write, real_read = small[2].name.encode(), open_files.write_all, os.pread
+
+    def wrong_write(file, data):
+        real_write(file, data[::-1] if data.startswith(content) else data)
+
+    def wrong_read(*args):
+        data = real_read(*args)
+        return secrets.token_bytes(len(data)) if data.startswith(content) else data
+
+    if fault == "wrong write":
+        monkeypatch.setattr(open_files, "write_all", wrong_write)
+    elif fault == "wrong read":
+        monkeypatch.setattr(os, "pread", wrong_read)
+    else:
+        store.storage.journal.enter(small[2].name)
+    store.start()
+    await async_wait_for(lambda: store.progress.waiting)
+    assert [path.name for path in store.second.glob("blobs/*/*")] == [small[2].name]
+    assert (store.progress.moved_files, store.progress.is_stuck) == (3, fault == "wrong read")
+    assert not store.storage.path(small[2].name).exists()
+
+
+@pytest.mark.full
+async def test_batch_on_slow_disk_has_one_call_for_each_step(store, small, storage, read, monkeypatch):
+    calls, change = [], storage.change
+    monkeypatch.setattr(open_files, "CALL_SHARE", 0)
+    monkeypatch.setattr(storage, "change", lambda *args: calls.append(args) or change(*args))
+    await store.start()
+    assert len(calls) >= 6 * len(small)
+    await assert_moved(store, read, small)
+
+
+@pytest.mark.full
+async def test_batch_with_damaged_earlier_copy_keeps_the_good_content(store, small, read):
+    store.storage.path(small[1].name).write_bytes(b"damaged")
+    await store.start()
+    await assert_moved(store, read, small)
