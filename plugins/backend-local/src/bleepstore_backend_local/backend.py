@@ -224,7 +224,9 @@ class LocalBackend(BlobFolder, StorageBackend):
     async def stage(self, name: str, *, size: int | None = None, target: Target | None = None) -> StagedBlob:
         """Begin a write. The file is created with the first piece."""
         label = target.label if target and self.keeps_labels else None
-        if (disks := self.disk_set()) is None:
+        if (disks := self._disk_set) is not None:
+            disks.refresh_if_replaced()
+        elif (disks := self.disk_set()) is None:
             return LocalStaged(self, name, label, size)
         from bleepstore_backend_local.disks.writing import stage
 

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
-from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping, Sequence
 from time import monotonic
+from typing import NamedTuple
 
 from bleepstore.storage import OutOfSpace, StorageFault
 
@@ -23,8 +22,7 @@ LAST_ANSWER = 5.0
 MIB = 1024 * 1024
 
 
-@dataclass(frozen=True, slots=True)
-class Choice:
+class Choice(NamedTuple):
     space: DiskSpace
     keep_free: int
     """Bytes that the file must leave to the database."""
@@ -73,15 +71,14 @@ class Chooser:
 
     def _usual_choice(self) -> Choice | None:
         now, promised = monotonic(), self._promised()
-        return self._least_full(
-            [
-                choice
-                for choice, usage in self._with_room()
-                if choice.space.avoided_until <= now
-                and not choice.space.write_fault
-                and usage.free - promised[usage.file_system] - choice.keep_free >= self._needed
-            ]
-        )
+        usual = [
+            (choice, usage)
+            for choice, usage in self._with_room()
+            if choice.space.avoided_until <= now
+            and not choice.space.write_fault
+            and usage.free - promised.get(usage.file_system, 0) - choice.keep_free >= self._needed
+        ]
+        return _least_full(usual, promised)
 
     async def _choice_after_measuring(self) -> Choice | None:
         """Another worker may have deleted files. A disk that hangs is awaited only if no other has room."""
@@ -95,8 +92,10 @@ class Chooser:
 
     def _last_choice(self) -> Choice | None:
         """Running writes may fail, and an avoided disk may work again. The database's space comes last."""
-        choice = self._least_full([choice for choice, _ in self._with_room()])
-        return choice or self._least_full([choice for choice, _ in self._with_room(is_last=True)])
+        promised = self._promised()
+        return _least_full(self._with_room(), promised) or _least_full(
+            self._with_room(is_last=True), promised
+        )
 
     def _with_room(self, *, is_last: bool = False) -> list[tuple[Choice, Usage]]:
         choices = [
@@ -121,26 +120,13 @@ class Chooser:
         first.was_short = usage.free < needed or (first.was_short and usage.free < 2 * kept)
         return kept if first.was_short or self._is_move else needed + MIB
 
-    def _promised(self) -> Counter[int]:
-        promised = Counter[int]()
+    def _promised(self) -> dict[int, int]:
+        """The bytes that running writes will still add, by file system."""
+        promised: dict[int, int] = {}
         for space in self._active:
             if usage := space.usage:
-                promised[usage.file_system] += space.promised
+                promised[usage.file_system] = promised.get(usage.file_system, 0) + space.promised
         return promised
-
-    def _least_full(self, choices: Sequence[Choice]) -> Choice | None:
-        """The disks of one file system take turns."""
-        promised = self._promised()
-        measured = [(choice, usage) for choice in choices if (usage := choice.space.usage)]
-        if not measured:
-            return None
-
-        def share(usage: Usage) -> float:
-            return (usage.used + promised[usage.file_system]) / max(1, usage.used + usage.free)
-
-        best = min((usage for _, usage in measured), key=share).file_system
-        turns = (choice for choice, usage in measured if usage.file_system == best)
-        return min(turns, key=lambda choice: choice.space.chosen)
 
     def _refusal(self) -> StorageFault:
         for space in self._active:
@@ -152,3 +138,16 @@ class Chooser:
         fault = OutOfSpace(f"no active disk has room for {self._size} bytes")
         fault.add_note("no disk has room")  # the cause in the list of problems
         return fault
+
+
+def _least_full(choices: Sequence[tuple[Choice, Usage]], promised: Mapping[int, int]) -> Choice | None:
+    """The disks of one file system take turns."""
+    if not choices:
+        return None
+
+    def share(usage: Usage) -> float:
+        return (usage.used + promised.get(usage.file_system, 0)) / max(1, usage.used + usage.free)
+
+    best = min((usage for _, usage in choices), key=share).file_system
+    turns = (choice for choice, usage in choices if usage.file_system == best)
+    return min(turns, key=lambda choice: choice.space.chosen)

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import queue
 import threading
+from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
-from typing import ParamSpec, TypeVar
+from typing import Any, ParamSpec, TypeVar
 
 from bleepstore.shares import SharedThreads
 
@@ -22,20 +23,24 @@ class _DaemonPool(ThreadPoolExecutor):
         super().__init__(max_workers)
         self._name, self._limit, self._started = thread_name_prefix, max_workers, 0
         self._calls = queue.SimpleQueue[Callable[[], object] | None]()
-        self._idle = threading.Semaphore(0)
+        self._idle = deque[None]()
+        """Has an item for each thread that waits for a call. It is faster than a semaphore."""
+        self._ignored = Future[Any]()
 
     def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         """SharedThreads calls it under a lock, and ignores the future. Raises RuntimeError."""
         self._calls.put(partial(fn, *args, **kwargs))
-        if not self._idle.acquire(blocking=False) and self._started < self._limit:
+        if self._idle:
+            self._idle.pop()
+        elif self._started < self._limit:
             threading.Thread(target=self._serve, name=self._name, daemon=True).start()
             self._started += 1
-        return Future()
+        return self._ignored
 
     def _serve(self) -> None:
         while (call := self._calls.get()) is not None:
             call()
-            self._idle.release()
+            self._idle.append(None)
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """End the threads after their calls. Never waits."""

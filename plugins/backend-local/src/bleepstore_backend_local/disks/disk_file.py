@@ -24,6 +24,8 @@ PIECE = 1024 * 1024
 SCARCE = 64
 """If a disk has room for fewer files of a size, such a file is allocated before it is written. Otherwise
 parallel writes could each take a part of the last space, and all fail."""
+PLENTY = 1024 * PIECE
+"""A disk with more free bytes is measured only before a small file is written, and not again after it."""
 
 
 class DiskRefused(Exception):
@@ -153,8 +155,10 @@ class DiskFile(LocalStaged):
     def _publish(self) -> None:
         with self._refusals():
             super()._publish()
-        with suppress(OSError):
-            self.space.usage = usage_of(self._backend.root)
+        usage = self.space.usage
+        if self.stored >= PIECE or usage is None or usage.free < PLENTY:
+            with suppress(OSError):
+                self.space.usage = usage_of(self._backend.root)
 
     @contextmanager
     def _refusals(self) -> Iterator[None]:

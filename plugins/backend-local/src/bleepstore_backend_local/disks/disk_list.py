@@ -1,6 +1,6 @@
 """The file ``disks.json`` in ``root_dir``: which disks a store has, and their states.
 
-Commands and the server replace the file atomically, under a lock. Each process reads it before it chooses a
+Commands and the server replace the file atomically, under a lock. Each process checks it before it chooses a
 disk, after a delete, and before it reports a file as missing. So a change needs no message to the workers.
 """
 
@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
+import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
 from functools import lru_cache
@@ -23,6 +25,7 @@ from bleepstore_backend_local.blobs.spare_space import replace_in_root
 FIRST = "first"
 """The id of ``root_dir``."""
 LOCK = "disks.lock"
+READ_SIZE = 16 * 1024
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -37,10 +40,25 @@ class ListedDisk:
 def read_text(root: Path | str) -> bytes | None:
     """The content of the list, or ``None`` if the store never had a second disk. Raises OSError."""
     try:
-        with open(f"{root}/{DISK_LIST}", "rb", buffering=0) as file:  # noqa: PTH123 - 40 % faster
-            return file.read()
+        return read_small_file(f"{root}/{DISK_LIST}")
     except FileNotFoundError:
         return None
+
+
+def read_small_file(path: str, limit: int = sys.maxsize) -> bytes:
+    """Read a file, and stop after about ``limit`` bytes. Raises OSError.
+
+    Each write reads the list and a mark. ``open`` would need twice as many system calls, and at each of them
+    the thread has to wait for the interpreter again.
+    """
+    file = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        content = piece = os.read(file, READ_SIZE)
+        while len(piece) == READ_SIZE and len(content) < limit:
+            content += (piece := os.read(file, READ_SIZE))
+        return content
+    finally:
+        os.close(file)
 
 
 def parse(root: Path | str, text: bytes | None) -> list[ListedDisk]:

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import json
 from dataclasses import asdict, dataclass
+from functools import lru_cache
 from pathlib import Path
 
 from bleepstore.storage import BackendFailed
 from bleepstore.storage.disk_files import write_file
 
-from bleepstore_backend_local.disks.disk_list import read_list
+from bleepstore_backend_local.disks.disk_list import read_list, read_small_file
 
 MARK = "disk-id"
 MAX_SIZE = 16 * 1024
@@ -37,11 +38,16 @@ def write_mark(folder: Path, mark: Mark) -> None:
 def read_mark(folder: Path | str) -> Mark | None:
     """The mark of a folder, or ``None``. Raises OSError, and ValueError if it is damaged."""
     try:
-        with open(f"{folder}/{MARK}", "rb", buffering=0) as file:  # noqa: PTH123 - 40 % faster
-            members = json.loads(file.read(MAX_SIZE))
-        return Mark(store=str(members["store"]), disk=str(members["disk"]), root=str(members["root"]))
+        return _parse(read_small_file(f"{folder}/{MARK}", MAX_SIZE))
     except (FileNotFoundError, NotADirectoryError):
         return None
+
+
+@lru_cache(maxsize=64)  # most calls of a disk read its mark
+def _parse(text: bytes) -> Mark:
+    try:
+        members = json.loads(text)
+        return Mark(store=str(members["store"]), disk=str(members["disk"]), root=str(members["root"]))
     except (TypeError, KeyError) as error:
         raise ValueError(f"{MARK} has other members") from error
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
@@ -26,8 +27,10 @@ from bleepstore.storage import (
 
 from bleepstore_backend_local.blobs.blob_folder import BlobFolder
 from bleepstore_backend_local.blobs.faults import faults
-from bleepstore_backend_local.blobs.reading import LocalReader
-from bleepstore_backend_local.blobs.root_files import has_several_disks
+from bleepstore_backend_local.blobs.format import BLOCK
+from bleepstore_backend_local.blobs.reading import CACHED_PIECE, LocalReader
+from bleepstore_backend_local.blobs.root_files import DISK_LIST, has_several_disks
+from bleepstore_backend_local.disks.cached_reads import CachedReads
 from bleepstore_backend_local.disks.database_room import file_system_of
 from bleepstore_backend_local.disks.disk_list import ListedDisk, parse, read_text
 from bleepstore_backend_local.disks.disk_probe import DiskProbe, measure
@@ -35,7 +38,7 @@ from bleepstore_backend_local.disks.disk_readers import ResumingReader
 from bleepstore_backend_local.disks.drain_progress import read_progress
 from bleepstore_backend_local.disks.file_search import FileSearch
 from bleepstore_backend_local.disks.free_space import DiskSpaces
-from bleepstore_backend_local.disks.further_disk import FurtherDisk
+from bleepstore_backend_local.disks.further_disk import FurtherDisk, Span
 from bleepstore_backend_local.disks.timed_calls import absolute
 
 MAX_PLACES = 8192
@@ -67,9 +70,12 @@ class DiskSet:
         self._store_id = store_id
         self._known: dict[tuple[str, str], FurtherDisk] = {}
         self._probes: dict[FurtherDisk, DiskProbe] = {}
+        self._cached: dict[FurtherDisk, CachedReads] = {}
         self._places = OrderedDict[str, FurtherDisk]()
         self._written_at = 0
         self._text: bytes | None = None
+        self._list_file: object = None
+        """Identifies the file of the list that :meth:`refresh_if_replaced` has last read."""
         self._load(read_text(first.root))
 
     def refresh(self) -> None:
@@ -82,6 +88,19 @@ class DiskSet:
             with contextlib.suppress(BackendFailed):
                 self._load(text)
 
+    def refresh_if_replaced(self) -> None:
+        """As :meth:`refresh`, with one system call. It can miss two changes within one tick of the clock.
+
+        That is enough for the choice of a disk, because a write reads the list after it has created its file.
+        """
+        list_file = None
+        with contextlib.suppress(OSError):
+            status = os.stat(f"{self.first.root}/{DISK_LIST}")  # noqa: PTH116 - four times as fast
+            list_file = status.st_ino, status.st_ctime_ns, status.st_size
+        if list_file is None or list_file != self._list_file:
+            self.refresh()
+            self._list_file = list_file
+
     def _load(self, text: bytes | None) -> None:
         self.listed, self._text = parse(self.first.root, text), text
         self.further = [disk for disk in map(self._disk, self.listed[1:]) if disk.state != "drained"]
@@ -92,6 +111,7 @@ class DiskSet:
         if key not in self._known:
             self._known[key] = disk = FurtherDisk(listed, self.first, self._store_id)
             self._probes[disk] = DiskProbe(disk)
+            self._cached[disk] = CachedReads(disk)
         self._known[key].state = listed.state
         return self._known[key]
 
@@ -137,8 +157,17 @@ class DiskSet:
 
     async def _open_quickly(self, blob: Blob, start: int, length: int | None) -> LocalReader:
         """Ask the further disks, the likely one first. Its StorageFault proves nothing."""
-        search = FileSearch(lambda disk: disk.begin_quick_open(blob, start, length), BlobMissing(blob.name))
-        disk, reader = await search.run(self.further, self._places.get(blob.name))
+        disk, reader = self._places.get(blob.name), None
+        size = start % BLOCK + (blob.size - start if length is None else length)
+        if disk is not None and size <= CACHED_PIECE and disk in self.further:
+            try:
+                reader = await self._cached[disk].read(Span(blob, start, length))
+            except TimeoutError:  # it has had its head start
+                disk = None
+        if disk is None or reader is None:
+            missing = BlobMissing(blob.name)
+            search = FileSearch(lambda asked: asked.begin_quick_open(blob, start, length), missing)
+            disk, reader = await search.run(self.further, disk)
         self._places[blob.name] = disk
         self._places.move_to_end(blob.name)
         if len(self._places) > MAX_PLACES:

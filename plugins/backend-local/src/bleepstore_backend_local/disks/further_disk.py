@@ -12,12 +12,12 @@ import logging
 import math
 import os
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from functools import partial
 from pathlib import Path
 from time import monotonic
-from typing import ParamSpec, TypeVar
+from typing import NamedTuple, ParamSpec, TypeVar
 
 from bleepstore.storage import BackendFailed, Blob, BlobMissing, DiskState, DiskUnavailable, Unavailable
 
@@ -44,6 +44,12 @@ log = logging.getLogger("bleepstore.local")
 
 P = ParamSpec("P")
 T = TypeVar("T")
+
+
+class Span(NamedTuple):
+    blob: Blob
+    start: int
+    length: int | None
 
 
 class DiskMissing(DiskUnavailable):
@@ -111,7 +117,7 @@ class FurtherDisk(BlobFolder):
     def check_mark(self) -> None:
         """Raises DiskMissing, and Unavailable if the process has too many open files. Call it in a thread."""
         reason = why_missing(self.root, self._mark) or self._why_without_blobs()
-        if any(os.strerror(number) in reason for number in TOO_MANY_FILES):
+        if reason and any(os.strerror(number) in reason for number in TOO_MANY_FILES):
             raise Unavailable(f"{self.root}: {reason}")
         self._checked_at = monotonic()
         if reason != self._mark_fault:
@@ -232,11 +238,33 @@ class FurtherDisk(BlobFolder):
         """
 
         def open_reader() -> LocalReader:
-            if self._mark_fault or monotonic() >= self._checked_at + MARK_AGE:
-                self.check_mark()
+            self._check_mark_if_old()
             return self._open_reader(blob, start, length)
 
         return self._start(self._reads, open_reader, LocalReader.release)
+
+    def begin_cached_reads(self, spans: Sequence[Span]) -> Future[list[LocalReader | None]]:
+        """As :meth:`begin_quick_open`, for whole spans in the page cache. The readers have no open file."""
+
+        def read_all() -> list[LocalReader | None]:
+            self._check_mark_if_old()
+            return [self._read_cached(span) for span in spans]
+
+        return self._start(self._reads, read_all)
+
+    def _check_mark_if_old(self) -> None:
+        if self._mark_fault or monotonic() >= self._checked_at + MARK_AGE:
+            self.check_mark()
+
+    def _read_cached(self, span: Span) -> LocalReader | None:
+        try:
+            reader = LocalReader.open_cached(blob_path(self.root, span.blob.name), *span)
+        except FileNotFoundError:
+            return None
+        if reader is None:
+            return None
+        reader.release()
+        return reader if reader.has_whole_span else None
 
     def _open_reader(
         self, blob: Blob, start: int, length: int | None, *, from_disk: bool = False
