@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures what several disks cost: requests per second with one and three disks, and latency during a drain.
 
-    python tests/performance/bench_disks.py [--megabytes 1536] [--clients 1 16]
+    python tests/performance/bench_disks.py [--megabytes 1536] [--files 5000] [--clients 1 16]
 
 The disks are folders on one file system. So a drain reads and writes the device that the clients use, and
 three disks cannot be faster than one.
@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import json
 import os
+import resource
 import subprocess
 import time
 from collections.abc import Callable
@@ -31,24 +32,31 @@ KIB, MIB = 1024, 1024 * 1024
 SIZES = {"1 KiB": KIB, "128 KiB": 128 * KIB}
 """The first is stored in the database, the second as a file."""
 STORED = 200
-RATE = 12_000
+RATES = {"1 KiB": 12_000, "128 KiB": 4000}
 """PUTs per second to prepare: more than any server answers."""
 BEFORE, DURING = "before a drain", "during a drain"
+PER_FILE = "processor time for each file"
 
 
-def disks(server: BleepStore, action: str, *words: object) -> Any:
-    line = [*command(), "disks", action, str(server.directory / "data"), *map(str, words), "--json"]
+def run_command(*words: object) -> Any:
+    line = [*command(), *map(str, words), "--json"]
     done = subprocess.run(line, capture_output=True, text=True, env=environment())
     if done.returncode:
-        raise RuntimeError(f"bleepstore disks {action}: {done.stderr}")
+        raise RuntimeError(f"bleepstore {words[0]}: {done.stderr or done.stdout}")
     return json.loads(done.stdout)
 
 
-def another_server(bench: Bench, name: str) -> BleepStore:
+def disks(server: BleepStore, action: str, *words: object) -> Any:
+    return run_command("disks", action, server.directory / "data", *words)
+
+
+def another_server(bench: Bench, name: str, **settings: dict[str, object]) -> BleepStore:
     first = bench.servers[0]
     if not isinstance(first, BleepStore):
         raise SystemExit("--servers: the first server must be BleepStore")
-    server = BleepStore(name, bench.directory / name, workers=first.workers, settings=first.settings)
+    server = BleepStore(
+        name, bench.directory / name, workers=first.workers, settings=first.settings | settings
+    )
     bench.start(server)
     return server
 
@@ -72,7 +80,8 @@ def fill(server: BleepStore) -> None:
 def prepared(server: BleepStore, method: str, size: str, clients: int, seconds: float) -> Callable[[], Load]:
     """A load whose requests are signed. A pause between two loads would let a drain run at full speed."""
     signer, prefix, is_put = server.presigner(), os.urandom(4).hex(), method == "PUT"
-    keys = [f"{prefix}/{number}" for number in range(int(RATE * seconds))] if is_put else stored_keys(size)
+    count = int(RATES[size] * seconds)
+    keys = [f"{prefix}/{number}" for number in range(count)] if is_put else stored_keys(size)
     requests = [signer.request(method, f"{BUCKET}/{key}") for key in keys]
     body = os.urandom(SIZES[size]) if is_put else None
     return partial(
@@ -93,6 +102,25 @@ def compare_rates(bench: Bench) -> None:
             for server in servers:
                 load = prepared(server, method, "128 KiB", 32, bench.options.seconds)
                 bench.run(server, f"{method} 128 KiB, 32 conn.", round_, load)
+
+
+def measure_small_files(bench: Bench) -> None:
+    """The processor time of the commands while no server runs, with their start."""
+    server, files = another_server(bench, "small files", storage={"inline_limit": 0}), bench.options.files
+    buckets.make(server, BUCKET)
+    buckets.fill(server, BUCKET, [f"small/{number}" for number in range(files)], body=os.urandom(2 * KIB))
+    server.stop()
+    data = server.directory / "data"
+
+    def measure(case: str, *words: object) -> None:
+        before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+        run_command(*words)
+        seconds = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
+        bench.figure(Figure(case, PER_FILE, 1000 * seconds / files, "ms"))
+
+    measure("salvage", "salvage", data, server.directory / "salvaged")
+    add_folder(server, "second")
+    measure("drain", "disks", "drain", data, data / "objects")
 
 
 def latency_loads(bench: Bench, server: BleepStore) -> dict[str, Callable[[], Load]]:
@@ -144,8 +172,9 @@ def measure_drain(bench: Bench, server: BleepStore, second: Path, round_: int) -
     paced = (moved_bytes(root) - moved) / (time.monotonic() - began)
     if further_disk(root)["state"] != "draining":
         paced = 0
-    disks(server, "drain", second)
-    disks(server, "add", second)
+    if round_ + 1 < bench.options.rounds:
+        disks(server, "drain", second)
+        disks(server, "add", second)
     return {"drain without clients": alone / 1e6, "drain with clients": paced / 1e6}
 
 
@@ -169,10 +198,12 @@ def main() -> None:
     parser = arguments(__doc__)
     parser.set_defaults(servers=["bleepstore"], seconds=1.0)
     parser.add_argument("--megabytes", type=int, default=1536, help="size of the files that a drain moves")
+    parser.add_argument("--files", type=int, default=5000, help="number of small files that a drain moves")
     parser.add_argument("--clients", type=int, nargs="+", default=[1, 16])
     parser.add_argument("--sizes", nargs="+", choices=SIZES, default=list(SIZES))
     with Bench(parser.parse_args()) as bench:
         compare_rates(bench)
+        measure_small_files(bench)
         measure_drains(bench)
         found = bench.found()
         names = [server.name for server in bench.servers]
@@ -190,6 +221,11 @@ def main() -> None:
         text += report.table(latencies, [BEFORE, DURING], report.latency_cell)
         text += "\n\n## Speed of a drain\n\nMost bytes are in files of 1 and 16 MiB.\n\n"
         text += report.table(speeds, ["speed"], generator=False)
+        text += f"\n\n## Small files\n\nThe commands process {bench.options.files:,} files of 2 KiB while no "
+        text += "server runs, and their start is included.\nA drain copies, syncs and reads back each file. "
+        text += "Salvage only links it.\n\n"
+        small = [figure for figure in found if figure.server == PER_FILE]
+        text += report.table(small, [PER_FILE], generator=False)
         report.write(bench, "disks", "Several disks", text, report.as_latency(latencies, "99"))
 
 

@@ -36,7 +36,7 @@ SHORT = {
     "multipart": ["--size", "32", "--part", "8"],
     "listing": ["--keys", "1500"],
     "scale": ["--keys", "1500"],
-    "disks": ["--megabytes", "32", "--clients", "1", "--sizes", "128 KiB"],
+    "disks": ["--megabytes", "32", "--files", "20", "--clients", "1", "--sizes", "128 KiB"],
     "folders": ["--files", "1100", "--large", "2", "--changes", "1", "--servers", "bleepstore", "rclone"],
     "backups": ["--stores", "1500:200", "200:20000", "--runs", "2", "--writes", "100"],
     "startup": ["--starts", "1", "--idle", "0"],
