@@ -15,7 +15,7 @@ from bleepstore.app.discovery import Plugins, discover
 from bleepstore.auth.regions import default_region
 from bleepstore.config.console_address import console_address
 from bleepstore.config.data_directory import database_path, has_folder_record, in_directory, locate
-from bleepstore.config.loader import Choices, Configuration, disabled_plugins, find_file, load
+from bleepstore.config.loader import Choices, Configuration, Disabled, disabled_plugins, find_file, load
 from bleepstore.config.run_file import read_run_file
 from bleepstore.secret import Secret
 from bleepstore.settings import DEFAULT_ACCESS_KEY, DEFAULT_SECRET_KEY, ConfigError, ServerSettings, Settings
@@ -126,7 +126,10 @@ def discover_plugins(
     ``lenient``: skip broken plugins instead of raising; ``warn`` prints the reasons.
     """
     environ = os.environ if environ is None else environ
-    disabled = disabled_plugins(find_file(config, environ, Path()), environ)
+    return _plugins(disabled_plugins(find_file(config, environ, Path()), environ), lenient=lenient, warn=warn)
+
+
+def _plugins(disabled: Disabled, *, lenient: bool, warn: bool) -> Plugins:
     plugins = discover(disabled.names, source=disabled.source, lenient=lenient)
     for problem in plugins.problems if warn else ():
         print_error(f"{problem}; continuing without this plugin")
@@ -155,9 +158,11 @@ def configuration(
     if config is None and defaults is None:
         address, defaults = read_run_file(environ)
         overrides = {**address, **(overrides or {})}
-    plugins = discover_plugins(config, lenient=lenient, warn=warn, environ=environ)
+    path = find_file(config, environ, Path())
+    disabled = disabled_plugins(path, environ)
+    plugins = _plugins(disabled, lenient=lenient, warn=warn)
     loaded = load(
-        find_file(config, environ, Path()),
+        disabled.file or path,
         environ=environ,
         defaults=defaults,
         overrides={**({} if directory is None else in_directory(directory)), **(overrides or {})},

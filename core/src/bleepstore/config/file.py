@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import gc
 import json
 import re
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -203,14 +205,28 @@ def _toml_key(text: str) -> KeyPath:
     return tuple(part.strip().strip("\"'") for part in text.split("."))
 
 
+@contextmanager
+def _without_collections() -> Iterator[None]:
+    """The nodes of a large file are not garbage, but the collector would spend half of the time on them."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()
+
+
+@_without_collections()
 def _yaml(path: Path, text: str, *, is_value: bool = False) -> ConfigFile:
     """``is_value``: the text may be any value. The tree has it under the key ``""``."""
     import yaml
 
+    from bleepstore.config.libyaml_loader import composed
+
     reading = None
     try:
-        loader = yaml.SafeLoader(text)
-        node = loader.get_single_node()
+        loader, node = composed(text)
         if node is None:
             return ConfigFile(path, {}, {})
         if not is_value and not isinstance(node, yaml.MappingNode):

@@ -17,7 +17,7 @@ from bleepstore.config.bucket_references import check_bucket_references
 from bleepstore.config.data_directory import ROOT_DIR, in_directory
 from bleepstore.config.environment import FILE, PREFIX, is_of_kubernetes, variables
 from bleepstore.config.expansion import Expansion
-from bleepstore.config.file import KeyPath, dotted, read_file
+from bleepstore.config.file import ConfigFile, KeyPath, dotted, read_file
 from bleepstore.config.notification_targets import TARGETS, minio_targets
 from bleepstore.config.setting_values import Place, RawValue, convert, nearest
 from bleepstore.config.storage_urls import (
@@ -137,12 +137,15 @@ class Disabled:
     names: tuple[str, ...]
     source: str
     """Where the setting is, for messages."""
+    file: ConfigFile | None = None
+    """The configuration file, if it was read for this setting."""
 
 
 def disabled_plugins(path: Path | None, environ: Mapping[str, str]) -> Disabled:
     """Read only ``plugins.disabled``: the other settings depend on the plugins."""
     at, kind = ("plugins", "disabled"), tuple[str, ...]
     raw = next(variables(environ, {PREFIX + "PLUGINS_DISABLED": at}, {at: kind}), None)
+    file = None
     if raw is None and path is not None:
         file = read_file(path)
         section = file.tree.get("plugins")
@@ -151,12 +154,12 @@ def disabled_plugins(path: Path | None, environ: Mapping[str, str]) -> Disabled:
         place = replace(expansion.place, at=at)
         raw = None if value is None else RawValue(expansion.expand(value, place), place)
     if raw is None:
-        return Disabled((), dotted(at))
-    return Disabled(convert(raw.value, kind, raw.place), str(raw.place))
+        return Disabled((), dotted(at), file)
+    return Disabled(convert(raw.value, kind, raw.place), str(raw.place), file)
 
 
 def load(
-    path: Path | None,
+    path: Path | ConfigFile | None,
     *,
     environ: Mapping[str, str],
     overrides: Mapping[str, Any] | None = None,
@@ -166,6 +169,7 @@ def load(
 ) -> Configuration:
     """Load the whole configuration. ``overrides``: values of the command line by dotted path.
 
+    ``path``: the configuration file, or its content if it was read before.
     ``users``: read ``users``, ``groups`` and ``policies``. A client may lack their variables and files.
     ``defaults``: values with the names of their sources. They replace ``MINIO_*`` variables and defaults.
     Raises :class:`ConfigError`.
@@ -183,7 +187,7 @@ def load(
     raw |= {value.place.at: value for value in variables(environ, of_minio, tree.leaves) if value.value}
     if path is None:
         return _configuration(tree, raw, environ, overrides or {}, choices)
-    file = read_file(path)
+    file = path if isinstance(path, ConfigFile) else read_file(path)
     expansion = Expansion(file, environ, (*tree.absent, *tree.unread))
     try:
         tree.take(expansion.expand(file.tree, expansion.place), expansion.place, raw)
@@ -197,11 +201,11 @@ def load(
         settings=replace(
             loaded.settings,
             expanded_secrets=tuple(expansion.secrets),
-            server=replace(loaded.settings.server, configuration_file=str(path.absolute())),
+            server=replace(loaded.settings.server, configuration_file=str(file.path.absolute())),
         ),
         warnings=tuple(map(expansion.without_values, loaded.warnings)),
         missing_backends=tuple(map(expansion.without_values, loaded.missing_backends)),
-        path=path,
+        path=file.path,
     )
 
 

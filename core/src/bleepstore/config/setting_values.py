@@ -62,7 +62,8 @@ class Place:
 
     def inside(self, name: str) -> Place:
         """The place of a key or an item inside of this value."""
-        return replace(self, at=(*self.at, name))
+        # Each value of a file has a place, and `replace` takes five times as long.
+        return Place((*self.at, name), self.source, self.folder, self.warnings, self.references, self.file)
 
     def __str__(self) -> str:
         return f"{self.source(self.at)}: {dotted(self.at)}"
