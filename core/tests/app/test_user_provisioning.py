@@ -1,10 +1,12 @@
 """Users of the configuration while the store cannot take them, or another process changes it."""
 
 import asyncio
+from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 from bleepstore.admin import readiness
-from bleepstore.app import create_app
+from bleepstore.app import create_app, user_provisioning
 from bleepstore.app.application import StartFailed
 from bleepstore.app.user_provisioning import UserProvisioning
 from bleepstore.metadata import MetadataFull
@@ -80,3 +82,19 @@ async def test_concurrent_starts_create_each_entry_once(app_with_full_disk, monk
 async def test_settings_of_a_program_are_checked_at_the_start(tmp_path):
     with pytest.raises(StartFailed, match=r"users\[0\].groups\[0\]: "):
         await create_app(Settings(users=(APP,)), data=tmp_path / "data").start()
+
+
+async def test_work_for_one_user_does_not_grow_with_the_configuration(tmp_path, monkeypatch):
+    users = tuple(replace(APP, access_key=f"app-{number}") for number in range(20))
+    key_pairs = Mock(wraps=IamUserSettings.key_pairs.fget)
+    buckets = Mock(wraps=user_provisioning.configured_buckets)
+    monkeypatch.setattr(IamUserSettings, "key_pairs", property(key_pairs))
+    monkeypatch.setattr(user_provisioning, "configured_buckets", buckets)
+    app = create_app(replace(SETTINGS, users=users), data=tmp_path / "data")
+    await app.start()
+    try:
+        assert await app.services.users.key("app-19") is not None
+    finally:
+        await app.stop()
+    assert key_pairs.call_count < 10 * len(users)
+    assert buckets.call_count == 1

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import json
 import logging
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any, TypeVar
@@ -76,14 +76,15 @@ class EntryChange:
         group, applied = await self._open(GroupRecord(name=name, id=new_id("AGPA"), created=self._now))
         self._close(group, await self._grant(group, self._services.settings.groups[name], applied))
 
-    async def user(self, entry: IamUserSettings) -> None:
+    async def user(self, entry: IamUserSettings, all_keys: Set[str]) -> None:
+        """``all_keys``: the access keys of all entries."""
         new = UserRecord(name=entry.user_name, id=new_id("AIDA"), created=self._now)
         user, applied = await self._open(new)
         wanted = await self._grant(user, entry, applied)
         wanted["groups"] = sorted({(await self._existing(GroupRecord, name)).id for name in entry.groups})
         user.groups = _merged(user.groups, applied.get("groups", ()), wanted["groups"])
         listed = {key.access_key for key in entry.key_pairs}
-        await self._remove_unlisted_keys(user)
+        await self._remove_unlisted_keys(user, all_keys)
         for pair in entry.key_pairs:
             is_missing = all(key.id != pair.access_key for key in user.keys)
             if is_missing and pair.access_key in applied.get("keys", ()):
@@ -185,9 +186,8 @@ class EntryChange:
 
     # --- keys -------------------------------------------------------------------------------------------
 
-    async def _remove_unlisted_keys(self, user: UserRecord) -> None:
+    async def _remove_unlisted_keys(self, user: UserRecord, listed: Set[str]) -> None:
         """Remove the keys that an entry had, also from its renamed user. Another entry takes its own."""
-        listed = {key.access_key for entry in self._services.settings.users for key in entry.key_pairs}
         applied = json.loads(await self._read(APPLIED + user.document(user.name)) or b"{}")
         own = {key.id for key in user.keys}
         for access_key in sorted((own | set(applied.get("keys", ()))) - listed):

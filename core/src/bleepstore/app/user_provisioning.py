@@ -49,10 +49,12 @@ class UserProvisioning:
         if services.metadata.iam_seq is None:
             raise ConfigError(f"users: the metadata engine {settings.metadata.engine} cannot store users")
         self._services = services
+        keys = {key.access_key for user in settings.users for key in user.key_pairs}
+        apply_user = partial(EntryChange.user, all_keys=keys)
         self._entries: dict[str, Callable[[EntryChange], Awaitable[None]]] = {
             **{PolicyRecord.document(n): partial(EntryChange.policy, name=n) for n in settings.policies},
             **{GroupRecord.document(n): partial(EntryChange.group, name=n) for n in settings.groups},
-            **{UserRecord.document(u.user_name): partial(EntryChange.user, entry=u) for u in settings.users},
+            **{UserRecord.document(u.user_name): partial(apply_user, entry=u) for u in settings.users},
         }
         """By the names of their documents. An entry refers only to earlier ones."""
         self._pending = list(self._entries)
@@ -158,10 +160,11 @@ class UserProvisioning:
         await self._report_removed()
         for _, _, text in self._conflicts():
             log.warning("%s", text)
+        buckets = {NamedBucket.parse(bucket.name).name for bucket in configured_buckets(settings)}
         for name, group in settings.groups.items():
-            await self._report_buckets(f"group {name}", group)
+            await self._report_buckets(f"group {name}", group, buckets)
         for user in settings.users:
-            await self._report_buckets(f"user {user.user_name}", user)
+            await self._report_buckets(f"user {user.user_name}", user, buckets)
             holders: list[IamUserSettings | GroupSettings] = [
                 user,
                 *(settings.groups[n] for n in user.groups),
@@ -188,9 +191,10 @@ class UserProvisioning:
                         "%s %s: is no longer in the configuration, and %s", record.kind, record.name, text
                     )
 
-    async def _report_buckets(self, holder: str, entry: IamUserSettings | GroupSettings) -> None:
-        services = self._services
-        configured = {NamedBucket.parse(bucket.name).name for bucket in configured_buckets(services.settings)}
+    async def _report_buckets(
+        self, holder: str, entry: IamUserSettings | GroupSettings, configured: set[str]
+    ) -> None:
+        """``configured``: the names in the setting ``buckets``."""
         targets = [rights.partition(":")[2] for rights in entry.rights if not rights.startswith("arn:")]
         for target in targets:
             if "*" in target:
@@ -198,7 +202,7 @@ class UserProvisioning:
                     "%s: the * in %s is not a wildcard; a folder includes all its keys", holder, target
                 )
         for bucket in sorted({target.partition("/")[0] for target in targets if target} - configured):
-            if await services.metadata.bucket(bucket) is None:
+            if await self._services.metadata.bucket(bucket) is None:
                 log.warning(
                     "%s: has rights in the bucket %s, which does not exist; see `buckets`", holder, bucket
                 )
