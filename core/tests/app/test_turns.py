@@ -12,6 +12,7 @@ from asyncio import base_events
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from bleepstore.app import create_app
@@ -186,3 +187,14 @@ async def test_details_of_many_users_do_not_block_the_event_loop(app: App) -> No
         found = await send(app, "POST", "/", call + b"100", SigV4Auth)
     assert found.count(b"<UserName>") == 100
     assert rounds.longest < LONGEST
+
+
+async def test_page_of_details_reads_only_its_own_users(app: App, monkeypatch: pytest.MonkeyPatch) -> None:
+    users = [UserRecord(name=f"user-{number}", id=f"id-{number}", created=1) for number in range(10, 60)]
+    documents = {user.document(user.name): user.dump() for user in users}
+    await apply(app, PutIamDocuments, documents=documents, unchanged={})
+    monkeypatch.setattr(UserRecord, "load", load := Mock(wraps=UserRecord.load))
+    call = b"Version=2010-05-08&Action=GetAccountAuthorizationDetails&MaxItems=2&Marker=user/user-29"
+    page = await send(app, "POST", "/", call, SigV4Auth)
+    assert (page.count(b"<UserName>user-3"), b"<Marker>user/user-31<" in page) == (2, True)
+    assert load.call_count == 3

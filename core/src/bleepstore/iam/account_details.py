@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Collection, Mapping
 from typing import Any
 from urllib.parse import quote
 
@@ -39,7 +39,7 @@ async def get_account_authorization_details(call: Call) -> Result:
         raise IamError(
             "ValidationError", f"Filter must be one of {', '.join(LISTS)}, not {min(unknown)[:64]}."
         )
-    details = {name: (kind, shown) async for kind, name, shown in _details(call) if kind in kinds}
+    details = {name: (kind, shown) async for kind, name, shown in _details(call, kinds)}
     page = call.page("Details", details)
     lists: dict[str, list[Any]] = {element: [] for element in LISTS.values()}
     for kind, shown in page.pop("Details"):
@@ -47,20 +47,36 @@ async def get_account_authorization_details(call: Call) -> Result:
     return {**lists, **page}
 
 
-async def _details(call: Call) -> AsyncIterator[tuple[str, str, dict[str, Any]]]:
-    """The kind of each entity, a unique name, and its form in replies."""
+async def _details(call: Call, kinds: Collection[str]) -> AsyncIterator[tuple[str, str, dict[str, Any]]]:
+    """The kind, a unique name and the form in replies of the entities that can be on the requested page.
+
+    By these names, the policies come first, then the groups, and then the users.
+    """
     by_id = {group.id: group async for group in all_of(GroupRecord, call.x.services.metadata)}
-    for group in by_id.values():
-        yield "Group", group.document(group.name), _group(call, group)
-    async for user in in_turns(await _users(call)):
+    async for group in in_turns(by_id.values() if "Group" in kinds else ()):
+        if (name := group.document(group.name)) > call.marker:
+            yield "Group", name, _group(call, group)
+    async for user in in_turns(await _users_of_page(call) if "User" in kinds else ()):
         yield "User", user.document(user.name), _user(call, user, by_id)
+    if call.marker > GroupRecord.document("") or all(LISTS[kind] != "Policies" for kind in kinds):
+        return
     usages = await managed_policies.all_usages(call)
     for policy in await managed_policies.policies_of(call, "All"):
         usage = usages[policy.attachment(call.account.number)]
-        if not isinstance(policy, BuiltInPolicy):
-            yield "LocalManagedPolicy", policy.arn(call.account.number), _policy(call, policy, usage)
-        elif usage.attached or usage.bounded:
-            yield "AWSManagedPolicy", policy.arn(call.account.number), _policy(call, policy, usage)
+        kind = "AWSManagedPolicy" if isinstance(policy, BuiltInPolicy) else "LocalManagedPolicy"
+        if kind in kinds and (usage.attached or usage.bounded or not isinstance(policy, BuiltInPolicy)):
+            yield kind, policy.arn(call.account.number), _policy(call, policy, usage)
+
+
+async def _users_of_page(call: Call) -> list[UserRecord]:
+    """The accounts of the configuration, and one more user after the marker than fits on a page."""
+    prefix, stored = UserRecord.document(""), list[UserRecord]()
+    after = call.marker.removeprefix(prefix) if call.marker.startswith(prefix) else ""
+    async for user in all_of(UserRecord, call.x.services.metadata, after):
+        stored.append(user)
+        if len(stored) > call.limit:
+            break
+    return [*configured_users(call.x.services), *stored]
 
 
 async def _users(call: Call) -> list[UserRecord]:
