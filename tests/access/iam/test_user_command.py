@@ -1,8 +1,10 @@
 """``bleepstore user`` on a running server."""
 
 import json
+from collections import Counter
 
 import pytest
+from bleepstore.client.signed_client import Client
 
 from tests.access.iam.printed_keys import pair_in
 from tests.support.emulators.faulty_http import closed_port
@@ -46,6 +48,31 @@ def test_added_user_has_managed_policies_by_name_and_arn(run, iam, connect, name
     assert run("remove", name)[0] == 0
     iam.delete_policy(PolicyArn=arn)
     iam.delete_policy(PolicyArn=copy)
+
+
+@pytest.mark.full
+def test_list_makes_one_call_for_each_user_and_also_works_with_the_rights_to_list(
+    run, iam, new_user, name, monkeypatch
+):
+    assert run("add", name, "--rights", "read-write:lake/a b/,read-only:lake,admin,read-only")[0] == 0
+    for group in f"{name}-B", f"{name}-a":
+        iam.create_group(GroupName=group)
+        iam.add_user_to_group(GroupName=group, UserName=name)
+    lister = new_user({"Effect": "Allow", "Action": ["iam:List*", "iam:GetUserPolicy"], "Resource": "*"})
+    calls, call = Counter(), Client.iam
+
+    async def counted(client, action, **parameters):
+        calls[action] += 1
+        return await call(client, action, **parameters, MaxItems="5")
+
+    monkeypatch.setattr(Client, "iam", counted)
+    users = json.loads(run("list", "--json")[1])
+    assert calls.keys() == {"GetAccountAuthorizationDetails", "ListAccessKeys"}
+    assert "read-write:lake/a b/" in next(user["rights"] for user in users if user["name"] == name)
+    monkeypatch.setenv("BLEEPSTORE_AUTH_ACCESS_KEY", lister.access_key)
+    monkeypatch.setenv("BLEEPSTORE_AUTH_SECRET_KEY", lister.secret_key)
+    assert json.loads(run("list", "--json")[1]) == users
+    assert calls["ListUsers"]
 
 
 def test_removed_user_is_deleted_with_keys_and_policies(run, iam, connect, name):

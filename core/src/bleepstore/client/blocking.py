@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Coroutine, Iterator, Mapping
+from collections.abc import Coroutine, Iterator, Mapping, Sequence
 from ssl import SSLContext
 from threading import Thread
 from typing import Any, TypeVar
@@ -14,8 +14,11 @@ from bleepstore.client.signed_client import Client
 from bleepstore.client.transport import ClientError
 from bleepstore.secret import Secret
 from bleepstore.terminal import CommandFailed
+from bleepstore.turns import cancel_all
 
 TIMEOUT = 30.0
+CONNECTIONS = 4
+"""Number of calls that :meth:`BlockingClient.iam_members_of_users` makes at the same time."""
 WRONG_KEYS = ("InvalidAccessKeyId", "InvalidClientTokenId", "SignatureDoesNotMatch")
 """Error codes of a server that does not know the access key, or has another secret key for it."""
 
@@ -121,6 +124,28 @@ class BlockingClient:
             return [member async for member in self.client.iam_members(action, element, **parameters)]
 
         return self._result(read(), "XML")
+
+    def iam_members_of_users(
+        self, action: str, element: str, users: Sequence[str]
+    ) -> dict[str, list[Element]]:
+        """:meth:`iam_members` for each ``UserName``, on several connections."""
+        remaining, members = iter(users), dict[str, list[Element]]()
+
+        async def read_remaining() -> None:
+            for user in remaining:
+                members[user] = [
+                    item async for item in self.client.iam_members(action, element, UserName=user)
+                ]
+
+        async def read() -> None:
+            readers = [asyncio.create_task(read_remaining()) for _ in range(CONNECTIONS)]
+            try:
+                await asyncio.gather(*readers)
+            finally:
+                await cancel_all(readers)
+
+        self._result(read(), "XML")
+        return members
 
     def _result(self, call: Coroutine[Any, Any, T], language: str) -> T:
         try:
