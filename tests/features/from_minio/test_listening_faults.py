@@ -3,9 +3,13 @@
 import errno
 import os
 from contextlib import ExitStack, contextmanager
+from urllib.request import urlopen
 
 import pytest
 from bleepstore.metadata.commands.store_commands import WATCH_LEVEL
+from botocore.auth import S3SigV4QueryAuth
+from botocore.awsrequest import AWSRequest
+from botocore.credentials import Credentials
 
 from tests.faults.durability.disk_faults import DiskFaults
 from tests.features.from_minio.event_stream_client import EventStream, stored, watch_rows
@@ -21,6 +25,15 @@ from tests.support.waiting import wait_for
 RELEASE = "d012972"
 LEVEL = "SELECT feature_level FROM state"
 FEED = "from bleepstore.s3.listeners import bucket_listener, event_feed, listener_limit\n"
+COUNTED = """
+def log_calls(owner, name):
+    method = getattr(owner, name)
+    setattr(owner, name, lambda self: (print("called", name, flush=True), method(self))[1])
+
+log_calls(event_feed.FeedTimer, "_tick")
+log_calls(event_feed.EventFeed, "_poll")
+log_calls(bucket_listener.BucketListener, "_authorize")
+"""
 DROPPED = "dropped a listener of bucket bucket"
 
 
@@ -80,13 +93,30 @@ def test_listener_that_would_miss_events_is_ended(tmp_path):
         "from bleepstore.sqlite.apply import transaction\ntransaction.MAX_WATCHED_EVENTS = 1\n"
         f"{FEED}event_feed.POLL_INTERVAL = 3600"
     )
-    with serving(tmp_path, prelude) as (server, s3), EventStream(server.url, "bucket") as stream:
+    with serving(tmp_path, prelude) as (server, s3), EventStream(server.url, "bucket", ping=1) as stream:
         for key in "abc":
             s3.put_object(Bucket="bucket", Key=key)
         assert stored(server, "SELECT count(*) FROM watched_events") == 1
         with EventStream(server.url, "bucket") as later:  # its lease tells the feed of the events
             assert (later.status, stream.keys()) == (200, [])
         wait_for(lambda: "events were deleted before" in server.log.read_text(), "the log line")
+
+
+@pytest.mark.full
+def test_idle_listeners_are_neither_polled_nor_authorized_until_their_url_expires(tmp_path):
+    prelude = FEED + COUNTED + "event_feed.POLL_INTERVAL, event_feed.SUPERVISE_INTERVAL = 0.005, 0.01"
+    with serving(tmp_path, prelude) as (server, s3), EventStream(server.url, "bucket") as stream:
+        wait_for(lambda: len(server.log_lines("called _tick")) > 50, "the ticks of the timer")
+        assert len(server.log_lines("called _poll")) < 10
+        assert len(server.log_lines("called _authorize")) < 4
+        s3.put_object(Bucket="bucket", Key="a")
+        assert stream.keys(1) == ["a"]
+        request = AWSRequest("GET", f"{server.url}/bucket?events=s3%3AObjectCreated%3A%2A")
+        S3SigV4QueryAuth(Credentials(FIRST.access_key, FIRST.secret_key), "s3", "us-east-1", 2).add_auth(
+            request
+        )
+        with urlopen(request.url, timeout=10) as reply:
+            assert reply.read(4) == b" "  # no further keep-alive
 
 
 def test_small_batches_lose_and_repeat_no_event(tmp_path):

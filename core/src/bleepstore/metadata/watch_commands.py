@@ -61,6 +61,11 @@ class ExpireWatches(Command):
 class WatchReads(ABC):
     """The reads of an engine that applies the commands of this module."""
 
+    @property
+    def state(self) -> int | None:
+        """A number that changes after each commit, on any node. ``None``: the engine does not know it."""
+        return None
+
     @abstractmethod
     async def is_agreed(self) -> bool:
         """Whether the store has ``WATCH_LEVEL``. A cluster without it may have a node of an older release."""

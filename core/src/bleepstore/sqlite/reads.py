@@ -115,7 +115,7 @@ class SqliteReads(MetadataEngine):
 
     @property
     def watch_reads(self) -> WatchReads:
-        return SqliteWatchReads(self._reader)
+        return SqliteWatchReads(self._reader, self._horizon)
 
     @property
     def rehearsal_reads(self) -> RehearsalReads:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from bleepstore.events import Event
 from bleepstore.metadata.commands.store_commands import WATCH_LEVEL
 from bleepstore.metadata.watch_commands import WatchReads
+from bleepstore.sqlite.read_horizon import ReadHorizon
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.restore_notes import RESTORE_BEFORE_SEQ
 from bleepstore.sqlite.rows import event_record
@@ -19,8 +20,13 @@ _EVENTS = f"""
 
 
 class SqliteWatchReads(WatchReads):
-    def __init__(self, reader: Reader) -> None:
+    def __init__(self, reader: Reader, horizon: ReadHorizon) -> None:
         self._reader = reader
+        self._horizon = horizon
+
+    @property
+    def state(self) -> int:
+        return self._horizon.seq
 
     async def is_agreed(self) -> bool:
         return self._reader.feature_level() >= WATCH_LEVEL

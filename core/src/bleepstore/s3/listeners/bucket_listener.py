@@ -10,6 +10,7 @@ from copy import copy
 from time import monotonic
 
 from bleepstore.auth.refusal_reasons import access_denied
+from bleepstore.auth.signatures.signers import is_current
 from bleepstore.auth.signatures.sigv4 import has_url_expired
 from bleepstore.backoff import Backoff
 from bleepstore.errors import S3Error
@@ -20,9 +21,9 @@ from bleepstore.http.cycle import RequestCycle
 from bleepstore.http.request_body import RequestBody
 from bleepstore.metadata import BucketRecord, MetadataBusy
 from bleepstore.metadata.watch_commands import ALL_BUCKETS, WatchReads
-from bleepstore.s3.authorization import authorize_again, denied
+from bleepstore.s3.authorization import authorize_again, denied, may_have_changed
 from bleepstore.s3.error_replies import FAULTS
-from bleepstore.s3.listeners.event_feed import EventFeed, Pages
+from bleepstore.s3.listeners.event_feed import EventFeed, FeedTimer, Pages
 from bleepstore.s3.listeners.listener_limit import ListenerLimit
 from bleepstore.s3.listeners.visible_events import (
     WatchedEvent,
@@ -35,8 +36,9 @@ from bleepstore.turns import is_set_within, next_turn
 
 READ_TIMEOUT = 30.0
 """Seconds after which a client that does not read its reply is dropped."""
-CHECK_INTERVAL = 1.0
-"""Seconds between two authorizations while no event happens."""
+CHECK_INTERVAL = 30.0
+"""Seconds between two authorizations while no event happens, and no bucket or user changes. A policy can
+depend on the time, and the authorizer of a plugin on anything."""
 END_TIMEOUT = 1.0
 """Seconds in which the client of an ended watch must read the rest of its reply."""
 BUFFER_BYTES = 8 * 1024
@@ -56,6 +58,7 @@ class _Listeners:
         self.feeds: dict[int, EventFeed] = {}
         """By the id of the bucket."""
         self.pages: Pages = {}
+        self.timer: FeedTimer | None = None
 
 
 class BucketListener:
@@ -65,6 +68,7 @@ class BucketListener:
 
     def __init__(self, x: Exchange, prefix: str, wants: Callable[[Event], bool] | None) -> None:
         self._x = copy(x)  # its time and identity change
+        self._x.rights_seq = None  # a GET does not record it
         self._prefix = prefix
         self._wants = wants
         self._listeners: _Listeners = x.services.shared.setdefault(_Listeners, _Listeners())
@@ -72,6 +76,7 @@ class BucketListener:
         self._changed = asyncio.Event()
         self._has_ended = self._is_closed = False
         self._sending_since: float | None = None
+        self._authorized_at = monotonic()
         self._sender: asyncio.Task[object] | None = None
         """The task that sends the reply through another ASGI server."""
         self._disconnect: asyncio.Task[None] | None = None
@@ -100,13 +105,14 @@ class BucketListener:
             raise
 
     async def _join(self, reads: WatchReads) -> None:
-        feeds, bucket = self._listeners.feeds, self._bucket_id
+        services, feeds, bucket = self._x.services, self._listeners.feeds, self._bucket_id
+        timer = self._listeners.timer = self._listeners.timer or FeedTimer(services, reads)
         for ended in [key for key, feed in feeds.items() if feed.has_ended]:
             del feeds[ended]
         while self._feed is None:
             feed = feeds.get(bucket)
             if feed is None or feed.has_ended:
-                feed = feeds[bucket] = EventFeed(self._x.services, reads, bucket, self._listeners.pages)
+                feed = feeds[bucket] = EventFeed(services, reads, bucket, self._listeners.pages, timer)
             if await feed.join(self):
                 self._feed = feed
         if self._has_ended:  # another listener has taken its place
@@ -120,7 +126,7 @@ class BucketListener:
             self._listeners.limit.release(self)
         try:
             while not (batch or self._has_ended) and (left := deadline - monotonic()) > 0:
-                batch += await self._next_batch(min(left, CHECK_INTERVAL))
+                batch += await self._next_batch(left)
         except S3Error as error:
             self.end(f"its request is now refused with {error.code}")
         except FAULTS as fault:
@@ -141,7 +147,8 @@ class BucketListener:
         assert feed is not None, "call start first"
         if self.cursor >= feed.last:
             self._changed.clear()
-            await is_set_within(self._changed, seconds)
+            if not await is_set_within(self._changed, seconds):
+                return ()
         await next_turn()  # many listeners wake up together
         events = await feed.events_after(self.cursor) if self.cursor < feed.last else ()
         room = self._listeners.limit.reserve(self)
@@ -172,7 +179,7 @@ class BucketListener:
         x = self._x
         if x.services.metadata.is_cut_off:
             raise S3Error("ServiceUnavailable")
-        x.now = x.services.clock()
+        x.now, self._authorized_at = x.services.clock(), monotonic()
         if has_url_expired(x):  # other replies continue, but this one would never end
             raise access_denied("the presigned URL has expired")
         await authorize_again(x)
@@ -231,6 +238,17 @@ class BucketListener:
             self.end()
         elif self._sending_since is not None and monotonic() - self._sending_since > READ_TIMEOUT:
             self.end(f"the client has not read its events within {READ_TIMEOUT:g} seconds")
+        elif self._may_have_lost_right():
+            self.wake()
+
+    def _may_have_lost_right(self) -> bool:
+        """Whether an idle listener must be authorized again. This check is fast."""
+        x = self._x
+        if may_have_changed(x) or x.services.metadata.is_cut_off:
+            return True
+        x.now = x.services.clock()
+        has_expired = has_url_expired(x) or not is_current(x.identity, x)
+        return has_expired or monotonic() >= self._authorized_at + CHECK_INTERVAL
 
     def end(self, cause: str = "") -> None:
         if self._has_ended:

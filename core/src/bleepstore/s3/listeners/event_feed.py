@@ -10,6 +10,7 @@ import asyncio
 import logging
 from collections.abc import Sequence
 from contextlib import suppress
+from time import monotonic
 from typing import Protocol, TypeAlias
 
 from bleepstore.events import Event
@@ -17,10 +18,11 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataUnavailable, Refused
 from bleepstore.metadata.watch_commands import MAX_WATCHED_EVENTS, WatchBucket, WatchReads
 from bleepstore.s3.error_replies import FAULTS
-from bleepstore.turns import is_set_within
 
 POLL_INTERVAL = 0.1
 """Seconds between two checks for new events."""
+SUPERVISE_INTERVAL = 1.0
+"""Seconds between two checks of the connection and the rights of each listener."""
 RENEW_INTERVAL = 10.0
 """Seconds between two renewals of the lease. Each also deletes the events that were read."""
 LEASE = 60_000
@@ -45,16 +47,56 @@ class Listener(Protocol):
         """Called while it has unread events."""
 
     def supervise(self) -> None:
-        """Called with each poll. The listener may end itself."""
+        """Called each second, and when the server stops. The listener may end itself."""
 
     def end(self, cause: str = "") -> None:
         """End the stream, and leave the feed."""
 
 
+class FeedTimer:
+    """One timer for all feeds of a process. While nothing is committed, it wakes none of them."""
+
+    def __init__(self, services: Services, reads: WatchReads) -> None:
+        self._services = services
+        self._reads = reads
+        self._feeds: set[EventFeed] = set()
+        self._handle: asyncio.TimerHandle | None = None
+        self._state: int | None = None
+        self._supervised_at = monotonic()
+
+    def add(self, feed: EventFeed) -> None:
+        self._feeds.add(feed)
+        if self._handle is None:
+            self._schedule()
+
+    def remove(self, feed: EventFeed) -> None:
+        self._feeds.discard(feed)
+        if not self._feeds and self._handle is not None:
+            self._handle.cancel()
+            self._handle = None
+
+    def _schedule(self) -> None:
+        self._handle = asyncio.get_running_loop().call_later(POLL_INTERVAL, self._tick)
+
+    def _tick(self) -> None:
+        self._schedule()
+        if self._services.stopping.is_set() or monotonic() >= self._supervised_at + SUPERVISE_INTERVAL:
+            self._supervised_at = monotonic()
+            for feed in self._feeds:
+                feed.supervise()
+        state = self._reads.state
+        if state is None or state != self._state:
+            self._state = state
+            for feed in self._feeds:
+                feed.poll_soon()
+
+
 class EventFeed:
     """It ends when its last listener has left, and cannot be used again."""
 
-    def __init__(self, services: Services, reads: WatchReads, bucket: int, pages: Pages) -> None:
+    def __init__(
+        self, services: Services, reads: WatchReads, bucket: int, pages: Pages, timer: FeedTimer
+    ) -> None:
         self._services = services
         self._reads = reads
         self._bucket = bucket
@@ -66,7 +108,8 @@ class EventFeed:
         self._page_lock = asyncio.Lock()
         self._pages = pages
         self._task: asyncio.Task[None] | None = None
-        self._is_empty = asyncio.Event()
+        self._timer = timer
+        self._must_poll = asyncio.Event()
         self.last = 0
         """The number of the last known event."""
         self.has_ended = False
@@ -88,14 +131,20 @@ class EventFeed:
                 return False
             listener.cursor = last
             self._listeners.add(listener)
-            self._is_empty.clear()
             self._task = self._task or asyncio.create_task(self._run(), name="events for listeners")
             return True
 
     def leave(self, listener: Listener) -> None:
         self._listeners.discard(listener)
         if not self._listeners:
-            self._is_empty.set()
+            self.poll_soon()
+
+    def poll_soon(self) -> None:
+        self._must_poll.set()
+
+    def supervise(self) -> None:
+        for listener in list(self._listeners):
+            listener.supervise()
 
     async def wait_until_released(self) -> None:
         """If the last listener has left, wait until the lease has ended."""
@@ -118,24 +167,25 @@ class EventFeed:
 
     async def _run(self) -> None:
         renewals = asyncio.create_task(self._keep_lease(), name="lease of listeners")
+        self._timer.add(self)
         try:
             while not self.has_ended and (self._listeners or self._lease_lock.locked()):
+                self._must_poll.clear()
                 await self._poll()
                 if self._listeners:
-                    await is_set_within(self._is_empty, POLL_INTERVAL)
+                    await self._must_poll.wait()
                 elif self._lease_lock.locked():  # a listener may be joining
                     await asyncio.sleep(POLL_INTERVAL)
         except MetadataUnavailable as error:
             self._end(str(error))
         finally:
+            self._timer.remove(self)
             renewals.cancel()
             self._end()
         with suppress(*FAULTS, Refused):  # the lease then expires
             await self._apply(None, self.last)
 
     async def _poll(self) -> None:
-        for listener in list(self._listeners):
-            listener.supervise()
         last = await self._reads.last_number(self._bucket, self._watcher)
         if last is None:
             self._end("the bucket was deleted, or the server could not renew its lease on the events")
@@ -149,7 +199,8 @@ class EventFeed:
 
     async def _keep_lease(self) -> None:
         while True:
-            await asyncio.sleep(RENEW_INTERVAL)
+            # All feeds renew at the same time, so that one commit serves them. A timer can be a little early.
+            await asyncio.sleep(1.5 * RENEW_INTERVAL - (monotonic() + RENEW_INTERVAL / 2) % RENEW_INTERVAL)
             try:
                 async with self._lease_lock:
                     await self._renew()
