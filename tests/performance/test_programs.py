@@ -166,6 +166,11 @@ def test_notification_benchmark_reports_costs_and_delays() -> None:
     assert set(result["delay_ms"]) == {"p50", "p99", "max"}
 
 
+def test_listener_benchmark_reports_idle_costs_and_delays() -> None:
+    result = output_of("notifications.py", "--listeners", "2", "--seconds", "0.2")
+    assert result["cpu_percent"].keys() == {"no_listeners", "one_bucket", "own_buckets"}
+
+
 def test_encryption_benchmark_compares_both_buckets() -> None:
     result = output_of("encryption.py", "--rounds", "1", "--seconds", "1", "--only", "GET 1 KB")
     assert result["GET 1 KB"]["encrypted"] > 0
@@ -191,6 +196,11 @@ def test_garbage_benchmark_waits_until_the_files_are_freed() -> None:
 def test_user_benchmark_reports_each_number_of_users() -> None:
     result = output_of("many_users.py", "--users", "1", "20", "--gets", "50", "--rounds", "1")
     assert result.keys() == {"1", "20"}
+
+
+def test_user_benchmark_reports_the_start_and_the_listing() -> None:
+    result = output_of("many_users.py", "--configured", "3", "--rounds", "1")
+    assert min(result["start"]["s"], result["user_list"]["s"]) > 0
 
 
 def test_session_benchmark_reports_each_request_and_signer() -> None:
