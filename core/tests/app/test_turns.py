@@ -17,7 +17,7 @@ from unittest.mock import Mock
 import pytest
 from bleepstore.app import create_app
 from bleepstore.app.application import App
-from bleepstore.auth.users.iam_records import UserRecord
+from bleepstore.auth.users.iam_records import GroupRecord, UserRecord
 from bleepstore.metadata.commands import CreateBucket, PutBucketDocument, PutIamDocuments
 from bleepstore.secret import Secret
 from bleepstore.settings import AuthSettings, MetadataSettings, MetricsSettings, Settings
@@ -187,6 +187,26 @@ async def test_details_of_many_users_do_not_block_the_event_loop(app: App) -> No
         found = await send(app, "POST", "/", call + b"100", SigV4Auth)
     assert found.count(b"<UserName>") == 100
     assert rounds.longest < LONGEST
+
+
+@pytest.mark.parametrize(
+    ("action", "kind"),
+    [(b"ListGroupsForUser&UserName=user-17", GroupRecord), (b"GetGroup&GroupName=group-17", UserRecord)],
+)
+async def test_membership_is_read_without_parsing_other_entities(
+    app: App, monkeypatch: pytest.MonkeyPatch, action: bytes, kind: type[GroupRecord | UserRecord]
+) -> None:
+    groups = [GroupRecord(name=f"group-{n}", id=f"AGPA{n}", created=1) for n in range(10, 30)]
+    users = [
+        UserRecord(name=f"user-{n}", id=f"AIDA{n}", created=1, groups=[f"AGPA{n}"]) for n in range(10, 30)
+    ]
+    documents = {entity.document(entity.name): entity.dump() for entity in (*groups, *users)}
+    await apply(app, PutIamDocuments, documents=documents, unchanged={})
+    call = b"Version=2010-05-08&Action=" + action
+    await send(app, "POST", "/", call, SigV4Auth)
+    monkeypatch.setattr(kind, "load", load := Mock(wraps=kind.load))
+    assert f"Name>{kind.kind}-17<".encode() in await send(app, "POST", "/", call, SigV4Auth)
+    assert load.call_count == 1
 
 
 async def test_page_of_details_reads_only_its_own_users(app: App, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -92,7 +92,7 @@ async def remove_user_from_group(call: Call) -> None:
 
 async def _members(call: Call, group: GroupRecord, after: str, limit: int) -> list[UserRecord]:
     members: list[UserRecord] = []
-    async for user in all_of(UserRecord, call.x.services.metadata, after):
+    async for user in all_of(UserRecord, call.x.services.metadata, after, naming=group.id):
         if group.id in user.groups:
             members.append(user)
         if len(members) >= limit:

@@ -12,6 +12,7 @@ from bleepstore.auth.users.iam_records import (
     key_document,
     use_document,
 )
+from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.http.dates import iso_time
 from bleepstore.iam.call import Action, Call, Result, new_id
 from bleepstore.iam.configured_users import configured_users
@@ -121,8 +122,9 @@ async def list_user_tags(call: Call) -> Result:
 async def groups_of(call: Call, user: UserRecord) -> list[GroupRecord]:
     if not user.groups:
         return []
-    groups = all_of(GroupRecord, call.x.services.metadata)
-    return [group async for group in groups if group.id in user.groups]
+    users = call.x.services.users
+    assert isinstance(users, StoredUsers)
+    return await users.groups(set(user.groups))
 
 
 def to_reply(call: Call, user: UserRecord) -> dict[str, Any]:

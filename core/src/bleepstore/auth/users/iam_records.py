@@ -213,8 +213,14 @@ def use_document(access_key: str) -> str:
 E = TypeVar("E", bound=Named)
 
 
-async def all_of(kind: type[E], metadata: MetadataEngine, after: str = "") -> AsyncIterator[E]:
-    """All users, groups or managed policies, sorted by name. ``after``: only those after this name."""
+async def all_of(
+    kind: type[E], metadata: MetadataEngine, after: str = "", *, naming: str = ""
+) -> AsyncIterator[E]:
+    """All users, groups or managed policies, sorted by name. ``after``: only those after this name.
+
+    ``naming``: an id. Documents that do not contain it are skipped without being parsed.
+    """
+    wanted = naming.encode()
     prefix, last, truncated = kind.document(""), kind.document(after), True
     while truncated:
         page = await metadata.iam_documents(prefix, after=last)
@@ -222,4 +228,5 @@ async def all_of(kind: type[E], metadata: MetadataEngine, after: str = "") -> As
         async for found in in_turns(page.entries):
             assert not isinstance(found, str)
             last = found.name
-            yield kind.load(found.body)
+            if wanted in found.body:
+                yield kind.load(found.body)

@@ -115,7 +115,7 @@ class StoredUsers:
         """The policies of a user and its groups, both inline and managed."""
         holders: list[Entity] = [user]
         if user.groups:
-            holders += await self._groups(set(user.groups))
+            holders += await self.groups(set(user.groups))
         texts = await self._policies_of([holder for holder in holders if not holder.disabled])
         if disabled := [holder for holder in holders if holder.disabled]:
             from bleepstore.auth.users.attached_policies import only_denies
@@ -136,7 +136,7 @@ class StoredUsers:
             texts += [text for text in managed if text is not None]
         return texts
 
-    async def _groups(self, ids: set[str]) -> list[GroupRecord]:
+    async def groups(self, ids: set[str]) -> list[GroupRecord]:
         """The groups with these ids, sorted by name. Reads all groups only if one is new or renamed."""
         from bleepstore.auth.users.iam_records import GroupRecord, all_of
 
