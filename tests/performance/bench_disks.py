@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures what several disks cost: requests per second with one and three disks, and latency during a drain.
 
-    python tests/performance/bench_disks.py [--megabytes 1536] [--files 5000] [--clients 1 16]
+    python tests/performance/bench_disks.py [--megabytes 1536] [--files 3000] [--clients 1 16]
 
 The disks are folders on one file system. So a drain reads and writes the device that the clients use, and
 three disks cannot be faster than one.
@@ -198,7 +198,7 @@ def main() -> None:
     parser = arguments(__doc__)
     parser.set_defaults(servers=["bleepstore"], seconds=1.0)
     parser.add_argument("--megabytes", type=int, default=1536, help="size of the files that a drain moves")
-    parser.add_argument("--files", type=int, default=5000, help="number of small files that a drain moves")
+    parser.add_argument("--files", type=int, default=3000, help="number of small files that a drain moves")
     parser.add_argument("--clients", type=int, nargs="+", default=[1, 16])
     parser.add_argument("--sizes", nargs="+", choices=SIZES, default=list(SIZES))
     with Bench(parser.parse_args()) as bench:
