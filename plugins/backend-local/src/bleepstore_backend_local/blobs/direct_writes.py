@@ -71,8 +71,10 @@ class DirectWriter:
             except OSError as error:
                 if error.errno != errno.EINVAL or not self._is_direct:
                     raise
-                self._refused()  # this call wrote nothing, so it may be repeated
                 self._set_direct(is_direct=False)
+                self._write_pages(pages)  # the call wrote nothing, so it may be repeated
+                self._refused()  # only now, because a write beyond `ulimit -f` can also give EINVAL
+                return
 
     def _set_direct(self, *, is_direct: bool) -> None:
         if self._is_direct and not is_direct:
