@@ -22,6 +22,26 @@ BYTES_UNSYNCED = """
 import bleepstore_backend_local.blobs.staging as staging
 staging.sync_file = lambda file: None
 """
+DIRECT_BYTES_UNSYNCED = """
+import os
+import bleepstore_backend_local.blobs.staging as staging
+from tests.faults.durability.upload_styles import DIRECT_SIZE
+
+sync_file = staging.sync_file
+staging.sync_file = lambda file: os.fstat(file).st_size >= DIRECT_SIZE or sync_file(file)
+"""
+"""Only the blobs in the page cache are synced."""
+TAIL_UNWRITTEN = """
+from bleepstore_backend_local.blobs.direct_writes import DirectWriter
+
+finish = DirectWriter.finish
+
+def finish_without_tail(self, trailer):
+    self.tail = b""
+    finish(self, trailer)
+
+DirectWriter.finish = finish_without_tail
+"""
 NAMES_UNSYNCED = """
 import bleepstore_backend_local.blobs.staging as staging
 staging.sync_folder = lambda folder: None

@@ -10,10 +10,13 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 from tests.faults.durability.blob_files import check_accounted, check_counted, check_whole, swept
+from tests.faults.durability.disk_faults import DiskFaults
 from tests.faults.durability.store_model import BUCKET, Model, survey
-from tests.faults.durability.workload import SIZES, Worker, prepare
+from tests.faults.durability.upload_styles import LOW_DIRECT_SIZE, PLAIN, STYLES, Style
+from tests.faults.durability.workload import SIZES, prepare, put_in_each_style, workers_of
 from tests.support.forking import Warm
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
@@ -36,6 +39,7 @@ class Crashes:
         seed: str,
         settings: Mapping[str, object] | None = None,
         sizes: Sequence[int] = SIZES,
+        styles: Sequence[Style] = (PLAIN,),
     ) -> None:
         """``settings``: more of the configuration. ``sizes``: of bodies."""
         self._random = random.Random(f"{seed} {workers}")
@@ -43,7 +47,7 @@ class Crashes:
         self._server = ServerProcess(directory, warm=warm, workers=workers, settings=settings)
         self._data = directory / "data"
         self._model = Model()
-        self._workers = [Worker(f"w{n}", self._model, seed, sizes) for n in range(WRITERS)]
+        self._workers = workers_of(WRITERS, self._model, seed, sizes, styles)
         self._pause = threading.Event()
         self.acknowledged = 0
         """Writes, in all rounds."""
@@ -139,3 +143,23 @@ class Crashes:
     def kill(self) -> None:
         """Whatever still runs."""
         self._server.kill()
+
+
+class LocalCrashes(Crashes):
+    """The backend is ``local``. Uploads of all styles are written to the page cache and past it."""
+
+    def __init__(self, directory: Path, warm: Warm, faults: DiskFaults, **options: Any) -> None:
+        """``warm`` has the environment of ``faults``, which counts the direct writes."""
+        super().__init__(directory, warm, settings=LOW_DIRECT_SIZE, styles=STYLES, **options)
+        self._faults = faults
+        self._before_rounds = 0
+
+    def begin(self) -> None:
+        super().begin()
+        with S3Client(self._server.port) as client:
+            put_in_each_style(client, self._model, self._faults.direct_writes)
+        self._before_rounds = self._faults.direct_writes()
+
+    def end(self) -> None:
+        super().end()
+        assert self._faults.direct_writes() > self._before_rounds, "the rounds had no direct write"

@@ -21,7 +21,8 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.faults.durability.crash_rounds import Crashes
+from tests.faults.durability.crash_rounds import Crashes, LocalCrashes
+from tests.faults.durability.disk_faults import DiskFaults
 from tests.support.forking import SHORT_LOG, Warm
 
 LOCAL = "local"
@@ -40,8 +41,10 @@ def crashes_of(
         with gateway_crashes(backend, directory, workers=workers, seed=seed, prelude=prelude) as crashes:
             yield crashes
         return
-    warm = Warm(prelude=SHORT_LOG + prelude)
-    crashes = Crashes(directory, warm, workers=workers, seed=seed)
+    directory.mkdir(parents=True)
+    faults = DiskFaults(directory, directory)
+    warm = Warm(faults.environment, SHORT_LOG + prelude)
+    crashes = LocalCrashes(directory, warm, faults, workers=workers, seed=seed)
     try:
         yield crashes
     finally:

@@ -22,13 +22,14 @@ from pathlib import Path
 from bleepstore_backend_local.disks.disk_list import read_list
 
 from tests.faults.durability.blob_files import check_accounted, check_counted, check_whole
-from tests.faults.durability.crash_rounds import Crashes
+from tests.faults.durability.crash_rounds import LocalCrashes
+from tests.faults.durability.disk_faults import DiskFaults
 from tests.faults.durability.disk_log import DiskLog, Entry, Kind
 from tests.faults.durability.disk_operator import DiskOperator, unplug_drained
 from tests.faults.durability.power_cut import Chance, Disk, KeepAll, KeepBytes, KeepNames, Luck
 from tests.faults.durability.recording import SETTINGS, Cut, Recording
 from tests.faults.durability.store_model import Model, survey
-from tests.faults.durability.workload import Worker, prepare
+from tests.faults.durability.workload import Worker, prepare, put_in_each_style, workers_of
 from tests.support.forking import SHORT_LOG, Warm
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
@@ -39,11 +40,11 @@ SIZES = (700, 64 * 1024 + 1, 100_000, 150_000, 400_000)
 WRITERS = 3
 
 
-class DiskCrashes(Crashes):
+class DiskCrashes(LocalCrashes):
     """Rounds of kills, each during or shortly after a command of the operator."""
 
-    def __init__(self, directory: Path, warm: Warm, *, workers: int, seed: str) -> None:
-        super().__init__(directory, warm, workers=workers, seed=seed, sizes=SIZES)
+    def __init__(self, directory: Path, warm: Warm, faults: DiskFaults, *, workers: int, seed: str) -> None:
+        super().__init__(directory, warm, faults, workers=workers, seed=seed, sizes=SIZES)
         self.operator = DiskOperator(directory, warm, seed, directory.with_suffix(".log"))
         self.interrupted = Counter()
         """Kills that met a running command, by its action."""
@@ -87,8 +88,10 @@ class DiskCrashes(Crashes):
 
 def kill_rounds(directory: Path, *, workers: int, rounds: int, seed: str, prelude: str = "") -> DiskCrashes:
     """Raises Violation. ``prelude`` is run in the server and the commands before they start."""
-    warm = Warm(prelude=SHORT_LOG + prelude)
-    crashes = DiskCrashes(directory, warm, workers=workers, seed=seed)
+    directory.mkdir(parents=True)
+    faults = DiskFaults(directory, directory)
+    warm = Warm(faults.environment, SHORT_LOG + prelude)
+    crashes = DiskCrashes(directory, warm, faults, workers=workers, seed=seed)
     try:
         crashes.begin()
         for _ in range(rounds):
@@ -109,10 +112,11 @@ def record(folder: Path, *, workers: int, commands: int, seed: str, prelude: str
     warm = Warm(log.environment, SHORT_LOG + prelude)
     server = ServerProcess(root, warm=warm, workers=workers, settings=SETTINGS)
     operator = DiskOperator(root, warm, seed, folder / "commands.log")
-    writers = [Worker(f"w{n}", model, seed, SIZES) for n in range(WRITERS)]
+    writers = workers_of(WRITERS, model, seed, SIZES)
     try:
         with S3Client(server.start().port) as client:
             prepare(client, model)
+            put_in_each_style(client, model, log.direct_writes)
         Worker("old", model, seed, SIZES[1:]).run(server.port, threading.Event(), 20)  # these files stay
         for _ in range(commands):
             with ThreadPoolExecutor(WRITERS) as pool:

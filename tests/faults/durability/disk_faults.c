@@ -2,7 +2,7 @@
  *
  * Preloaded into a server (LD_PRELOAD). DISK_ROOT is the folder, DISK_FAULTS a file that is mapped: four
  * numbers, with which writes, the making of files and folders, all syncs, and the syncs of folders fail; zero
- * where they do not.
+ * where they do not. Two counters follow: the direct writes (O_DIRECT) that succeeded, and those that failed.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -19,7 +19,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { WRITES, MAKES, SYNCS, FOLDER_SYNCS };
+enum { WRITES, MAKES, SYNCS, FOLDER_SYNCS, DIRECT_WRITES, FAILED_DIRECT_WRITES, NUMBERS };
 
 static volatile int32_t *faults;
 static char root[PATH_MAX];
@@ -34,8 +34,8 @@ __attribute__((constructor)) static void begin(void) {
     const char *path = getenv("DISK_FAULTS"), *folder = getenv("DISK_ROOT");
     if (!path || !folder)
         return;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    void *found = mmap(NULL, 4 * sizeof *faults, PROT_READ, MAP_SHARED, fd, 0);
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    void *found = mmap(NULL, NUMBERS * sizeof *faults, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (fd < 0 || found == MAP_FAILED)
         abort();
     close(fd);
@@ -104,16 +104,32 @@ OPEN(openat64, folder, int folder, const char *path)
             return -1;                                                                                      \
         return real(__VA_ARGS__);                                                                           \
     }
-FAILING(WRITES, ssize_t, write, (int fd, const void *data, size_t size), fd, data, size)
-FAILING(WRITES, ssize_t, pwrite, (int fd, const void *data, size_t size, off_t at), fd, data, size, at)
-FAILING(WRITES, ssize_t, pwrite64, (int fd, const void *data, size_t size, off_t at), fd, data, size, at)
-FAILING(WRITES, ssize_t, writev, (int fd, const struct iovec *pieces, int count), fd, pieces, count)
-FAILING(WRITES, ssize_t, pwritev, (int fd, const struct iovec *all, int n, off_t at), fd, all, n, at)
-FAILING(WRITES, ssize_t, pwritev64, (int fd, const struct iovec *all, int n, off_t at), fd, all, n, at)
 FAILING(WRITES, int, ftruncate, (int fd, off_t size), fd, size)
 FAILING(WRITES, int, ftruncate64, (int fd, off_t size), fd, size)
 FAILING(SYNCS, int, fsync, (int fd), fd)
 FAILING(SYNCS, int, fdatasync, (int fd), fd)
+
+static ssize_t counted(int fd, ssize_t written) {
+    int kept = errno, flags = faults ? fcntl(fd, F_GETFL) : -1;
+    if (flags >= 0 && flags & O_DIRECT)
+        __atomic_fetch_add(&faults[written < 0 ? FAILED_DIRECT_WRITES : DIRECT_WRITES], 1, __ATOMIC_SEQ_CST);
+    errno = kept;
+    return written;
+}
+
+#define WRITING(name, parameters, ...)                                                                      \
+    ssize_t name parameters {                                                                               \
+        NEXT(name);                                                                                         \
+        return counted(fd, file_fails(WRITES, fd) ? -1 : real(fd, __VA_ARGS__));                            \
+    }
+WRITING(write, (int fd, const void *data, size_t size), data, size)
+WRITING(pwrite, (int fd, const void *data, size_t size, off_t at), data, size, at)
+WRITING(pwrite64, (int fd, const void *data, size_t size, off_t at), data, size, at)
+WRITING(writev, (int fd, const struct iovec *all, int n), all, n)
+WRITING(pwritev, (int fd, const struct iovec *all, int n, off_t at), all, n, at)
+WRITING(pwritev64, (int fd, const struct iovec *all, int n, off_t at), all, n, at)
+WRITING(pwritev2, (int fd, const struct iovec *all, int n, off_t at, int flags), all, n, at, flags)
+WRITING(pwritev64v2, (int fd, const struct iovec *all, int n, off_t at, int flags), all, n, at, flags)
 
 int posix_fallocate64(int fd, off_t at, off_t size) {
     NEXT(posix_fallocate64);

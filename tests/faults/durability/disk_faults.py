@@ -1,4 +1,4 @@
-"""Disks that fail, by ``disk_faults.c``."""
+"""Disks that fail, and counters of direct writes, by ``disk_faults.c``."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from tests.faults.durability.preloaded import compiled
 
 SOURCE = Path(__file__).with_name("disk_faults.c")
 _NUMBERS = struct.Struct("=iiii")
+_COUNTERS = struct.Struct("=ii")
 
 
 class DiskFaults:
@@ -19,15 +20,23 @@ class DiskFaults:
     def __init__(self, folder: Path, root: Path) -> None:
         self.root = root.resolve()
         self._path = folder / "disk.faults"
-        self._set(0, 0, 0, 0)
+        self._path.write_bytes(bytes(_NUMBERS.size + _COUNTERS.size))
         self.environment = {
             "LD_PRELOAD": str(compiled(SOURCE, folder)),
             "DISK_FAULTS": str(self._path),
             "DISK_ROOT": str(self.root),
         }
 
+    def direct_writes(self) -> int:
+        """The number of writes that bypassed the page cache, in any folder."""
+        return int(_COUNTERS.unpack_from(self._path.read_bytes(), _NUMBERS.size)[0])
+
+    def failed_direct_writes(self) -> int:
+        """The number of direct writes that failed, because of a real or a simulated fault."""
+        return int(_COUNTERS.unpack_from(self._path.read_bytes(), _NUMBERS.size)[1])
+
     def _set(self, *numbers: int) -> None:
-        with self._path.open("r+b" if self._path.exists() else "w+b", buffering=0) as file:
+        with self._path.open("r+b", buffering=0) as file:
             file.write(_NUMBERS.pack(*numbers))
 
     @contextmanager

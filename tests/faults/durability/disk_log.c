@@ -28,6 +28,7 @@
 
 enum { CREATE = 1, MAKE_FOLDER, WRITE, TRUNCATE, RENAME, UNLINK, SYNC_BEGINS, SYNC_ENDS, REPLY, LINK };
 
+enum { DIRECT = 256 }; /* added to WRITE if the file has O_DIRECT */
 enum { HEADER = 128 }; /* bytes before the first record */
 
 struct header {
@@ -140,8 +141,11 @@ static int ours(int fd, char *path, uint64_t *inode) {
 static void changed(int fd, uint32_t kind, uint64_t offset, const void *data, size_t size) {
     char path[PATH_MAX];
     uint64_t inode;
-    if (ours(fd, path, &inode))
-        note(kind, inode, offset, path, NULL, data, size);
+    if (!ours(fd, path, &inode))
+        return;
+    if (kind == WRITE && fcntl(fd, F_GETFL) & O_DIRECT)
+        kind += DIRECT;
+    note(kind, inode, offset, path, NULL, data, size);
 }
 
 static void replying(int fd, const struct iovec *pieces, int count) {
@@ -288,14 +292,18 @@ static void changed_by_pieces(int fd, off_t offset, const struct iovec *pieces, 
 PWRITEV(pwritev)
 PWRITEV(pwritev64)
 
-ssize_t pwritev64v2(int fd, const struct iovec *pieces, int count, off_t offset, int flags) {
-    NEXT(pwritev64v2);
-    lock();
-    ssize_t done = real(fd, pieces, count, offset, flags);
-    changed_by_pieces(fd, offset, pieces, done);
-    unlock();
-    return done;
-}
+/* With the offset -1, they write at the position of the file. */
+#define PWRITEV2(name)                                                                                      \
+    ssize_t name(int fd, const struct iovec *pieces, int count, off_t offset, int flags) {                  \
+        NEXT(name);                                                                                         \
+        lock();                                                                                             \
+        ssize_t done = real(fd, pieces, count, offset, flags);                                              \
+        changed_by_pieces(fd, offset < 0 ? position(fd) - done : offset, pieces, done);                     \
+        unlock();                                                                                           \
+        return done;                                                                                        \
+    }
+PWRITEV2(pwritev2)
+PWRITEV2(pwritev64v2)
 
 ssize_t writev(int fd, const struct iovec *pieces, int count) {
     NEXT(writev);

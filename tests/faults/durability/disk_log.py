@@ -16,6 +16,8 @@ ROOM = 1 << 30
 """Bytes that a log may have; the file is sparse."""
 HEADER = 128
 """Bytes before the first record, as in the source."""
+DIRECT = 256
+"""It is added to the kind of a direct write, as in the source."""
 _HEAD = struct.Struct("<IIQQIIII")
 _REQUEST_ID = re.compile(rb"\r\nx-amz-request-id: ([^\r]+)\r\n", re.IGNORECASE)
 
@@ -46,6 +48,8 @@ class Entry:
     other: str
     data: bytes
     thread: int
+    is_direct: bool = False
+    """Whether a write bypassed the page cache."""
 
     @property
     def request_ids(self) -> list[str]:
@@ -81,17 +85,22 @@ class DiskLog:
             first = at + _HEAD.size
             found.append(
                 Entry(
-                    Kind(kind),
+                    Kind(kind & ~DIRECT),
                     inode,
                     offset,
                     self._relative(log[first : first + path]),
                     self._relative(log[first + path : first + path + other]),
                     log[first + path + other : first + path + other + data],
                     thread,
+                    bool(kind & DIRECT),
                 )
             )
             at += length
         return [entry for entry in found if entry.path != "server.log"]
+
+    def direct_writes(self) -> int:
+        """The number of writes that bypassed the page cache."""
+        return sum(entry.is_direct for entry in self.entries())
 
     def _relative(self, path: bytes) -> str:
         return os.fsdecode(path)[len(str(self._root)) + 1 :].removesuffix(" (deleted)")

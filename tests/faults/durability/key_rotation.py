@@ -49,6 +49,7 @@ SETTINGS = {
     "server": BEHIND_PROXY,
     "console": {"enabled": False},
     "encryption": KMS_KEYS,
+    "storage": {"local": {"direct_write_size": 75 * 1024}},  # between the sizes of two parts
 }
 
 
@@ -118,8 +119,11 @@ def record(folder: Path, faults: Mapping[str, str] | None = None) -> Rotation:
     finally:
         server.kill()
         warm.close()
+    entries = log.entries()
+    for name in ("fill", "rekey"):
+        assert any(entries[at].is_direct for at in steps[name]), f"the step {name} had no direct write"
     del steps["fill"]
-    return Rotation(versions, log.entries(), steps, first_key)
+    return Rotation(versions, entries, steps, first_key)
 
 
 def cuts(rotation: Rotation, per_step: int, seed: str) -> Iterator[Cut]:

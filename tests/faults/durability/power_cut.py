@@ -8,6 +8,9 @@ in any order:
 * each name in a folder stands for what it stood for at any moment since the last sync. A file may have
   its new name and its old one, or neither; a folder without a name takes with it what is in it.
 
+A direct write (``O_DIRECT``) is no safer than another: it may be in the cache of the drive, and the size and
+the blocks of its file are not recorded before the sync.
+
 No file system is as bad as that, and none that keeps its promises is worse. What is changed only through
 mapped memory (SQLite's ``-shm``, the numbers of readers) is rubbish.
 

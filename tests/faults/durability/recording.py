@@ -22,14 +22,15 @@ from tests.faults.durability.blob_files import check_whole
 from tests.faults.durability.disk_log import DiskLog, Entry, Kind
 from tests.faults.durability.power_cut import Chance, Disk, KeepAll, KeepBytes, KeepMetadata, KeepNames, Luck
 from tests.faults.durability.store_model import BUCKET, Model, check_versions, read, survey
-from tests.faults.durability.workload import Worker, prepare
+from tests.faults.durability.upload_styles import LOW_DIRECT_SIZE
+from tests.faults.durability.workload import prepare, put_in_each_style, workers_of
 from tests.support.forking import SHORT_LOG, Warm
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 from tests.support.wire.s3_client import S3Client
 
 WRITERS = 6
-SETTINGS = {"upkeep": {"interval": 1}}
+SETTINGS = {"upkeep": {"interval": 1}, **LOW_DIRECT_SIZE}
 
 
 @dataclass
@@ -61,18 +62,21 @@ def record(
     warm = Warm(log.environment, SHORT_LOG + prelude)
     server = ServerProcess(root, warm=warm, workers=workers, settings=SETTINGS)
     model = Model()
-    writers = [Worker(f"w{n}", model, seed) for n in range(WRITERS)]
+    writers = workers_of(WRITERS, model, seed)
     try:
         for life in range(lives):
             server.start()
             if life == 0:
                 with S3Client(server.port) as client:
                     prepare(client, model, versions=versions)
+                    put_in_each_style(client, model, log.direct_writes)
+            before = log.direct_writes()
             with ThreadPoolExecutor(WRITERS) as pool:
                 running = [pool.submit(w.run, server.port, threading.Event(), steps) for w in writers]
             for one in running:
                 one.result()
             assert server.stop() == 0
+            assert log.direct_writes() > before, "the workers caused no direct write"
     finally:
         server.kill()
         warm.close()

@@ -15,7 +15,8 @@ from tests.faults.durability.disk_log import Entry, Kind
 from tests.support.repository import ROOT
 
 STRACE = ROOT / ".tools/system/bin/strace"
-CALLS = "openat,write,writev,pwrite64,lseek,ftruncate,renameat,renameat2,unlinkat,mkdirat,fsync,fdatasync"
+WRITES = ("write", "writev", "pwrite64", "pwritev", "pwritev2")
+CALLS = f"{','.join(WRITES)},openat,fcntl,lseek,ftruncate,renameat,renameat2,unlinkat,mkdirat,fsync,fdatasync"
 _LINE = re.compile(r"(\d+) +([\d.]+) (?:<\.\.\. \w+ resumed>)?(.*)")
 _CALL = re.compile(r"(\w+)\((.*)\) += (\d+)")
 _TEXT = re.compile(r'["<]((?:\\x[0-9a-f]{2})*)[">]')
@@ -68,6 +69,8 @@ class _Files:
 
         self._synced: set[int] = set()
         """Open files of which each write is synced (``O_SYNC``)."""
+        self._direct: dict[int, bool] = {}
+        """Whether an open file has ``O_DIRECT``."""
 
     def call(self, thread: int, name: str, arguments: str, result: int) -> Iterator[Entry]:
         """What a call has done."""
@@ -75,10 +78,12 @@ class _Files:
         if name.rstrip("2").endswith("at"):  # each name follows the folder in which it is
             pairs = zip(texts[::2], texts[1::2], strict=True)
             texts = [bytes(Path(os.fsdecode(folder), os.fsdecode(path))) for folder, path in pairs]
+        if not texts:
+            return  # fcntl on a descriptor without a path
         path, *others = texts
         number = int(found[1]) if (found := re.match(r"(?:\w+\()?(\d+)<", arguments)) else -1
         at = os.fsdecode(path).removesuffix(" (deleted)")
-        if at.startswith("socket:"):
+        if at.startswith("socket:") and name in WRITES:
             yield Entry(Kind.REPLY, 0, 0, "", "", b"".join(others), thread)
         if not at.startswith(self._root):
             return
@@ -88,14 +93,13 @@ class _Files:
                 yield from self._open(thread, at, arguments, result)
             case "lseek":
                 self._offsets[number] = result
-            case "write" | "writev" | "pwrite64" if inode:  # its output was opened by another program
-                offset = int(last) if name == "pwrite64" else self._offsets[number]
-                if name != "pwrite64":
-                    self._offsets[number] += result
-                yield Entry(Kind.WRITE, inode, offset, at, "", b"".join(others)[:result], thread)
-                if number in self._synced:
-                    yield Entry(Kind.SYNC_BEGINS, inode, 0, at, "", b"", thread)
-                    yield Entry(Kind.SYNC_ENDS, inode, 0, at, "", b"", thread)
+            case "fcntl" if "F_SETFL" in arguments:
+                self._direct[number] = "O_DIRECT" in last
+            case _ if name in WRITES and inode:  # its output was opened by another program
+                offset = (
+                    int(arguments.split(", ")[-2 if name == "pwritev2" else -1]) if name[0] == "p" else -1
+                )
+                yield from self._write(thread, at, number, offset, b"".join(others)[:result])
             case "ftruncate":
                 yield Entry(Kind.TRUNCATE, inode, int(last), at, "", b"", thread)
             case "mkdirat":
@@ -113,6 +117,17 @@ class _Files:
             case "fsync" | "fdatasync":
                 yield Entry(Kind.SYNC_ENDS, inode, 0, at, "", b"", thread)
 
+    def _write(self, thread: int, path: str, number: int, offset: int, data: bytes) -> Iterator[Entry]:
+        """With the offset -1, the data is written at the position of the file."""
+        inode = self._opened[number]
+        if offset < 0:
+            offset = self._offsets[number]
+            self._offsets[number] += len(data)
+        yield Entry(Kind.WRITE, inode, offset, path, "", data, thread, self._direct[number])
+        if number in self._synced:
+            yield Entry(Kind.SYNC_BEGINS, inode, 0, path, "", b"", thread)
+            yield Entry(Kind.SYNC_ENDS, inode, 0, path, "", b"", thread)
+
     def _open(self, thread: int, path: str, flags: str, number: int) -> Iterator[Entry]:
         self._opened.pop(number, None)
         self._synced.discard(number)
@@ -122,6 +137,7 @@ class _Files:
             yield Entry(Kind.CREATE, self._count, 0, path, "", b"", thread)
         if (inode := self._inodes.get(path)) is not None:
             self._opened[number], self._offsets[number] = inode, 0
+            self._direct[number] = "O_DIRECT" in flags
             if "O_SYNC" in flags or "O_DSYNC" in flags:
                 self._synced.add(number)
             if "O_TRUNC" in flags:

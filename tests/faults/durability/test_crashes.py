@@ -11,6 +11,8 @@ from tests.faults.durability import broken_servers
 from tests.faults.durability.crashes import run
 from tests.faults.durability.store_model import Violation
 
+pytestmark = pytest.mark.system
+
 
 @pytest.mark.parametrize("workers", [1, 2])
 def test_everything_acknowledged_survives_rounds_of_kills_and_no_orphan_does(
@@ -21,8 +23,7 @@ def test_everything_acknowledged_survives_rounds_of_kills_and_no_orphan_does(
 
 
 @pytest.mark.full
-@pytest.mark.system
-@pytest.mark.parametrize("what", ["ROW_BEFORE_BYTES", "REPLY_BEFORE_COMMIT"])
+@pytest.mark.parametrize("what", ["ROW_BEFORE_BYTES", "REPLY_BEFORE_COMMIT", "TAIL_UNWRITTEN"])
 def test_rounds_find_a_server_that_promises_too_early(what: str, tmp_path: Path) -> None:
     with pytest.raises(Violation):
         run(tmp_path / "server", workers=1, rounds=40, seed="tests", prelude=getattr(broken_servers, what))

@@ -22,6 +22,7 @@ def test_kills_during_adds_and_drains_lose_nothing(tmp_path):
 def test_power_cuts_during_adds_and_drains_lose_nothing(tmp_path):
     recording = record(tmp_path, workers=1, commands=3, seed="tests")
     assert any(entry.kind is Kind.UNLINK and "/blobs/" in entry.path for entry in recording.entries)
+    assert any(entry.is_direct and entry.path.startswith("disk-") for entry in recording.entries)
     assert check_cuts(recording, shared_warm(), cuts(recording, 6, "tests")) == 6
 
 

@@ -18,6 +18,7 @@ import pytest
 from tests.faults.durability.blob_files import check_whole, swept
 from tests.faults.durability.disk_faults import DiskFaults
 from tests.faults.durability.store_model import Model, object_of, survey
+from tests.faults.durability.upload_styles import LOW_DIRECT_SIZE
 from tests.support.commands import run_command
 from tests.support.forking import Warm
 from tests.support.server import ServerProcess
@@ -28,8 +29,9 @@ from tests.support.wire.s3_client import Answer, S3Client
 pytestmark = pytest.mark.system
 
 KIB, MIB = 1024, 1024 * 1024
-SETTINGS = {"upkeep": {"interval": 1}}
-LARGE, SMALL = 300 * KIB, 3000
+SETTINGS = {"upkeep": {"interval": 1}, **LOW_DIRECT_SIZE}
+LARGE, MEDIUM, SMALL = 300 * KIB, 100 * KIB, 3000
+"""Objects that are written past the page cache, to the page cache, and to the database."""
 FULL = (507, "InsufficientStorage")
 FAILED = (500, "InternalError")
 BUSY = (503, "SlowDown")
@@ -144,6 +146,7 @@ def test_a_full_disk_is_answered_507_and_keeps_the_connection(store: Store, faul
     with faults.failing(writes=errno.ENOSPC, makes=errno.ENOSPC):
         for key in ("large", "small", "new"):
             assert refusal(store.put(key, LARGE)) == FULL
+            assert refusal(store.put(key, MEDIUM)) == FULL
             assert refusal(store.put(key, SMALL)) == FULL
         assert refusal(store.delete("large")) == FULL
         assert refusal(store.client.ask("POST", "/kept/large?uploads")) == FULL
@@ -326,7 +329,10 @@ def test_a_folder_that_takes_no_files_spoils_large_objects_only(
 
 def test_a_blob_that_cannot_be_synced_is_not_acknowledged(store: Store, faults: DiskFaults) -> None:
     with faults.failing(syncs=errno.EIO):
-        assert refusal(store.put("large", LARGE + 1)) == FAILED
+        for size in (MEDIUM, LARGE + 1):
+            before = faults.direct_writes()
+            assert refusal(store.put("large", size)) == FAILED
+            assert (faults.direct_writes() > before) == (size > MEDIUM)
     assert store.get("large").body == random.Random("large").randbytes(LARGE)
     store.end()
 

@@ -1,6 +1,7 @@
 """What a power cut may leave, by hand: a sync keeps what was there before it began, the rest is chance."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from tests.faults.durability.disk_log import Entry, Kind
@@ -47,6 +48,12 @@ def test_bytes_are_there_once_their_file_was_synced(tmp_path: Path) -> None:
     kept = [*NAMED, write(b"one"), *synced("d/f", FILE), write(b"two")]
     assert left(tmp_path, kept, Luck()) == {"d/f": b"one"}
     assert left(tmp_path, kept, KeepAll()) == {"d/f": b"two"}
+
+
+def test_direct_write_is_not_durable_before_its_sync(tmp_path: Path) -> None:
+    written = [*NAMED, replace(write(b"one"), is_direct=True)]
+    assert left(tmp_path, written, Luck()) == {"d/f": b""}
+    assert left(tmp_path, [*written, *synced("d/f", FILE)], Luck()) == {"d/f": b"one"}
 
 
 def test_a_sync_keeps_only_what_was_there_when_it_began(tmp_path: Path) -> None:

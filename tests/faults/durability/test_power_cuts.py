@@ -79,6 +79,7 @@ def _is_mapped(path: Path) -> bool:
     ("what", "when"),
     [
         ("BYTES_UNSYNCED", cuts_at_later_replies),
+        ("DIRECT_BYTES_UNSYNCED", cuts_at_later_replies),
         ("NAMES_UNSYNCED", cuts_at_later_replies),
         ("ROWS_UNSYNCED", cuts_at_later_replies),
         ("FOLDED_UNSYNCED", cuts_at_later_replies),

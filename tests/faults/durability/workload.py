@@ -11,7 +11,7 @@ import random
 import re
 import threading
 from base64 import b64encode
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
 
@@ -25,12 +25,13 @@ from tests.faults.durability.store_model import (
     object_of,
     read,
 )
+from tests.faults.durability.upload_styles import DIRECT_SIZE, PLAIN, STYLES, Style
 from tests.support.wire.s3_client import Answer, Lost, NotSent, S3Client
 
 KEYS = 5
 SHARED = 3
 SIZES = (0, 1, 700, 5000, 32 * 1024, 64 * 1024, 64 * 1024 + 1, 150_000, 400_000)
-"""Inline in the metadata database up to 64 KiB, a blob above."""
+"""Inline in the metadata database up to 64 KiB, a blob above. The last two exceed ``DIRECT_SIZE``."""
 PART = 5 * 1024 * 1024
 """What all parts but the last must have."""
 BASE = "base"
@@ -58,6 +59,26 @@ def prepare(client: S3Client, model: Model, *, versions: bool = False) -> None:
     model.acknowledge(write, client.ask("PUT", f"/{BUCKET}/{BASE}", base_body(), {"x-amz-meta-note": "base"}))
 
 
+def put_in_each_style(client: S3Client, model: Model, direct_writes: Callable[[], int]) -> None:
+    """Put objects that no worker changes, and check with the counter that their size decides the path."""
+    for number, style in enumerate(STYLES):
+        for size in (DIRECT_SIZE - 9000, DIRECT_SIZE + 9000):
+            key, before = f"style-{number}/{size}", direct_writes()
+            body = random.Random(key).randbytes(size)
+            write = model.ask({("object", key): object_of(body, "")})
+            answer = style.put(client, f"/{BUCKET}/{key}", body)
+            assert answer.status == 200, answer
+            model.acknowledge(write, answer)
+            assert (direct_writes() > before) == (size > DIRECT_SIZE), f"{size} bytes, {style}"
+
+
+def workers_of(
+    count: int, model: Model, seed: str, sizes: Sequence[int] = SIZES, styles: Sequence[Style] = STYLES
+) -> list[Worker]:
+    """The workers use the styles in turn."""
+    return [Worker(f"w{n}", model, seed, sizes, styles[n % len(styles)]) for n in range(count)]
+
+
 @dataclass
 class _Upload:
     key: str
@@ -76,10 +97,13 @@ class _Upload:
 class Worker:
     """One thread's client."""
 
-    def __init__(self, name: str, model: Model, seed: str, sizes: Sequence[int] = SIZES) -> None:
+    def __init__(
+        self, name: str, model: Model, seed: str, sizes: Sequence[int] = SIZES, style: Style = PLAIN
+    ) -> None:
         """``sizes``: of bodies, each as often as it stands there."""
         self.name = name
         self._sizes = sizes
+        self._style = style
         self._model = model
         self._random = random.Random(f"{seed} {name}")
         self._client: S3Client
@@ -128,9 +152,12 @@ class Worker:
         expected: int = 200,
     ) -> Answer | None:
         """Ask for a change; the answer, or nothing where the server does not say what happened."""
+        if headers and "x-amz-meta-note" in headers:  # it creates an object or an upload
+            headers = {**headers, **self._style.headers}
+        in_chunks = self._style.in_chunks and method == "PUT" and bool(body)
         write = self._model.ask(changes)
         try:
-            answer = self._client.ask(method, f"/{BUCKET}{target}", body, headers)
+            answer = self._client.ask(method, f"/{BUCKET}{target}", body, headers, in_chunks=in_chunks)
         except NotSent:
             self._model.refuse(write)
             raise

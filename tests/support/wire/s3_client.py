@@ -11,6 +11,8 @@ from tests.support.accounts import FIRST, Account
 from tests.support.waiting import PATIENCE
 from tests.support.wire.sigv4_by_hand import Signer
 
+CHUNK = 65_000
+"""Bytes of a signed chunk. It is not a multiple of a page."""
 _CODE = re.compile(rb"<Error><Code>(\w+)</Code>")
 
 
@@ -70,13 +72,28 @@ class S3Client:
                 raise NotSent(repr(error)) from error
 
     def ask(
-        self, method: str, target: str, body: bytes = b"", headers: Mapping[str, str] | None = None
+        self,
+        method: str,
+        target: str,
+        body: bytes = b"",
+        headers: Mapping[str, str] | None = None,
+        *,
+        in_chunks: bool = False,
     ) -> Answer:
-        """The reply. Raises Lost."""
+        """The reply. ``in_chunks``: send the body in signed chunks. Raises Lost."""
         self.connect()
-        signed = self._signer.sign(method, target, {"Host": self._host, **(headers or {})}).headers
+        headers = {"Host": self._host, **(headers or {})}
+        if in_chunks:
+            headers["x-amz-decoded-content-length"] = str(len(body))
+            signed = self._signer.sign(method, target, headers, "STREAMING-AWS4-HMAC-SHA256-PAYLOAD")
+            body = (
+                signed.chunks(body[start : start + CHUNK] for start in range(0, len(body), CHUNK))[0]
+                + b"\r\n"
+            )
+        else:
+            signed = self._signer.sign(method, target, headers)
         try:
-            self._connection.request(method, target, body, signed)
+            self._connection.request(method, target, body, signed.headers)
             reply = self._connection.getresponse()
             content = reply.read()
         except TimeoutError:
