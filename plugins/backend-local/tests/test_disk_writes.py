@@ -2,18 +2,21 @@
 
 import asyncio
 import errno
+import fcntl
 import os
 import random
 import secrets
 import threading
 from collections import Counter
 from dataclasses import replace
+from functools import partial
+from itertools import pairwise
 from pathlib import Path
 from time import monotonic
 
 import pytest
 from bleepstore.storage import BackendFailed, OutOfSpace, Target, Unavailable
-from bleepstore_backend_local.blobs import staging
+from bleepstore_backend_local.blobs import direct_writes, staging
 from bleepstore_backend_local.disks import disk_file, free_space
 from bleepstore_backend_local.disks.choosing import choose_target, least_for_database
 from bleepstore_backend_local.disks.commands.adding import add_disk
@@ -27,6 +30,8 @@ MIB = 1024 * 1024
 SIZE = 1000 * MIB
 DATA = random.Random(1).randbytes(3 * MIB + 17)
 PIECES = [DATA[start : start + MIB] for start in range(0, len(DATA), MIB)]
+UNEVEN = [DATA[start:end] for start, end in pairwise((0, 9, MIB + 5, MIB + 70, 2 * MIB + 4001, len(DATA)))]
+"""Each piece leaves a tail, and two do not complete a page."""
 
 
 class Disks:
@@ -68,9 +73,9 @@ class Disks:
     def files(self):
         return Counter(name for name in self.folders for _ in self.paths(name))
 
-    def fail(self, operation, number, *names, after=0):
-        """Let a function of ``staging`` fail on these disks. Returns the number of calls for each disk."""
-        module = os if operation == "rename" else staging
+    def fail(self, operation, number, *names, after=0, module=staging):
+        """Let a function of a module fail on these disks. Returns the number of calls for each disk."""
+        module = os if operation == "rename" else module
         real, calls = getattr(module, operation), Counter()
 
         def failing(file, *arguments):
@@ -82,6 +87,23 @@ class Disks:
             return real(file, *arguments)
 
         self._monkeypatch.setattr(module, operation, failing)
+        return calls
+
+    def fail_directly(self, number, *names, after):
+        """Let direct writes fail on these disks after half of their bytes. Returns their numbers."""
+        calls = Counter()
+
+        def failing(real, file, *arguments):
+            written = real(file, *arguments)
+            if fcntl.fcntl(file, fcntl.F_GETFL) & direct_writes.O_DIRECT:
+                calls[name := self.name_of(file)] += 1
+                if name in names and calls[name] > after:
+                    os.ftruncate(file, os.fstat(file).st_size - written // 2)
+                    raise OSError(number, os.strerror(number))
+            return written
+
+        for name in ("write", "writev", "pwrite", "pwritev"):
+            self._monkeypatch.setattr(os, name, partial(failing, getattr(os, name)))
         return calls
 
     def retire(self, name):
@@ -108,18 +130,27 @@ async def disks(storage, root, monkeypatch):
     return Disks(root, monkeypatch)
 
 
+@pytest.fixture
+def direct(storage, root):
+    """DATA is written past the page cache. Name it before ``disks``."""
+    with (root / "probe").open("wb") as file:
+        if not direct_writes.bypass_cache(file.fileno()):
+            pytest.skip("the temporary folder does not support direct writes")
+    storage.direct_size = MIB // 2
+
+
 def stage(storage, size=None, **options):
     return storage.stage(secrets.token_hex(16), size=size, **options)
 
 
-async def send(staged, way="write"):
+async def send(staged, way="write", pieces=PIECES):
     """Write DATA as the core does. Checks that each piece is verified once."""
     verified = []
     try:
         if way == "whole":
             blob = await staged.publish_whole(DATA, lambda: verified.append(DATA))
         else:
-            for piece in PIECES:
+            for piece in pieces:
                 if way == "unverified":
                     await staged.write_unverified(piece, lambda piece=piece: verified.append(piece))
                 else:
@@ -221,6 +252,54 @@ async def test_write_continues_on_next_disk(storage, disks, read, in_flight, way
     assert await storage.read_label(blob.name) == b"label" or storage.disk_set().further[1].label_failed
     await storage.stop()
     assert in_flight() == []
+
+
+@pytest.mark.sample(4)
+@pytest.mark.parametrize("size", [None, len(DATA)])
+@pytest.mark.parametrize(("way", "after"), [("whole", 0), ("write", 0), ("write", 2), ("unverified", 1)])
+async def test_failed_direct_write_continues_on_next_disk(storage, direct, disks, read, size, way, after):
+    calls = disks.fail_directly(errno.ENOSPC, "second", after=after)
+    assert await read(await send(await stage(storage, size), way, UNEVEN)) == DATA
+    assert (calls["second"], calls["third"] > 0, disks.files()) == (after + 1, True, {"third": 1})
+
+
+@pytest.mark.sample(3)
+@pytest.mark.parametrize("way", ["whole", "unverified"])
+@pytest.mark.parametrize(
+    ("module", "operation"),
+    [(staging, "sync_folder"), (staging, "sync_file"), (direct_writes, "write_all")],
+    ids=["folder", "sync", "tail"],
+)
+async def test_failure_after_direct_writes_continues_on_next_disk(
+    storage, direct, disks, read, way, module, operation
+):
+    written = disks.fail_directly(0, after=0)
+    calls = disks.fail(operation, errno.ENOSPC, "second", module=module)
+    assert await read(await send(await stage(storage, len(DATA)), way, UNEVEN)) == DATA
+    assert (calls["second"], set(written), disks.files()) == (1, {"second", "third"}, {"third": 1})
+
+
+@pytest.mark.full
+async def test_direct_write_continues_if_the_next_disk_fails_during_the_copy(storage, direct, disks, read):
+    calls = disks.fail_directly(errno.EIO, "second", "third", after=1)
+    assert await read(await send(await stage(storage), pieces=UNEVEN)) == DATA
+    assert (calls["second"], calls["third"], disks.files()) == (2, 2, {"first": 1})
+
+
+@pytest.mark.full
+async def test_direct_write_that_all_disks_refuse_leaves_nothing(storage, direct, disks, in_flight):
+    disks.fail_directly(errno.ENOSPC, *disks.folders, after=1)
+    with pytest.raises(OutOfSpace):
+        await send(await stage(storage), pieces=UNEVEN)
+    assert (disks.files(), in_flight()) == ({}, [])
+
+
+@pytest.mark.full
+async def test_direct_write_keeps_its_tail_when_it_takes_space_of_database(storage, direct, disks, read):
+    disks.free = {"first": needed_by_database(SIZE) + 3 * MIB, "second": 0, "third": 0}
+    calls = disks.fail_directly(0, after=0)
+    assert await read(await send(await stage(storage), pieces=UNEVEN)) == DATA
+    assert calls == {"first": 3}
 
 
 @pytest.mark.full

@@ -1,8 +1,24 @@
 import subprocess
+from contextlib import closing
 
 import pytest
 
 from tests.faults.disks.loop_disk import LoopDisk
+from tests.faults.durability.disk_faults import DiskFaults
+from tests.support.forking import Warm
+
+
+@pytest.fixture(scope="session")
+def counters(tmp_path_factory):
+    """Counts the direct writes of the servers that ``counted`` forks."""
+    folder = tmp_path_factory.mktemp("counters")
+    return DiskFaults(folder, folder)
+
+
+@pytest.fixture(scope="session")
+def counted(counters):
+    with closing(Warm(counters.environment)) as warm:
+        yield warm
 
 
 @pytest.fixture

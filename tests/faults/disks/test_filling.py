@@ -26,6 +26,7 @@ from botocore.exceptions import ClientError
 
 from tests.faults.disks.disk_server import content, files_on, root_of
 from tests.faults.disks.loop_disk import MB
+from tests.faults.durability.upload_styles import LOW_DIRECT_SIZE
 from tests.support.accounts import FIRST
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
@@ -138,13 +139,14 @@ class Store:
 
 
 @pytest.fixture
-def start(loop_disk, tmp_path):
+def start(loop_disk, counted, tmp_path):
     """Starts a server on new file systems of these sizes."""
     servers, stores = [], []
 
     def start(*sizes):
         disks = [loop_disk(name, size) for name, size in zip(("data", "b", "c"), sizes, strict=False)]
-        server = ServerProcess(tmp_path, workers=2, settings={"upkeep": {"interval": 1}})
+        settings = {"upkeep": {"interval": 1}, **LOW_DIRECT_SIZE}
+        server = ServerProcess(tmp_path, workers=2, warm=counted, settings=settings)
         servers.append(server)
         server.start()
         for disk in disks[1:]:
@@ -160,7 +162,8 @@ def start(loop_disk, tmp_path):
 
 
 @pytest.mark.full
-def test_disks_fill_evenly_refuse_only_when_full_and_take_writes_after_deletes(start):
+def test_disks_fill_evenly_refuse_only_when_full_and_take_writes_after_deletes(start, counters):
+    before = counters.direct_writes()
     store = start(SMALLEST_DISK, 2 * SMALLEST_DISK, 4 * SMALLEST_DISK)
     # Files that move off the first disk after a refusal would change the room that it had.
     with mover_lock(root_of(store.server)) as is_mover, ThreadPoolExecutor(CLIENTS) as pool:
@@ -173,6 +176,7 @@ def test_disks_fill_evenly_refuse_only_when_full_and_take_writes_after_deletes(s
             while store.write(next(keys), size, way):
                 pass
             assert store.largest_room() < size + SLACK
+        assert counters.direct_writes() - before > len(store.digests) // 4
         assert min(disk.used_share for disk in store.disks) > 0.95
         assert all(pool.map(store.is_intact, store.digests))
 
@@ -182,7 +186,8 @@ def test_disks_fill_evenly_refuse_only_when_full_and_take_writes_after_deletes(s
     assert all(store.write(f"again/{number}", MB) for number in range(20))
 
 
-def test_upload_continues_on_other_disk_when_another_program_takes_the_space(start):
+def test_upload_continues_on_other_disk_when_another_program_takes_the_space(start, counters):
+    before = counters.direct_writes()
     store = start(100 * MB, 600 * MB)
     second, data = store.disks[1].folder, content("large", 5 * MB)
 
@@ -198,6 +203,7 @@ def test_upload_continues_on_other_disk_when_another_program_takes_the_space(sta
         assert client.ask("GET", "/files/large").body == data
     assert (len(files_on(root_of(store.server))), files_on(second)) == (1, set())
     assert not list((second / "tmp").iterdir())
+    assert counters.direct_writes() > before
 
 
 def take_inodes(folder: Path) -> None:
