@@ -4,7 +4,8 @@ If a digest is wrong, the iteration raises an error instead of ending. Received 
 about 1 MiB (``piece``), so that storage writes are large. A thread hashes one piece while the next one is
 received. Small pieces are hashed on the event loop, because switching to a thread would take longer than the
 hash. At most three pieces of a body are in memory, or one small piece if the bodies of all requests use too
-much memory (``budget``). ``framing`` decodes aws-chunked, and ``digests`` compares the digests.
+much memory (``budget``). The only upload of a process may have larger pieces. ``framing`` decodes
+aws-chunked, and ``digests`` compares the digests.
 """
 
 from __future__ import annotations
@@ -33,6 +34,9 @@ MAX_HASHED_INLINE = 64 * 1024
 """Pieces up to this size are hashed on the event loop, larger ones in a thread."""
 MAX_WHOLE = 4 * 1024 * 1024
 """Bodies up to this size are received, hashed and stored as one piece, if ``BodyBudget.ample``."""
+LONE_FACTOR = 4
+"""The only upload of a process has pieces of this many times the usual size. No hash is computed while a
+piece changes threads, and no other upload uses that time."""
 FRAMING_SHARE = 64
 """In chunks of 8 KiB or more, the framing adds less than this fraction (1/64) to a piece."""
 MAX_DRAINED = 64 * 1024
@@ -255,7 +259,7 @@ class RequestBody(VerifiedBody):
             if last:
                 self._end(digests, decoder)
 
-        more = True
+        more, usual = True, self.piece
         while more:
             piece, more = await self._gather(decoder)
             size = len(piece.data)
@@ -265,6 +269,8 @@ class RequestBody(VerifiedBody):
             yield piece.data, partial(verify, piece, last=not more)
             del piece  # otherwise it would stay in memory while the next one is received
             self._keep(0 if self._is_scarce() else size)  # the backend limits what it has not written yet
+            is_alone = self._budget is not None and self._budget.pieces == self.held
+            self.piece = usual * LONE_FACTOR if is_alone else usual
 
     def _decoder(self) -> ChunkDecoder | None:
         if self._scheme is PLAIN:
