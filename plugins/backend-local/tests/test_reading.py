@@ -222,6 +222,22 @@ async def test_rest_that_is_not_cached_is_read_by_threads(storage, blob, monkeyp
     assert calls.threads == [MIB]
 
 
+@pytest.mark.usefixtures("page_cache")
+@pytest.mark.parametrize(("missing", "in_threads"), [(1, 1), (reading.MAX_MISSES, 6)])
+async def test_reader_returns_to_the_cache_unless_it_misses_often(
+    storage, put, monkeypatch, missing, in_threads
+):
+    data = random_bytes(7 * MIB)
+    blob, calls, read_cached = await put(data), Calls(monkeypatch), reading.read_cached
+
+    def without_a_part(file, room, at):
+        return 0 if MIB <= at < (1 + missing) * MIB else read_cached(file, room, at)
+
+    monkeypatch.setattr(reading, "read_cached", without_a_part)
+    assert await whole(storage, blob) == data
+    assert calls.threads == [(1 + number) * MIB for number in range(in_threads)]
+
+
 @pytest.mark.parametrize(("length", "count"), [(None, 1), (MIB, 0)])
 async def test_long_read_from_the_disk_reads_further_ahead(threads, read, blob, monkeypatch, length, count):
     advice = []

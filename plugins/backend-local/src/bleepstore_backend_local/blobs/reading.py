@@ -1,8 +1,9 @@
 """Reads a span of a blob, and checks each block before it returns it.
 
 Data in the page cache is read on the event loop, because switching to a thread would take longer. Other
-data is read in threads, one piece ahead. If a blob cannot be opened from the cache, a thread opens it
-again.
+data is read in threads. The kernel then reads ahead, so the next piece may be in the cache. If it is not
+for several pieces, threads read the rest, one piece ahead. If a blob cannot be opened from the cache, a
+thread opens it again.
 """
 
 from __future__ import annotations
@@ -27,10 +28,15 @@ PIECE = 16 * BLOCK
 CACHED_PIECE = 8 * BLOCK
 """Size of the pieces from the page cache: 512 KiB, which stay in the cache of the processor until they are
 sent. Smaller pieces need too many calls."""
+MAX_MISSES = 4
+"""After this many pieces in a row that were not in the cache, the disk is slower than the client, or the file
+system cannot tell what is cached."""
 
 
 class LocalReader(BlobReader):
     """An open span of a blob. Created by :meth:`LocalReader.open` or :meth:`LocalReader.open_cached`."""
+
+    may_use_event_loop = True
 
     def __init__(self, file: int, blob: Blob, start: int, end: int, *, from_disk: bool = False) -> None:
         self._file = file
@@ -38,8 +44,7 @@ class LocalReader(BlobReader):
         self._blob = blob
         self._start = start
         self._end = end
-        self._is_cached = False
-        """Whether the next piece is read from the cache. Otherwise it is read in a thread."""
+        self._reads_ahead = False
         self._first = b""
         self._sums: array[int] = array("I")
         self._running: asyncio.Future[bytes] | None = None
@@ -59,7 +64,6 @@ class LocalReader(BlobReader):
         reader = cls(file, blob, start, end, from_disk=from_disk)
         if from_disk:
             uncache(file)
-        reader._read_ahead(start)
         try:
             with faults(blob.name):
                 trailer = os.pread(file, trailer_size(blob.size) + 1, blob.size)
@@ -88,7 +92,6 @@ class LocalReader(BlobReader):
         except OSError:
             return None
         reader = cls(file, blob, start, end)
-        reader._is_cached = True
         with contextlib.suppress(Damaged):
             trailer = memoryview(bytearray(trailer_size(blob.size) + 1))
             size = read_cached(file, trailer, blob.size)
@@ -124,10 +127,12 @@ class LocalReader(BlobReader):
 
         ``POSIX_FADV_WILLNEED`` could read further, but it fills small pages, which makes reads much slower.
         """
-        if self._end - at > PIECE:
+        if not self._reads_ahead and self._end - at > PIECE:
+            self._reads_ahead = True
             _advise(self._file, "POSIX_FADV_SEQUENTIAL")
 
     def _read(self, at: int) -> bytes:
+        self._read_ahead(at)
         want = self._bounds(at, PIECE)
         with faults(self._blob.name):
             data = os.pread(self._file, want, at)
@@ -146,23 +151,24 @@ class LocalReader(BlobReader):
         return self._checked(memory.take(), at) if memory.filled == memory.size else b""
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
-        """Yield the pieces. If threads read them, the next one is read while the last one is sent."""
+        """Yield the pieces. All except the last end with a block."""
         piece, self._first = self._first, b""
-        at = self._start - self._start % BLOCK
+        at = self._start
+        has_cache = self.may_use_event_loop and read_cached is not None and not self._from_disk
+        misses = 0 if has_cache else MAX_MISSES
         while piece:
-            at += CACHED_PIECE if self._is_cached else PIECE
+            at += len(piece)
             running = None
-            if at < self._end and not self._is_cached:
-                self._running = running = self._read_in_thread(at)
+            if at < self._end and misses == MAX_MISSES:
+                self._running = running = self._read_in_thread(at)  # while this piece is sent
             yield piece
             if at >= self._end:
                 return
             if running is None:
-                piece = self._read_cached(at)
-                if piece:
+                if piece := self._read_cached(at):
+                    misses = 0
                     continue
-                self._is_cached = False
-                self._read_ahead(at)
+                misses += 1
                 self._running = running = self._read_in_thread(at)
             # If the caller is cancelled, the read continues, and ``close`` waits for it.
             piece = await asyncio.shield(running)

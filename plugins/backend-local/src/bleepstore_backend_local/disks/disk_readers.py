@@ -33,6 +33,7 @@ def read_errors(disk: str) -> Iterator[None]:
 class FurtherReader(LocalReader):
     """Reads and closes its file in the threads of a further disk."""
 
+    may_use_event_loop = False
     disk = ""
     threads: WatchedThreads | None = None
     """Set when the reader leaves the thread that opened it."""
