@@ -106,8 +106,8 @@ async def test_wrong_digest_does_not_close_the_file_during_its_write(storage, ga
     assert files() == []
 
 
-async def test_write_whose_hashing_gets_no_thread_is_awaited_and_removed(storage, gate, files, monkeypatch):
-    writing, staged = gate(staging, "write_all"), await storage.stage(NAME)
+async def test_piece_whose_write_gets_no_thread_is_not_published(storage, files, monkeypatch):
+    staged = await storage.stage(NAME)
 
     def no_thread(*_):
         raise Unavailable("no thread")
@@ -115,8 +115,6 @@ async def test_write_whose_hashing_gets_no_thread_is_awaited_and_removed(storage
     with monkeypatch.context() as patch:
         patch.setattr(storage, "in_thread", no_thread)
         await staged.write_unverified(b"piece", lambda: None)
-    await writing.wait()
-    writing.opened.set()
     with pytest.raises(Unavailable):
         await staged.publish()
     await staged.discard()

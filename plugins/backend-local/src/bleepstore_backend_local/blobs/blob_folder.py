@@ -202,11 +202,12 @@ class BlobFolder:
         if 2 * (self._hashing + 1) > HASHERS:  # there are not two processors for each piece
             running = self.in_thread(self._hash_before, verify, write)
         else:
-            writing = self._submit(write)
+            # The hash begins first. It takes longer, and the checksums of the write hold Python's lock.
+            hashing = self._submit(partial(self._hash, verify))
             try:
-                running = self.in_thread(self._hash_during, verify, writing)
+                running = self.in_thread(_write_during, write, hashing)
             except Unavailable as error:
-                running = asyncio.ensure_future(_raise_after(writing, error))
+                running = asyncio.ensure_future(_raise_after(hashing, error))
         self._hashing += 1
         running.add_done_callback(self._hashed)
         return running
@@ -214,18 +215,13 @@ class BlobFolder:
     def _hashed(self, _: object) -> None:
         self._hashing -= 1
 
-    def _hash_before(self, verify: Callable[[], None], write: Callable[[], None]) -> None:
+    def _hash(self, verify: Callable[[], None]) -> None:
         with self._hashers:
             verify()
-        write()  # a slow disk must not stop the hashing
 
-    def _hash_during(self, verify: Callable[[], None], writing: Future[None]) -> None:
-        try:
-            with self._hashers:
-                verify()
-        finally:
-            writing.exception()  # waits: the file must not be closed during the write
-        writing.result()
+    def _hash_before(self, verify: Callable[[], None], write: Callable[[], None]) -> None:
+        self._hash(verify)
+        write()  # a slow disk must not stop the hashing
 
     def _submit(self, work: Callable[[], T]) -> Future[T]:
         try:
@@ -234,8 +230,15 @@ class BlobFolder:
             raise Unavailable(f"{self._root}: the server is stopping, or cannot start a thread") from error
 
 
-async def _raise_after(writing: Future[None], error: Exception) -> None:
-    await asyncio.wrap_future(writing)
+def _write_during(write: Callable[[], None], hashing: Future[None]) -> None:
+    try:
+        write()
+    finally:
+        hashing.result()  # its error comes first
+
+
+async def _raise_after(hashing: Future[None], error: Exception) -> None:
+    await asyncio.wrap_future(hashing)
     raise error
 
 

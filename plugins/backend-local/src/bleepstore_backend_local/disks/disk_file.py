@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 import errno
 import os
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -52,7 +52,6 @@ class DiskFile(LocalStaged):
         self.refused = b""
         """The piece after them, if its write failed."""
         self._allocated = self._measured = self._promised = 0
-        self._is_verified = True
         self._promise(space_for(PIECE if size is None else size))
 
     def _promise(self, size: int) -> None:
@@ -68,22 +67,8 @@ class DiskFile(LocalStaged):
         piece, self.refused, self._running, self.keep_free = self.refused, b"", None, keep_free
         await self.write(piece)
 
-    async def write_unverified(self, data: bytes, verify: Callable[[], None]) -> None:
-        def verify_and_note() -> None:
-            verify()
-            self._is_verified = True
-
-        await self._finish()
-        self._is_verified = False
-        await super().write_unverified(data, verify_and_note)
-
     async def _finish(self) -> None:
-        try:
-            await super()._finish()
-        except DiskRefused as refusal:
-            if not self._is_verified:  # no thread could start for it
-                raise refusal.fault from None
-            raise
+        await super()._finish()
         if self._size is not None and self._ending is None:
             self._promise(max(0, space_for(self._size) - max(self._allocated, self.stored)))
 
