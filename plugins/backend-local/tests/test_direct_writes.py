@@ -97,7 +97,7 @@ async def test_blob_of_one_piece_is_written_directly(storage, writes, read):
 
 
 @pytest.mark.parametrize(("least", "is_direct"), [(len(DATA), True), (len(DATA) + 1, False), (0, False)])
-async def test_size_of_the_setting_decides(storage, writes, least, is_direct):
+async def test_blob_is_written_directly_from_the_size_of_the_setting(storage, writes, least, is_direct):
     storage.direct_size = least
     await store(storage, PIECES)
     assert (writes.direct > 0, await metric(storage)) == (is_direct, least > 0)
@@ -108,6 +108,11 @@ async def test_blob_of_unknown_size_is_written_directly_once_it_is_large(storage
     assert writes.direct == 0
     await store(storage, PIECES, is_known=False)
     assert writes.direct == WHOLE_PAGES - MIB
+
+
+async def test_write_to_the_page_cache_needs_no_buffer(storage, writes, monkeypatch):
+    monkeypatch.setattr(storage.buffers, "borrowed", None)
+    await store(storage, PIECES[:1], is_known=False)
 
 
 async def test_small_pieces_use_the_page_cache(storage, writes):
@@ -176,4 +181,4 @@ async def test_failed_write_is_not_repeated_and_leaves_nothing(storage, writes, 
 def test_setting_reaches_the_backend_unless_durability_is_relaxed(durability, size):
     configured = Settings(metadata=MetadataSettings(durability=durability))
     context = Context(settings=configured, section=LocalSettings(), log=logging.getLogger(), clock=lambda: 0)
-    assert build(context).direct_size == size
+    assert build(context).direct_size == (size if direct_writes.O_DIRECT else 0)

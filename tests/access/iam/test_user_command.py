@@ -51,7 +51,7 @@ def test_added_user_has_managed_policies_by_name_and_arn(run, iam, connect, name
 
 
 @pytest.mark.full
-def test_list_makes_one_call_for_each_user_and_also_works_with_the_rights_to_list(
+def test_list_has_equal_output_with_one_call_for_each_user_and_with_fewer_rights(
     run, iam, new_user, name, monkeypatch
 ):
     assert run("add", name, "--rights", "read-write:lake/a b/,read-only:lake,admin,read-only")[0] == 0

@@ -34,9 +34,9 @@ MAX_HASHED_INLINE = 64 * 1024
 """Pieces up to this size are hashed on the event loop, larger ones in a thread."""
 MAX_WHOLE = 4 * 1024 * 1024
 """Bodies up to this size are received, hashed and stored as one piece, if ``BodyBudget.ample``."""
-LONE_FACTOR = 4
-"""The only upload of a process has pieces of this many times the usual size. No hash is computed while a
-piece changes threads, and no other upload uses that time."""
+LONE_PIECE = 4 * 1024 * 1024
+"""Size of the pieces of a process's only upload. Hashing pauses at each switch of threads, so fewer switches
+make it faster."""
 FRAMING_SHARE = 64
 """In chunks of 8 KiB or more, the framing adds less than this fraction (1/64) to a piece."""
 MAX_DRAINED = 64 * 1024
@@ -269,8 +269,8 @@ class RequestBody(VerifiedBody):
             yield piece.data, partial(verify, piece, last=not more)
             del piece  # otherwise it would stay in memory while the next one is received
             self._keep(0 if self._is_scarce() else size)  # the backend limits what it has not written yet
-            is_alone = self._budget is not None and self._budget.pieces == self.held
-            self.piece = usual * LONE_FACTOR if is_alone else usual
+            if usual == Body.piece and self._budget is not None:  # a size that the backend chose stays
+                self.piece = LONE_PIECE if self._budget.pieces == self.held else usual
 
     def _decoder(self) -> ChunkDecoder | None:
         if self._scheme is PLAIN:

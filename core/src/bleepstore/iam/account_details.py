@@ -69,7 +69,7 @@ async def _details(call: Call, kinds: Collection[str]) -> AsyncIterator[tuple[st
 
 
 async def _users_of_page(call: Call) -> list[UserRecord]:
-    """The accounts of the configuration, and one more user after the marker than fits on a page."""
+    """The configured accounts, and the stored users after the marker: a page of them, and one more."""
     prefix, stored = UserRecord.document(""), list[UserRecord]()
     after = call.marker.removeprefix(prefix) if call.marker.startswith(prefix) else ""
     async for user in all_of(UserRecord, call.x.services.metadata, after):

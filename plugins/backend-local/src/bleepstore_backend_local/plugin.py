@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -66,7 +67,7 @@ def build(context: Context) -> StorageBackend:
     engine = context.settings.sections.get(f"metadata.{context.settings.metadata.engine}")
     backend.database = getattr(engine, "path", None)
     backend.takes_uploads = True
-    backend.direct_size = section.direct_write_size if durable else 0
+    backend.direct_size = section.direct_write_size if durable and hasattr(os, "O_DIRECT") else 0
     context.shared[LocalBackend] = backend  # ``Services.storage`` may be a wrapper
     return backend
 

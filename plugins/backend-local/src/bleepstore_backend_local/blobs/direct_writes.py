@@ -52,10 +52,14 @@ class DirectWriter:
             self._position += length
             self._set_direct(is_direct=length >= self._min_piece and self._position >= self._start)
             taken = length - len(head)
-            with self._buffers.borrowed() as buffer:
-                buffer[: len(head)] = head
-                buffer[len(head) : length] = rest[:taken]
-                self._write_pages(buffer[:length])
+            if self._is_direct:
+                with self._buffers.borrowed() as buffer:
+                    buffer[: len(head)] = head
+                    buffer[len(head) : length] = rest[:taken]
+                    self._write_pages(buffer[:length])
+            else:
+                write_all(self._file, head)
+                write_all(self._file, rest[:taken])
             head, rest = b"", rest[taken:]
         self.tail = head + rest
 
@@ -69,10 +73,10 @@ class DirectWriter:
             try:
                 pages = pages[os.write(self._file, pages) :]
             except OSError as error:
-                if error.errno != errno.EINVAL or not self._is_direct:
+                if error.errno != errno.EINVAL:
                     raise
                 self._set_direct(is_direct=False)
-                self._write_pages(pages)  # the call wrote nothing, so it may be repeated
+                write_all(self._file, pages)  # the call wrote nothing, so it may be repeated
                 self._refused()  # only now, because a write beyond `ulimit -f` can also give EINVAL
                 return
 

@@ -104,7 +104,7 @@ class LocalReader(BlobReader):
 
     @property
     def has_whole_span(self) -> bool:
-        """Whether the first piece is all, so that the file is not read again. Ask before the iteration."""
+        """Whether the first piece contains the whole span. Ask before the iteration."""
         return self._start + len(self._first) >= self._end
 
     def _bounds(self, at: int, piece: int) -> int:

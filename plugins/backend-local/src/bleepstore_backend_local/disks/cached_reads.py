@@ -1,7 +1,7 @@
 """Reads small spans from the page cache of a further disk, with one switch to a thread for many requests.
 
 The switch costs more than such a read, and threads that run next to the event loop compete with it for the
-interpreter. So the reads that begin in one turn of the loop share a call.
+interpreter. So the reads of an account that begin in one turn of the loop share a call.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ import contextlib
 from collections.abc import Sequence
 from concurrent.futures import Future
 
+from bleepstore.shares import ACCOUNT
 from bleepstore.storage import Unavailable
 
 from bleepstore_backend_local.blobs.reading import LocalReader
@@ -28,7 +29,8 @@ class CachedReads:
 
     def __init__(self, disk: FurtherDisk) -> None:
         self._disk = disk
-        self._next: dict[_Waiter, Span] = {}
+        self._next: dict[object, dict[_Waiter, Span]] = {}
+        """The reads of the next call of each account. Accounts take turns at the threads."""
 
     def read(self, span: Span) -> _Waiter:
         """A reader that has the whole span and no open file, or ``None`` if the caller must search the file.
@@ -36,16 +38,17 @@ class CachedReads:
         The future raises TimeoutError if the disk does not answer within its head start.
         """
         loop = asyncio.get_running_loop()
-        if not self._next or len(self._next) >= MAX_SPANS:
-            self._next = {}
-            loop.call_soon(self._begin, loop, self._next)
+        spans = self._next.get(ACCOUNT.get())
+        if spans is None or len(spans) >= MAX_SPANS:
+            spans = self._next[ACCOUNT.get()] = {}
+            loop.call_soon(self._begin, loop, spans)  # in the context of this request
         waiter: _Waiter = loop.create_future()
-        self._next[waiter] = span
+        spans[waiter] = span
         return waiter
 
     def _begin(self, loop: asyncio.AbstractEventLoop, spans: dict[_Waiter, Span]) -> None:
-        if spans is self._next:
-            self._next = {}
+        if spans is self._next.get(ACCOUNT.get()):
+            del self._next[ACCOUNT.get()]
         waiters = list(spans)
         try:
             reading = self._disk.begin_cached_reads(list(spans.values()))

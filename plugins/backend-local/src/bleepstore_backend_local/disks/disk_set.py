@@ -30,6 +30,7 @@ from bleepstore_backend_local.blobs.faults import faults
 from bleepstore_backend_local.blobs.format import BLOCK
 from bleepstore_backend_local.blobs.reading import CACHED_PIECE, LocalReader
 from bleepstore_backend_local.blobs.root_files import DISK_LIST, has_several_disks
+from bleepstore_backend_local.blobs.system_calls import read_cached
 from bleepstore_backend_local.disks.cached_reads import CachedReads
 from bleepstore_backend_local.disks.database_room import file_system_of
 from bleepstore_backend_local.disks.disk_list import ListedDisk, parse, read_text
@@ -159,7 +160,7 @@ class DiskSet:
         """Ask the further disks, the likely one first. Its StorageFault proves nothing."""
         disk, reader = self._places.get(blob.name), None
         size = start % BLOCK + (blob.size - start if length is None else length)
-        if disk is not None and size <= CACHED_PIECE and disk in self.further:
+        if read_cached is not None and disk is not None and size <= CACHED_PIECE and disk in self.further:
             try:
                 reader = await self._cached[disk].read(Span(blob, start, length))
             except TimeoutError:  # it has had its head start

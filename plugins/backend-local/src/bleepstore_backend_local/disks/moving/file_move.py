@@ -63,7 +63,7 @@ class FileMove:
     ) -> None:
         """``advanced``: is called after each piece, with the number of bytes that were copied."""
         self.moved: list[str] = []
-        """The names of the files that have moved, also after an error."""
+        """The names of the files that have moved. It stays empty if a source cannot be removed."""
         self._route = route
         self._names = names
         self._pacer = pacer
