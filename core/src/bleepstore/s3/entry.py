@@ -36,12 +36,15 @@ from bleepstore.s3.console_redirect import redirect_to_console
 from bleepstore.s3.error_replies import ACCOUNT_ID, CONTROL_PATH, error_reply, note_fault
 from bleepstore.s3.reply_observers import call_observers, fast_call
 from bleepstore.storage import StorageFault
+from bleepstore.turns import next_turn
 
 OWN_PATH = "/_bleepstore/"
 SCOPE_SERVICES = "bleepstore.services"
 """Key in the ASGI scope of a request that this server sends to itself: the ``Services`` for the request."""
 STATUSES_WITHOUT_BODY = (204, 304)
 """Statuses of replies without body and Content-Length."""
+BYTES_PER_TURN = 2 * 1024 * 1024
+"""Other requests run after this many bytes of a reply. Cached data for a fast client never has to wait."""
 
 log = logging.getLogger("bleepstore.s3")
 
@@ -278,7 +281,7 @@ async def _send_stream(stream: BodyStream, length: int | None, writer: ReplyWrit
     So a client never gets ``length`` bytes of damaged data.
     """
     last = b""
-    sent = 0
+    sent = turn_start = 0
     async for data in stream:
         if last:
             await writer.piece(last)
@@ -288,4 +291,7 @@ async def _send_stream(stream: BodyStream, length: int | None, writer: ReplyWrit
             last = data
         else:
             await writer.piece(data)
+            if sent - turn_start >= BYTES_PER_TURN:
+                turn_start = sent
+                await next_turn()
     await writer.end(last)
