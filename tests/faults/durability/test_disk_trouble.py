@@ -284,6 +284,7 @@ def can_mount() -> bool:
 
 if can_mount():  # for whom cannot, the test above has to do
 
+    @pytest.mark.sample(2)
     @pytest.mark.parametrize("workers", [1, 2])
     def test_a_real_disk_is_filled_to_its_last_byte(workers: int, tmp_path: Path) -> None:
         filled(tmp_path / "server", workers)
@@ -292,12 +293,14 @@ if can_mount():  # for whom cannot, the test above has to do
     def test_batch_delete_empties_a_full_disk(workers: int, size: int, tmp_path: Path) -> None:
         emptied_by_jobs(tmp_path / "server", workers, size)
 
+    @pytest.mark.sample(2)
     @pytest.mark.parametrize("restart", [False, True], ids=["running", "killed"])
     def test_small_objects_that_fill_a_disk_can_be_deleted_and_make_room_for_a_large_one(
         restart: bool, tmp_path: Path
     ) -> None:
         emptied(tmp_path / "server", restart=restart)
 
+    @pytest.mark.sample(2)
     @pytest.mark.parametrize("workers", [1, 2])
     def test_file_system_mounted_over_the_data_gets_no_new_store(workers: int, tmp_path: Path) -> None:
         covered(tmp_path / "server", workers)
