@@ -37,6 +37,8 @@ MAX_WHOLE = 4 * 1024 * 1024
 LONE_PIECE = 4 * 1024 * 1024
 """Size of the pieces of a process's only upload. Hashing pauses at each switch of threads, so fewer switches
 make it faster."""
+MIN_LONE_BODY = 8 * LONE_PIECE
+"""Smaller bodies, such as most parts, gain too little for the memory."""
 FRAMING_SHARE = 64
 """In chunks of 8 KiB or more, the framing adds less than this fraction (1/64) to a piece."""
 MAX_DRAINED = 64 * 1024
@@ -260,6 +262,7 @@ class RequestBody(VerifiedBody):
                 self._end(digests, decoder)
 
         more, usual = True, self.piece
+        may_grow = usual == Body.piece and (self.length or 0) >= MIN_LONE_BODY  # a backend's own size stays
         while more:
             piece, more = await self._gather(decoder)
             size = len(piece.data)
@@ -269,7 +272,7 @@ class RequestBody(VerifiedBody):
             yield piece.data, partial(verify, piece, last=not more)
             del piece  # otherwise it would stay in memory while the next one is received
             self._keep(0 if self._is_scarce() else size)  # the backend limits what it has not written yet
-            if usual == Body.piece and self._budget is not None:  # a size that the backend chose stays
+            if may_grow and self._budget is not None:
                 self.piece = LONE_PIECE if self._budget.pieces == self.held else usual
 
     def _decoder(self) -> ChunkDecoder | None:
