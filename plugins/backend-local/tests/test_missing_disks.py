@@ -321,7 +321,7 @@ async def test_cached_reads_of_one_turn_share_a_call_and_are_checked(storage, th
     monkeypatch.setattr("bleepstore_backend_local.backend.NOTICEABLE", 60)
     blobs = [await put_on(third, DATA[:size]) for size in (10, 20, 30)]
     if (reader := LocalReader.open_cached(third.path(blobs[0].name), blobs[0], 0, None)) is None:
-        pytest.skip("this file system cannot read only from its cache")
+        pytest.skip("the temporary folder does not support reads from the cache alone")
     reader.release()
     for blob in blobs:
         await read(blob)
