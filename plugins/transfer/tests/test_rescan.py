@@ -217,8 +217,8 @@ def test_intent_that_cannot_be_resolved_yet_is_kept(filled, upstream):
 
 
 def test_name_of_an_object_that_cannot_be_read_is_printed_once(filled, upstream):
-    upstream.fail("open", Unavailable("photos/a: no answer"))
-    assert filled.run("rescan", "--verify").lines[0] == "unreadable photos/a: no answer"
+    upstream.fail("open", Unavailable("photos/a: no answer"), times=3)  # any object can be read first
+    assert "unreadable photos/a: no answer" in filled.run("rescan", "--verify").lines
 
 
 # --- what cannot be rescanned -----------------------------------------------------------------------

@@ -146,9 +146,10 @@ async def test_number_of_messages_at_the_same_time_is_limited(services, store, t
 
 
 async def test_target_that_was_down_gets_all_messages_by_itself(
-    services, store, target, recorder, make_bucket, caplog
+    services, store, target, recorder, make_bucket, caplog, monkeypatch
 ):
     """Wire trap 149"""
+    monkeypatch.setattr(delivery, "PROBED_FAILURES", 10**9)  # no message makes room, however slow the test is
     bucket = await make_bucket()
     down = True
 
