@@ -299,7 +299,7 @@ def asked(monkeypatch):
 
     monkeypatch.setattr(further_disk.FurtherDisk, "_open_reader", open_reader)
     monkeypatch.setattr("bleepstore_backend_local.backend.NOTICEABLE", 60)
-    monkeypatch.setattr(LocalReader, "open_cached", lambda path, *_: os.close(os.open(path, os.O_RDONLY)))
+    monkeypatch.setattr(LocalReader, "open_cached", lambda path, *_: os.open(path, os.O_RDONLY))
     return disks
 
 
@@ -316,33 +316,14 @@ async def test_second_read_of_small_file_is_one_call_of_one_disk(storage, second
     assert [piece async for piece in reader] == [b"data"]
 
 
-async def test_cached_reads_of_one_turn_share_a_call_and_are_checked(storage, third, read, monkeypatch):
-    monkeypatch.setattr(file_search, "HEAD_START", 60)
-    monkeypatch.setattr("bleepstore_backend_local.backend.NOTICEABLE", 60)
-    blobs = [await put_on(third, DATA[:size]) for size in (10, 20, 30)]
-    if (reader := LocalReader.open_cached(third.path(blobs[0].name), blobs[0], 0, None)) is None:
-        pytest.skip("the temporary folder does not support reads from the cache alone")
-    reader.release()
-    for blob in blobs:
-        await read(blob)
-    calls, submit = [], third._reads.submit
-    monkeypatch.setattr(third._reads, "submit", lambda *args: calls.append(args) or submit(*args))
-    assert await asyncio.gather(*(read(blob, 2) for blob in blobs)) == [DATA[2:10], DATA[2:20], DATA[2:30]]
-    assert (len(calls), open_files(third.root)) == (1, [])
-    damage(third.path(blobs[1].name), 0)
-    answers = await asyncio.gather(*map(read, blobs), return_exceptions=True)
-    assert [type(answer) for answer in answers] == [bytes, Damaged, bytes]
-
-
 @pytest.mark.parametrize("hangs", [False, True])
-@pytest.mark.parametrize("size", [10, PIECE])
-async def test_remembered_disk_does_not_hide_a_moved_file(second, third, read, asked, gate, hangs, size):
-    blob = await put_on(second, DATA[:size])
+async def test_remembered_disk_does_not_hide_a_file_that_has_moved(second, third, read, asked, gate, hangs):
+    blob = await put_on(second)
     await read(blob)
     move(blob, second, third)
     if hangs:
-        gate(second, "_check_mark_if_old")
-    assert await read(blob) == DATA[:size]
+        gate(second, "_open_reader")
+    assert await read(blob) == DATA
     assert not second.fault
 
 

@@ -71,6 +71,9 @@ ALLOWED = (
         "the provider reaches ACCOUNT.localhost *",
         "this works only without TLS",
     ),
+    Skip(
+        "core/tests/config/test_libyaml_loader.py::*", "this build of PyYAML has no libyaml", "it is optional"
+    ),
 )
 
 

@@ -27,11 +27,9 @@ from bleepstore.storage import (
 
 from bleepstore_backend_local.blobs.blob_folder import BlobFolder
 from bleepstore_backend_local.blobs.faults import faults
-from bleepstore_backend_local.blobs.format import BLOCK
-from bleepstore_backend_local.blobs.reading import CACHED_PIECE, LocalReader
+from bleepstore_backend_local.blobs.reading import LocalReader
 from bleepstore_backend_local.blobs.root_files import DISK_LIST, has_several_disks
 from bleepstore_backend_local.blobs.system_calls import read_cached
-from bleepstore_backend_local.disks.cached_reads import CachedReads
 from bleepstore_backend_local.disks.database_room import file_system_of
 from bleepstore_backend_local.disks.disk_list import ListedDisk, parse, read_text
 from bleepstore_backend_local.disks.disk_probe import DiskProbe, measure
@@ -39,7 +37,7 @@ from bleepstore_backend_local.disks.disk_readers import ResumingReader
 from bleepstore_backend_local.disks.drain_progress import read_progress
 from bleepstore_backend_local.disks.file_search import FileSearch
 from bleepstore_backend_local.disks.free_space import DiskSpaces
-from bleepstore_backend_local.disks.further_disk import FurtherDisk, Span
+from bleepstore_backend_local.disks.further_disk import FurtherDisk
 from bleepstore_backend_local.disks.timed_calls import absolute
 
 MAX_PLACES = 8192
@@ -71,7 +69,6 @@ class DiskSet:
         self._store_id = store_id
         self._known: dict[tuple[str, str], FurtherDisk] = {}
         self._probes: dict[FurtherDisk, DiskProbe] = {}
-        self._cached: dict[FurtherDisk, CachedReads] = {}
         self._places = OrderedDict[str, FurtherDisk]()
         self._written_at = 0
         self._text: bytes | None = None
@@ -112,7 +109,6 @@ class DiskSet:
         if key not in self._known:
             self._known[key] = disk = FurtherDisk(listed, self.first, self._store_id)
             self._probes[disk] = DiskProbe(disk)
-            self._cached[disk] = CachedReads(disk)
         self._known[key].state = listed.state
         return self._known[key]
 
@@ -158,17 +154,8 @@ class DiskSet:
 
     async def _open_quickly(self, blob: Blob, start: int, length: int | None) -> LocalReader:
         """Ask the further disks, the likely one first. Its StorageFault proves nothing."""
-        disk, reader = self._places.get(blob.name), None
-        size = start % BLOCK + (blob.size - start if length is None else length)
-        if read_cached is not None and disk is not None and size <= CACHED_PIECE and disk in self.further:
-            try:
-                reader = await self._cached[disk].read(Span(blob, start, length))
-            except TimeoutError:  # it has had its head start
-                disk = None
-        if disk is None or reader is None:
-            missing = BlobMissing(blob.name)
-            search = FileSearch(lambda asked: asked.begin_quick_open(blob, start, length), missing)
-            disk, reader = await search.run(self.further, disk)
+        search = FileSearch(lambda disk: disk.begin_quick_open(blob, start, length), BlobMissing(blob.name))
+        disk, reader = await search.run(self.further, self._places.get(blob.name))
         self._places[blob.name] = disk
         self._places.move_to_end(blob.name)
         if len(self._places) > MAX_PLACES:

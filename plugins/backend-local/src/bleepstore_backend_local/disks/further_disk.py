@@ -12,12 +12,12 @@ import logging
 import math
 import os
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from concurrent.futures import Future
 from functools import partial
 from pathlib import Path
 from time import monotonic
-from typing import NamedTuple, ParamSpec, TypeVar
+from typing import ParamSpec, TypeVar
 
 from bleepstore.storage import BackendFailed, Blob, BlobMissing, DiskState, DiskUnavailable, Unavailable
 
@@ -44,12 +44,6 @@ log = logging.getLogger("bleepstore.local")
 
 P = ParamSpec("P")
 T = TypeVar("T")
-
-
-class Span(NamedTuple):
-    blob: Blob
-    start: int
-    length: int | None
 
 
 class DiskMissing(DiskUnavailable):
@@ -238,33 +232,11 @@ class FurtherDisk(BlobFolder):
         """
 
         def open_reader() -> LocalReader:
-            self._check_mark_if_old()
+            if self._mark_fault or monotonic() >= self._checked_at + MARK_AGE:
+                self.check_mark()
             return self._open_reader(blob, start, length)
 
         return self._start(self._reads, open_reader, LocalReader.release)
-
-    def begin_cached_reads(self, spans: Sequence[Span]) -> Future[list[LocalReader | None]]:
-        """As :meth:`begin_quick_open`, for whole spans in the page cache. The readers have no open file."""
-
-        def read_all() -> list[LocalReader | None]:
-            self._check_mark_if_old()
-            return [self._read_cached(span) for span in spans]
-
-        return self._start(self._reads, read_all)
-
-    def _check_mark_if_old(self) -> None:
-        if self._mark_fault or monotonic() >= self._checked_at + MARK_AGE:
-            self.check_mark()
-
-    def _read_cached(self, span: Span) -> LocalReader | None:
-        try:
-            reader = LocalReader.open_cached(blob_path(self.root, span.blob.name), *span)
-        except FileNotFoundError:
-            return None
-        if reader is None:
-            return None
-        reader.release()
-        return reader if reader.has_whole_span else None
 
     def _open_reader(
         self, blob: Blob, start: int, length: int | None, *, from_disk: bool = False
