@@ -29,7 +29,6 @@ from bleepstore_backend_local.blobs.blob_folder import BlobFolder
 from bleepstore_backend_local.blobs.faults import faults
 from bleepstore_backend_local.blobs.reading import LocalReader
 from bleepstore_backend_local.blobs.root_files import DISK_LIST, has_several_disks
-from bleepstore_backend_local.blobs.system_calls import read_cached
 from bleepstore_backend_local.disks.database_room import file_system_of
 from bleepstore_backend_local.disks.disk_list import ListedDisk, parse, read_text
 from bleepstore_backend_local.disks.disk_probe import DiskProbe, measure
