@@ -28,6 +28,7 @@ from operator import attrgetter
 from typing import Any
 
 from bleepstore.metadata import (
+    bucket_copies,
     commands,
     encryption,
     event_commands,
@@ -49,6 +50,10 @@ VERSION = 2
 _RECORDS: dict[str, type] = {
     cls.__name__: cls
     for cls in (
+        bucket_copies.BeginCopy,
+        bucket_copies.CopyRows,
+        bucket_copies.DropBucket,
+        bucket_copies.DropRows,
         commands.AbortUpload,
         commands.AddOverhead,
         commands.AdoptObject,

@@ -5,12 +5,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
+from bleepstore.metadata.bucket_copies import CopyReads
 from bleepstore.metadata.errors import MetadataUnavailable
 from bleepstore.metadata.records import AgedVersion, ChangedKeys, ObjectEntry, PastListing, VersionEntry
 
 
 class VersionReads:
-    """Reads the versions of a bucket, for lifecycle rules, reports and undo."""
+    """Reads the versions of a bucket, for lifecycle rules, reports, undo and snapshots."""
+
+    @property
+    def copy_reads(self) -> CopyReads | None:
+        """The reads of snapshots and forks. Without them, both are refused with 501. Since API 2.6."""
+        return None
 
     async def aged_versions(
         self, bucket: int, *, prefix: str, after: tuple[str, int], limit: int

@@ -86,9 +86,17 @@ async def load(x: Exchange) -> None:
         version = version_id(x) if x.query else None
         x.bucket, x.object = await metadata.object(name, x.key or "", version, data=loads is _LOAD_DATA)
     if x.bucket is None:
-        raise S3Error("NoSuchBucket", BucketName=name)
+        raise await _missing_bucket(x, name)
     if "x-amz-expected-bucket-owner" in x.headers:
         _check_owner(x, x.bucket, "x-amz-expected-bucket-owner")
+
+
+async def _missing_bucket(x: Exchange, name: str) -> S3Error:
+    """Clients try again after a 503, so they wait for a fork whose rows are still being copied."""
+    reads = x.services.metadata.copy_reads
+    if reads is not None and await reads.fork(name):  # it may have been finished just now
+        return S3Error("ServiceUnavailable", "The bucket is a fork that is still being copied. Try again.")
+    return S3Error("NoSuchBucket", BucketName=name)
 
 
 async def authorize(x: Exchange) -> None:
@@ -247,7 +255,7 @@ async def load_source(x: Exchange) -> CopySource:
         if not await _allowed(x, x.operation.permission, x.bucket, None, x.upload, x.key):
             raise denied(x)
     if bucket is None:
-        raise S3Error("NoSuchBucket", BucketName=address.bucket)
+        raise await _missing_bucket(x, address.bucket)
     check_payer(x, bucket)
     _check_owner(x, bucket, "x-amz-source-expected-bucket-owner")
     if record is None:

@@ -142,7 +142,7 @@ def _refused(refused: Refused, x: Exchange) -> S3Error:
         case Reason.NO_SUCH_BUCKET:
             return S3Error("NoSuchBucket", BucketName=bucket)
         case Reason.BUCKET_NOT_EMPTY:
-            return S3Error("BucketNotEmpty", BucketName=bucket)
+            return S3Error("BucketNotEmpty", refused.detail or None, BucketName=bucket)
         case Reason.BUCKET_STATE:
             return S3Error("InvalidBucketState", refused.detail, BucketName=bucket)
         case Reason.LOCKED:

@@ -27,6 +27,7 @@ from bleepstore.metadata import (
     ObjectRecord,
     UploadRecord,
 )
+from bleepstore.metadata.bucket_copies import HIDDEN, HiddenName
 from bleepstore.metadata.commands import REPLICATION_LEVEL
 from bleepstore.metadata.version_ids import NULL_VERSION, version_seq
 from bleepstore.shares import SharedThreads
@@ -165,9 +166,11 @@ class Reader:
             self._buckets_of = now
         found = known.get(name)
         if found is None:
-            row = self._one(_BUCKET, (name,))
+            row = None if _is_concealed(name) else self._one(_BUCKET, (name,))
             if row is None:
                 return None
+            if HIDDEN in name:  # in the cache, a request would find it
+                return bucket_record(row)
             if not known or len(known) >= MAX_BUCKETS or self._bucket_bytes >= MAX_BUCKET_BYTES:
                 known.clear()
                 self._bucket_bytes = 0
@@ -251,7 +254,7 @@ class Reader:
         return None if row is None else checked_inline(row[0], row[1], blob)
 
     def upload(self, bucket: str, key: str, upload: str) -> tuple[BucketRecord | None, UploadRecord | None]:
-        row = self._one(_UPLOAD, (upload, key.encode(), bucket))
+        row = None if _is_concealed(bucket) else self._one(_UPLOAD, (upload, key.encode(), bucket))
         if row is None:
             return None, None
         found = bucket_record(row[:_BUCKET_WIDTH])
@@ -292,6 +295,11 @@ class Reader:
             (name, seq),
         )
         return None if row is None else (bucket_record(row[:-1]), row[-1])
+
+
+def _is_concealed(name: str) -> bool:
+    """Whether a name is that of a hidden bucket, and does not come from the engine."""
+    return HIDDEN in name and not isinstance(name, HiddenName)
 
 
 def checked_inline(crc: int | None, data: bytes | None, name: str) -> bytes:

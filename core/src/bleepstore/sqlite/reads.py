@@ -38,6 +38,7 @@ from bleepstore.metadata import (
     Usage,
     VersionEntry,
 )
+from bleepstore.metadata.bucket_copies import HIDDEN, CopyReads
 from bleepstore.metadata.commands import ENCRYPTION_LEVEL, QUOTA_LEVEL
 from bleepstore.metadata.job_records import JobReads
 from bleepstore.metadata.object_annotations import AnnotationReads
@@ -50,6 +51,7 @@ from bleepstore.sqlite.annotation_reads import SqliteAnnotationReads
 from bleepstore.sqlite.apply.dialect_note import DIALECT_QUERY
 from bleepstore.sqlite.apply.references import segment_spans
 from bleepstore.sqlite.apply.upkeep_commands import FIRST_ACCOUNT
+from bleepstore.sqlite.copy_reads import SqliteCopyReads
 from bleepstore.sqlite.job_reads import SqliteJobReads
 from bleepstore.sqlite.key_listing import objects_page, states_page, uploads_page
 from bleepstore.sqlite.read_horizon import ReadHorizon
@@ -79,6 +81,7 @@ if TYPE_CHECKING:
 
 # Names are ASCII: those with the prefix sort below the prefix followed by the last code point.
 _NAMES_PAGE = "name > ?1 AND name >= ?2 AND name < ?2 || char(0x10FFFF) ORDER BY name LIMIT ?3"
+_IS_OPEN = f"NOT instr(name, '{HIDDEN}')"
 # The segments of a part say where it begins, but an empty part and an object of native layout have none.
 _PART = f"""
     SELECT coalesce((SELECT start FROM segments WHERE list = ?1 AND part = ?2 ORDER BY n LIMIT 1),
@@ -120,6 +123,10 @@ class SqliteReads(MetadataEngine):
     @property
     def rehearsal_reads(self) -> RehearsalReads:
         return SqliteRehearsalReads(self._reader)
+
+    @property
+    def copy_reads(self) -> CopyReads:
+        return SqliteCopyReads(self._reader)
 
     async def bucket(self, name: str) -> BucketRecord | None:
         return self._reader.bucket(name)
@@ -399,10 +406,10 @@ class SqliteReads(MetadataEngine):
 def _buckets_page(
     db: sqlite3.Connection, owner: str | None, prefix: str, after: str, limit: int
 ) -> Listing[BucketRecord]:
-    """A page of the buckets of an owner, or without one of all accounts."""
+    """A page of the buckets of an owner, or without one of all accounts. It omits hidden buckets."""
     of_owner = "" if owner is None else "owner = ?4 AND "
     rows = db.execute(
-        f"SELECT {BUCKET_COLUMNS} FROM buckets b WHERE {of_owner}{_NAMES_PAGE}",
+        f"SELECT {BUCKET_COLUMNS} FROM buckets b WHERE {of_owner}{_IS_OPEN} AND {_NAMES_PAGE}",
         (after, prefix, limit + 1, *([] if owner is None else [owner])),
     ).fetchall()
     return Listing(entries=[bucket_record(row) for row in rows[:limit]], truncated=len(rows) > limit)

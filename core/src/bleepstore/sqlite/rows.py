@@ -27,6 +27,7 @@ from bleepstore.metadata import (
     UploadRecord,
     Usage,
 )
+from bleepstore.metadata.bucket_copies import stored_name
 from bleepstore.metadata.codec import decode
 
 BUCKET_COLUMNS = "b.id, b.name, b.owner, b.region, b.created, b.acl, b.documents"
@@ -89,7 +90,7 @@ def bucket_record(row: Sequence[Any]) -> BucketRecord:
     identity, name, owner, region, created, acl, documents = row
     return BucketRecord(
         id=identity,
-        name=name,
+        name=stored_name(name),
         owner=owner,
         region=region,
         created=created,

@@ -30,6 +30,7 @@ from bleepstore.metadata import (
     Search,
     UploadRecord,
 )
+from bleepstore.metadata.bucket_copies import stored_name
 from bleepstore.metadata.commands import ANNOTATION_LEVEL, QUOTA_LEVEL, AddOverhead
 from bleepstore.metadata.encryption import encrypted_size
 from bleepstore.metadata.search import FoundObject, search_slices
@@ -253,7 +254,7 @@ class Scan:
         """
         query = _HOLDERS.format(annotations=_ANNOTATION_HOLDERS if await self._has_annotations() else "")
         return [
-            Holder(blob=blob, bucket=bucket, key=key.decode(), version=version, upload=upload)
+            Holder(blob=blob, bucket=stored_name(bucket), key=key.decode(), version=version, upload=upload)
             for blob, bucket, key, version, upload in await self.rows(query, (json.dumps(list(blobs)),))
         ]
 

@@ -28,6 +28,7 @@
     replicas          bucket_id, key, version -> seq of a version that was copied from another bucket
     write_times       bucket_id, key, seq -> when a version was written, if that is not its date
     restores          bucket_id, key, seq -> the restore of an archived version, in a store for tests
+    bucket_copies     snapshots and forks whose rows are being copied; copied_keys has the keys they skip
     rename_tokens     client tokens of the latest renames, with their results
     jobs, job_tasks   batch jobs, and the objects of each with their outcomes
     notes             other facts about the store, by name (``first_account``, ``dialect``, ``restored/*``)
@@ -38,6 +39,7 @@ UTF-8 bytes, so that SQLite sorts them as S3 does. Times are milliseconds since 
 """
 
 from bleepstore.sqlite.annotation_tables import ANNOTATION_TABLES
+from bleepstore.sqlite.copy_tables import COPY_TABLES
 from bleepstore.sqlite.job_tables import JOB_TABLES
 from bleepstore.sqlite.replication_tables import REPLICATION_TABLES
 from bleepstore.sqlite.restore_table import RESTORE_TABLE
@@ -184,7 +186,7 @@ _LOG_WRITERS = """CREATE TABLE IF NOT EXISTS log_writers (
 ADDITIONS = (
     f"{NOTES_TABLE}{_DELETED_BUCKETS}{_NOTIFIED_BUCKETS}{_USAGE}{_IAM}{_VERSIONS}{_LOG_WRITERS}{_OVERHEAD}{_KEYS}"
     f"{REPLICATION_TABLES}{_RENAME_TOKENS}{ANNOTATION_TABLES}{JOB_TABLES}{_WRITE_TIMES}{WATCH_TABLES}"
-    f"{RESTORE_TABLE}"
+    f"{RESTORE_TABLE}{COPY_TABLES}"
 )
 """Tables that the first databases of this schema version lack. See :data:`ADDED_COLUMNS`."""
 

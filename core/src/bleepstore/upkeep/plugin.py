@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
 SCRUB_DELAY = 60
 """Maximum seconds after a start before the background scrub continues."""
+COPY_POLL_INTERVAL = 1.0
 
 log = logging.getLogger("bleepstore.scrub")
 
@@ -61,6 +62,7 @@ class UpkeepPlugin:
             every(interval, "garbage", remove_garbage, per="node"),
             every(interval, "abandoned", AbandonedWrites().round, per="node"),
             every(interval, "uploads", expire_uploads, batch_size=BATCH),
+            BackgroundTask(name="copies", run=_finish_copies),
         ]
         if _is_scrubbed(context.settings):
             tasks.append(_scrub_task(context.settings.upkeep))
@@ -123,6 +125,18 @@ def _scrub_task(upkeep: UpkeepSettings) -> BackgroundTask:
         await scrub_periodically(services, upkeep.scrub_days)
 
     return BackgroundTask(name="scrub", run=run, per="node")
+
+
+async def _finish_copies(services: Services) -> None:
+    """It imports nothing until a snapshot or a fork is unfinished."""
+    metadata, seq = services.metadata, None
+    services.report("copies", "nothing to do")
+    while (reads := metadata.copy_reads) is not None:
+        if seq != (seq := metadata.iam_seq) and await reads.unfinished():
+            from bleepstore.upkeep.bucket_copying import finish_all
+
+            await finish_all(services, COPY_POLL_INTERVAL)
+        await asyncio.sleep(COPY_POLL_INTERVAL)
 
 
 async def _check_damaged_objects(services: Services) -> Iterable[Problem]:

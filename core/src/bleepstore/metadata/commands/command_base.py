@@ -33,6 +33,8 @@ LEVELS = {
 """Feature levels of the bucket documents that older releases would ignore, by name."""
 QUOTA_LEVEL = 5
 """Feature level from which quotas in bytes also count metadata (``sqlite.apply.overhead``)."""
+COPY_LEVEL = 18
+"""Feature level of snapshots and forks."""
 RESTORE_LEVEL = 7
 """Feature level of :class:`RestoreVersion`."""
 

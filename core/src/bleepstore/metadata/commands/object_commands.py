@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from bleepstore.metadata.commands.command_base import (
     ADDED_TAGS_LEVEL,
+    COPY_LEVEL,
     RESTORE_LEVEL,
     Command,
     Condition,
@@ -83,7 +84,6 @@ class RestoreVersion(Command):
     not the latest version any more), SOURCE_CHANGED (the older version was deleted), QUOTA_EXCEEDED.
     """
 
-    level = RESTORE_LEVEL
     raises_level = False  # older releases can read the result
 
     bucket: int
@@ -94,6 +94,10 @@ class RestoreVersion(Command):
     """The seq of the latest version or delete marker, as the caller read it."""
     origin: str | None = None
     """As in :class:`CommitObject`."""
+    snapshot: int | None = None
+    """The id of the bucket's snapshot that has the version. The bucket then needs no versioning."""
+
+    level = property(lambda command: RESTORE_LEVEL if command.snapshot is None else COPY_LEVEL)
 
 
 @dataclass(slots=True, kw_only=True)

@@ -39,6 +39,8 @@ def age_bucket(transaction: Transaction, command: AgeBucket) -> None:
     require_mark(transaction)
     db, bucket = transaction.connection, command.bucket
     transaction.facts(bucket)
+    if bucket in transaction.copied_buckets:
+        raise Refused(Reason.BUCKET_STATE, "a snapshot or a fork of the bucket is being copied")
 
     def earlier(time: int) -> int:
         if not 0 < command.milliseconds < time - command.remaining:

@@ -5,23 +5,35 @@ from __future__ import annotations
 from bleepstore.events import NOTIFICATION
 from bleepstore.metadata import BucketRecord, Reason, Refused
 from bleepstore.metadata import commands as c
+from bleepstore.metadata.bucket_copies import HIDDEN
 from bleepstore.metadata.replication import REPLICATION
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.metadata.watch_commands import BUCKET_CREATED, BUCKET_REMOVED
 from bleepstore.sqlite.apply import replication_progress, upload_parts, version_locks
 from bleepstore.sqlite.apply.transaction import Facts, Transaction
+from bleepstore.sqlite.copy_tables import IS_SNAPSHOT_OF
 from bleepstore.sqlite.rows import BUCKET_COLUMNS, bucket_record
 
 
 def create_bucket(transaction: Transaction, command: c.CreateBucket) -> BucketRecord:
     """Raises Refused BUCKET_EXISTS."""
-    db = transaction.connection
-    row = db.execute("SELECT owner FROM buckets WHERE name = ?", (command.name,)).fetchone()
-    if row is not None:
+    check_free(transaction, command.name)
+    bucket = insert_bucket(transaction, command)
+    transaction.bucket_event(BUCKET_CREATED, command.name, command.at)
+    query = f"SELECT {BUCKET_COLUMNS} FROM buckets b WHERE id = ?"
+    return bucket_record(transaction.connection.execute(query, (bucket,)).fetchone())
+
+
+def check_free(transaction: Transaction, name: str) -> None:
+    """Raises Refused BUCKET_EXISTS if a bucket has the name, or an unfinished fork will get it."""
+    query = "SELECT owner FROM buckets WHERE name IN (?, ?)"
+    if row := transaction.connection.execute(query, (name, name + HIDDEN)).fetchone():
         raise Refused(Reason.BUCKET_EXISTS, row[0])
-    # The seq becomes the id of the bucket. It is never reused: commands and rows of a deleted bucket do not
-    # match a new one with the same name.
-    bucket = transaction.next()
+
+
+def insert_bucket(transaction: Transaction, command: c.CreateBucket) -> int:
+    """Returns its id, which is the next seq. So commands for a deleted bucket never match a new one."""
+    db, bucket = transaction.connection, transaction.next()
     transaction.bucket_seq = transaction.seq
     documents = " ".join(sorted(command.documents))
     db.execute(
@@ -32,10 +44,7 @@ def create_bucket(transaction: Transaction, command: c.CreateBucket) -> BucketRe
         "INSERT INTO bucket_documents (bucket_id, name, body) VALUES (?, ?, ?)",
         [(bucket, name, body) for name, body in command.documents.items()],
     )
-    transaction.bucket_event(BUCKET_CREATED, command.name, command.at)
-    return bucket_record(
-        db.execute(f"SELECT {BUCKET_COLUMNS} FROM buckets b WHERE id = ?", (bucket,)).fetchone()
-    )
+    return bucket
 
 
 def delete_bucket(transaction: Transaction, command: c.DeleteBucket) -> None:
@@ -45,16 +54,39 @@ def delete_bucket(transaction: Transaction, command: c.DeleteBucket) -> None:
     for table in ("current", "history", "intents"):
         if db.execute(f"SELECT 1 FROM {table} WHERE bucket_id = ? LIMIT 1", (bucket,)).fetchone():
             raise Refused(Reason.BUCKET_NOT_EMPTY)
-    seq = transaction.next()
-    transaction.bucket_seq = transaction.seq
-    transaction.usage.drop(bucket)
-    upload_parts.drop_bucket(db, seq, bucket, facts.name)
+    check_no_snapshots(transaction, facts.name)
+    if bucket in transaction.copied_buckets:
+        raise Refused(Reason.BUCKET_NOT_EMPTY, "A fork of the bucket is being copied. Try again later.")
+    transaction.next()
+    end_events(transaction, bucket, command.at)
+    remove_bucket(transaction, bucket)
+
+
+def check_no_snapshots(transaction: Transaction, name: str) -> None:
+    """Raises Refused BUCKET_NOT_EMPTY."""
+    query = f"SELECT 1 FROM buckets b WHERE {IS_SNAPSHOT_OF} LIMIT 1"
+    if transaction.connection.execute(query, {"source": name}).fetchone():
+        text = "The bucket has snapshots. Delete them first, with `bleepstore snapshot remove`."
+        raise Refused(Reason.BUCKET_NOT_EMPTY, text)
+
+
+def end_events(transaction: Transaction, bucket: int, at: int) -> None:
+    """Store the event of a bucket's deletion, and end its watches. Call it after ``Transaction.next``."""
+    db, facts = transaction.connection, transaction.facts(bucket)
     if facts.followed:
         _keep_rules(transaction, bucket, facts.name)
-    transaction.bucket_event(BUCKET_REMOVED, facts.name, command.at)
+    transaction.bucket_event(BUCKET_REMOVED, facts.name, at)
     if facts.watched:
         db.execute("DELETE FROM watches WHERE bucket_id = ?", (bucket,))
         db.execute("DELETE FROM watched_events WHERE bucket_id = ?", (bucket,))
+
+
+def remove_bucket(transaction: Transaction, bucket: int) -> None:
+    """Delete the rows of a bucket that has no versions. Call it after ``Transaction.next``."""
+    db, facts = transaction.connection, transaction.facts(bucket)
+    transaction.bucket_seq = transaction.seq
+    transaction.usage.drop(bucket)
+    upload_parts.drop_bucket(db, transaction.seq, bucket, facts.name)
     if facts.tracked:
         db.execute("DELETE FROM replication_targets WHERE bucket_id = ?", (bucket,))
         db.execute("DELETE FROM replicas WHERE bucket_id = ?", (bucket,))  # the ids of deleted versions

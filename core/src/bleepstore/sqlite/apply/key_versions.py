@@ -338,7 +338,7 @@ def _make_room(
     if versioning == SUSPENDED:
         null = find(transaction, bucket, key, NULL_VERSION)
         if null is not None:
-            _remove(transaction, write, key, null, seq)
+            remove(transaction, write, key, null, seq)
             old = None if null.is_current else old
     if old is not None:
         db.execute(_KEEP, (write.at, bucket, key))
@@ -359,7 +359,7 @@ def delete_version(
     if found is None:
         return Deleted(version=version, was_there=False)
     row, seq = found.row, transaction.seq + 1
-    _remove(transaction, write, key, found, seq)
+    remove(transaction, write, key, found, seq)
     transaction.next()
     if found.is_current or transaction.current(bucket, key) is None:
         _restore_newest(transaction, bucket, key)
@@ -367,7 +367,8 @@ def delete_version(
     return Deleted(version=version, marker=found.marker, was_there=True)
 
 
-def _remove(transaction: Transaction, write: Write, key: bytes, found: Found, seq: int) -> None:
+def remove(transaction: Transaction, write: Write, key: bytes, found: Found, seq: int) -> None:
+    """Delete the row of a version or a marker, without an event. No other version becomes the latest."""
     less = _overhead(transaction, write.bucket, key, found)
     if not found.marker:
         drop(transaction, write, key, found.row, seq)

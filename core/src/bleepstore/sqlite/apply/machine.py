@@ -2,7 +2,7 @@
 
 It reads no clock, no random numbers and no file except the database, so that replicas that apply the same
 commands have the same state. Each command is decided before it changes anything: a command that raises
-:class:`Refused` has changed nothing and needs no rollback.
+:class:`Refused` has changed nothing and needs no rollback. Only a running copy may have got a row earlier.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from typing import Any
 
 from bleepstore.metadata import commands as c
 from bleepstore.metadata import job_commands, object_annotations, rename_commands, replication_commands
+from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, DropRows
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.job_records import TASK_PREFIX
 from bleepstore.metadata.rehearsal_commands import AgeBucket, MarkForTests
@@ -25,7 +26,9 @@ from bleepstore.sqlite.apply import (
     bucket_ageing,
     bucket_commands,
     bucket_watches,
+    copy_commands,
     dialect_note,
+    dropped_buckets,
     encryption_commands,
     event_commands,
     iam_commands,
@@ -93,6 +96,10 @@ APPLY: dict[type[c.Command], Callable[[Transaction, Any], Any]] = {
     SettleRestores: archive_restores.settle_restores,
     MarkForTests: rehearsal_mark.mark_for_tests,
     AgeBucket: bucket_ageing.age_bucket,
+    BeginCopy: copy_commands.begin_copy,
+    CopyRows: copy_commands.copy_rows,
+    DropBucket: dropped_buckets.drop_bucket,
+    DropRows: dropped_buckets.drop_rows,
     Shrink: lambda transaction, command: shrink(transaction.connection, command),
 }
 
@@ -107,6 +114,8 @@ class State(Transaction):
         """Run one command and return its result. Raises :class:`Refused`."""
         if self.refused_key_prefix:
             dialect_note.check_key(self, command)
+        if self.level >= c.COPY_LEVEL:
+            copy_commands.prepare(self, command)
         if command.id.startswith(TASK_PREFIX):
             result = job_progress.run_task(self, command, APPLY[type(command)])
         else:

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from bleepstore.metadata import Committed, Deleted, ObjectProperties, Reason, Refused
 from bleepstore.metadata import commands as c
+from bleepstore.metadata.bucket_copies import HIDDEN
 from bleepstore.metadata.replication import ACL, LEGAL_HOLD, RETENTION, TAGS
 from bleepstore.metadata.version_ids import NULL_VERSION
 from bleepstore.sqlite.apply import (
@@ -18,7 +19,7 @@ from bleepstore.sqlite.apply import (
 )
 from bleepstore.sqlite.apply.overhead import stored_size
 from bleepstore.sqlite.apply.preconditions import check, check_deletion, check_match, only_version
-from bleepstore.sqlite.apply.references import CurrentRow, add_segments, copy_list, share, spans
+from bleepstore.sqlite.apply.references import CurrentRow, add_segments, share, shared_row, spans
 from bleepstore.sqlite.apply.transaction import Transaction
 from bleepstore.sqlite.rows import REPLICA_SEQ, dump_attributes, load_attributes
 
@@ -64,28 +65,29 @@ def commit_object(transaction: Transaction, command: c.CommitObject) -> Committe
 def restore_version(transaction: Transaction, command: c.RestoreVersion) -> Committed:
     """Add a new latest version that shares the bytes of an older one, and has its properties."""
     db, bucket, key = transaction.connection, command.bucket, command.key.encode()
-    if transaction.facts(bucket).versioning != "Enabled":
+    facts, holder = transaction.facts(bucket), command.snapshot or bucket
+    if command.snapshot is not None:
+        if not (
+            transaction.is_hidden(holder) and transaction.facts(holder).name.startswith(facts.name + HIDDEN)
+        ):
+            raise Refused(Reason.SOURCE_CHANGED)
+    elif facts.versioning != "Enabled":
         raise Refused(Reason.BUCKET_STATE, "Versioning is not enabled for the bucket.")
     old = transaction.current(bucket, key)
     if key_versions.latest_seq(transaction, bucket, key, old) != command.latest:
         raise Refused(Reason.OBJECT_CHANGED)
-    found = key_versions.find_state(transaction, bucket, key, command.seq)
+    found = key_versions.find_state(transaction, holder, key, command.seq)
     if found is None or found.marker:
         raise Refused(Reason.SOURCE_CHANGED)
     source = found.row
-    properties, parts = key_versions.properties(transaction, bucket, key, found)
-    is_annotated, place = transaction.facts(bucket).annotated, (bucket, key, source.seq)
+    properties, parts = key_versions.properties(transaction, holder, key, found)
+    is_annotated, place = transaction.facts(holder).annotated, (holder, key, source.seq)
     size = source.size + (annotation_rows.overhead_of(transaction, place) if is_annotated else 0)
     key_versions.check_quota(transaction, command, size, properties, old)
     seq, modified = key_versions.next_version(transaction, command, old)
     if is_annotated:
         annotation_rows.copy(transaction, place, (bucket, key, seq))
-    for span in spans(db, source, properties.attributes.encryption):
-        share(db, span)
-    row = source._replace(seq=seq, modified=modified, version=None)
-    if source.segments is not None:
-        copy_list(db, source.segments, seq)
-        row = row._replace(segments=seq)
+    row = shared_row(db, source, properties.attributes.encryption, seq, modified)
     version = key_versions.put_latest(transaction, command, row, properties, old, parts)
     transaction.event("s3:ObjectCreated:Copy", command, row.size, row.etag, version)
     return _committed(row, version, properties)

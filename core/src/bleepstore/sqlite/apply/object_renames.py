@@ -6,7 +6,7 @@ from bleepstore.metadata import ObjectProperties, Reason, Refused
 from bleepstore.metadata.commands import DeleteObject
 from bleepstore.metadata.rename_commands import SOURCE_HEADER, TOKEN_LIFETIME, RenameCondition, RenameObject
 from bleepstore.sqlite.apply import annotation_rows, key_versions, overhead
-from bleepstore.sqlite.apply.references import CurrentRow, copy_list, share, spans
+from bleepstore.sqlite.apply.references import CurrentRow, shared_row
 from bleepstore.sqlite.apply.transaction import Transaction
 
 MAX_TOKENS = 100_000
@@ -43,12 +43,7 @@ def rename_object(transaction: Transaction, command: RenameObject) -> str | None
         annotation_rows.copy(
             transaction, (bucket, source_key, source.seq), (bucket, command.key.encode(), seq)
         )
-    for span in spans(db, source, properties.attributes.encryption):
-        share(db, span)
-    row = source._replace(seq=seq, modified=modified, version=None)
-    if source.segments is not None:
-        copy_list(db, source.segments, seq)
-        row = row._replace(segments=seq)
+    row = shared_row(db, source, properties.attributes.encryption, seq, modified)
     version = key_versions.put_latest(transaction, command, row, properties, old, parts)
     transaction.event("s3:ObjectCreated:Copy", command, row.size, row.etag, version)
     deletion = DeleteObject(

@@ -19,6 +19,7 @@ from bleepstore.sqlite.rows import dump_properties
 ENTRY = 1024
 """Approximate size in bytes of the rows of a version, a marker, an upload or a part."""
 _METADATA = "length(CAST(attributes AS BLOB)) + coalesce(length(acl), 0) + coalesce(length(tags), 0)"
+OF_VERSION = f"{ENTRY} + {_METADATA}"
 OF_ANNOTATION = f"{ENTRY} + length(CAST(name AS BLOB)) + size"
 _ANNOTATIONS = f"UNION ALL SELECT {OF_ANNOTATION} FROM annotations WHERE bucket_id = :bucket"
 COUNT_OVERHEAD = f"""
@@ -61,7 +62,7 @@ def of_upload(properties: ObjectProperties, parts: int) -> int:
 def of_version(connection: sqlite3.Connection, table: str, bucket: int, key: bytes, seq: int) -> int:
     """The overhead of a version or delete marker. ``table``: ``current`` or ``history``."""
     (size,) = connection.execute(
-        f"SELECT {ENTRY} + {_METADATA} FROM {table} WHERE bucket_id = ? AND key = ? AND seq = ?",
+        f"SELECT {OF_VERSION} FROM {table} WHERE bucket_id = ? AND key = ? AND seq = ?",
         (bucket, key, seq),
     ).fetchone()
     return int(size)

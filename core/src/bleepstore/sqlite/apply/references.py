@@ -103,7 +103,12 @@ def add_segments(
 
 
 def copy_list(connection: sqlite3.Connection, segments: int, copy: int) -> None:
-    """Copy a finished list with its parts. The caller has shared the blobs."""
+    """Copy a finished list with its parts, and add a reference to each of its blobs."""
+    connection.execute(
+        "INSERT INTO blobs (id, size, kind, refs) SELECT blob, blob_size, inline, 2 FROM segments "
+        "WHERE list = ? ON CONFLICT (id) DO UPDATE SET refs = refs + 1",
+        (segments,),
+    )
     for table, columns in (
         ("segments", "part, n, blob, blob_size, token, inline, offset, length, start"),
         ("parts", "number, size, etag, modified, checksum"),
@@ -112,6 +117,21 @@ def copy_list(connection: sqlite3.Connection, segments: int, copy: int) -> None:
             f"INSERT INTO {table} (list, {columns}) SELECT ?, {columns} FROM {table} WHERE list = ?",
             (copy, segments),
         )
+
+
+def shared_row(
+    connection: sqlite3.Connection, row: CurrentRow, encryption: Encryption | None, seq: int, modified: int
+) -> CurrentRow:
+    """The row of a new version that shares the bytes of ``row``, and has its ETag and its parts."""
+    if row.blob is not None:
+        share(
+            connection, Span(row.blob, stored_size(row.size, encryption), row.token, row.inline, 0, row.size)
+        )
+    if row.segments is not None:
+        copy_list(connection, row.segments, seq)
+    return row._replace(
+        seq=seq, modified=modified, version=None, segments=None if row.segments is None else seq
+    )
 
 
 def drop_part(connection: sqlite3.Connection, seq: int, segments: int, number: int) -> None:

@@ -9,6 +9,8 @@ from zlib_ng.zlib_ng import crc32
 
 from bleepstore.events import CLIENT_SEPARATOR, NOTIFICATION, ReplicationFailure
 from bleepstore.metadata import Reason, Refused
+from bleepstore.metadata.bucket_copies import HIDDEN
+from bleepstore.metadata.commands import COPY_LEVEL
 from bleepstore.metadata.commands.store_commands import DIALECT_LEVEL
 from bleepstore.metadata.object_annotations import ANNOTATED
 from bleepstore.metadata.replication import REPLICATION, TRACKED
@@ -83,6 +85,8 @@ class Transaction:
         """Whether clients listen for the events of all buckets."""
         self.refused_key_prefix = ""
         """No command may change a key with this beginning, because of the dialect of the store."""
+        self.copied_buckets: frozenset[int] = frozenset()
+        """The sources of running snapshots and forks."""
         self.usage = UsageCounters(connection)
         self._facts: dict[int, Facts] = {}
         """Facts about buckets by id. Cached, because every command needs them."""
@@ -100,9 +104,17 @@ class Transaction:
         self.usage.load(gains, self.level)
         self.load_sinks()
         self.load_watches()
+        if self.level >= COPY_LEVEL or self.copied_buckets:
+            self.load_copies()
         if self.level >= DIALECT_LEVEL or self.refused_key_prefix:
             query = "SELECT max(value) FROM notes WHERE name = ?"
             self.refused_key_prefix = self.connection.execute(query, (REFUSED_PREFIX,)).fetchone()[0] or ""
+
+    def load_copies(self) -> None:
+        """Read which copies are running. They count for quotas."""
+        rows = self.connection.execute("SELECT source FROM bucket_copies")
+        self.copied_buckets = frozenset(source for (source,) in rows)
+        self.usage.forget_quotas()
 
     def load_watches(self) -> None:
         """Read whether all buckets are watched."""
@@ -140,6 +152,13 @@ class Transaction:
                 self._facts.clear()
             facts = self._facts[bucket] = self._read_facts(bucket)
         return facts
+
+    def is_hidden(self, bucket: int) -> bool:
+        """Whether it is a snapshot, an unfinished fork or a dropped bucket. A missing bucket is not."""
+        try:
+            return HIDDEN in self.facts(bucket).name
+        except Refused:
+            return False
 
     def _read_facts(self, bucket: int) -> Facts:
         row = self.connection.execute(

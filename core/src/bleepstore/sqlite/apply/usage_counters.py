@@ -11,8 +11,9 @@ import json
 import sqlite3
 
 from bleepstore.metadata import Usage
-from bleepstore.metadata.commands import QUOTA_LEVEL
+from bleepstore.metadata.commands import COPY_LEVEL, QUOTA_LEVEL
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD, LIMITED
+from bleepstore.sqlite.copy_tables import RESERVED
 from bleepstore.sqlite.rows import OVERHEAD, USAGE, usage_record, usage_values
 
 GAINING = 8
@@ -51,7 +52,7 @@ class UsageCounters:
         """Restore the state after a rollback. ``gains``: the last committed result of :meth:`gains`."""
         self._gains = {gain[0]: gain for gain in json.loads(gains)}
         self.level = level
-        self._forget_quotas()
+        self.forget_quotas()
 
     def set_level(self, level: int, seq: int) -> None:
         """Raise the feature level. From ``QUOTA_LEVEL`` on, overhead is counted, beginning at ``seq``."""
@@ -59,7 +60,7 @@ class UsageCounters:
         self.level = level
         if begins:
             self._begin_overhead(seq)
-            self._forget_quotas()
+            self.forget_quotas()
 
     def gains(self) -> str:
         """The gains of all buckets as JSON, for the row of ``state``."""
@@ -70,10 +71,10 @@ class UsageCounters:
         found = self._limited.get(bucket)
         if found is None:
             if len(self._limited) >= MAX_BUCKETS:
-                self._forget_quotas()
-            owner = self._owner(bucket)
+                self.forget_quotas()
+            owner = self.owner(bucket)
             if owner not in self._accounts:
-                self._accounts[owner] = self._read(owner, 0)
+                self._accounts[owner] = self._read_account(owner)
             counted = self._read(owner, bucket), self._accounts[owner]
             found = self._limited[bucket] = tuple(used for used in counted if used.limited)
         return found
@@ -128,10 +129,10 @@ class UsageCounters:
     def drop(self, bucket: int) -> None:
         """Delete the usage of a bucket that is being deleted, including that of its unfinished uploads."""
         self._gains.pop(bucket, None)
-        key = self._owner(bucket), bucket
+        key = self.owner(bucket), bucket
         for table in ("usage", "overhead"):
             self._connection.execute(f"DELETE FROM {table} WHERE owner = ? AND bucket_id = ?", key)
-        self._forget_quotas()
+        self.forget_quotas()
 
     def set_quota(
         self, owner: str, bucket: int, max_objects: int | None, max_bytes: int | None, seq: int
@@ -140,11 +141,11 @@ class UsageCounters:
         self._connection.execute(
             "INSERT INTO usage VALUES (?, ?, 0, 0, 0, 0, ?, ?) ON CONFLICT (owner, bucket_id) "
             "DO UPDATE SET max_objects = excluded.max_objects, max_bytes = excluded.max_bytes",
-            (self._owner(bucket) if bucket else owner, bucket, max_objects, max_bytes),
+            (self.owner(bucket) if bucket else owner, bucket, max_objects, max_bytes),
         )
         if self.level >= QUOTA_LEVEL:
             self._begin_overhead(seq)
-        self._forget_quotas()
+        self.forget_quotas()
 
     def _begin_overhead(self, seq: int) -> None:
         """Begin to count the overhead of newly limited buckets, and delete that of buckets without a limit.
@@ -173,12 +174,12 @@ class UsageCounters:
             "UPDATE overhead SET bytes = bytes + ?, since = NULL WHERE bucket_id = ? AND since = ?",
             (size, bucket, since),
         )
-        self._forget_quotas()
+        self.forget_quotas()
         return done.rowcount > 0
 
     def recount(self, bucket: int) -> None:
         """Replace the usage of a bucket by a full count."""
-        db, owner, overhead = self._connection, self._owner(bucket), 0
+        db, owner, overhead = self._connection, self.owner(bucket), 0
         used = self._read(owner, bucket)
         objects, size, parts, part_bytes = db.execute(COUNT, {"bucket": bucket}).fetchone()
         if self.counts_overhead(bucket):
@@ -194,13 +195,31 @@ class UsageCounters:
             overhead,
         )
 
-    def _owner(self, bucket: int) -> str:
+    def owner(self, bucket: int) -> str:
         (owner,) = self._connection.execute("SELECT owner FROM buckets WHERE id = ?", (bucket,)).fetchone()
         return str(owner)
 
-    def _forget_quotas(self) -> None:
+    def forget_quotas(self) -> None:
+        """Read quotas and usage from the database again when they are needed."""
         self._limited.clear()
         self._accounts.clear()
+
+    def of_bucket(self, bucket: int) -> Usage:
+        """The usage of one bucket, also if it has no quota."""
+        return self._read(self.owner(bucket), bucket)
+
+    def overhead_of(self, bucket: int) -> int:
+        """The overhead of one bucket, if :meth:`counts_overhead`. Call :meth:`of_bucket` before."""
+        return self._read_overhead(self.owner(bucket), bucket)
+
+    def _read_account(self, owner: str) -> Usage:
+        """Running copies count in full."""
+        used = self._read(owner, 0)
+        if used.limited and self.level >= COPY_LEVEL:
+            objects, size = self._connection.execute(RESERVED, (owner,)).fetchone()
+            used.objects += objects
+            used.bytes += size
+        return used
 
     def _read(self, owner: str, bucket: int) -> Usage:
         self._connection.execute("UPDATE state SET gains = ?", (self.gains(),))

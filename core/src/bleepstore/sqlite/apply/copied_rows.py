@@ -1,0 +1,109 @@
+"""Copies rows of ``current`` to a snapshot or a fork, exactly as they were when the copy began.
+
+A cursor moves through the keys of the source. Before a command changes a key that the cursor has not reached,
+the row of that key is copied, and the key is entered in ``copied_keys``. The cursor skips these keys.
+
+A page takes a few statements and not several for each row: the writer's thread must wait for the interpreter
+after each statement, and the writes of clients wait for this thread.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from bleepstore.metadata.bucket_copies import HIDDEN
+from bleepstore.metadata.encryption import BLOCK, TAG
+from bleepstore.sqlite.apply import annotation_rows, overhead
+from bleepstore.sqlite.apply.references import copy_list
+from bleepstore.sqlite.apply.transaction import Transaction
+
+_ROWS = """FROM current c WHERE bucket_id = :source AND key BETWEEN :first AND :last
+    AND NOT EXISTS (SELECT 1 FROM copied_keys WHERE target = :target AND key = c.key)"""
+_ANNOTATIONS = "FROM annotations a WHERE a.bucket_id = c.bucket_id AND a.key = c.key AND a.seq = c.seq"
+_PAGE = f"""
+    WITH RECURSIVE page (key, rows) AS (
+        SELECT :cursor, 0 UNION ALL
+        SELECT c.key, rows + 1 + (SELECT count(*) FROM segments WHERE list = c.segments)
+            + (SELECT count(*) {_ANNOTATIONS})
+        FROM page CROSS JOIN current c ON c.bucket_id = :source
+            AND c.key = (SELECT min(key) FROM current WHERE bucket_id = :source AND key > page.key)
+        WHERE rows < :rows AND c.key <= :last)
+    SELECT max(key), max(rows) FROM page"""
+_STORED_SIZE = (
+    f"size + CASE WHEN json_extract(attributes, '$[4][1]') THEN {TAG} * ((size + {BLOCK - 1}) / {BLOCK}) "
+    "ELSE 0 END"
+)
+"""The same as :func:`bleepstore.metadata.encryption.stored_size`."""
+_SHARE = f"""INSERT INTO blobs (id, size, kind, refs) SELECT blob, {_STORED_SIZE}, inline, 2 {_ROWS}
+    AND blob IS NOT NULL ON CONFLICT (id) DO UPDATE SET refs = refs + 1"""
+_OWNER_MAY_READ = """EXISTS (SELECT 1 FROM json_each(CAST(acl AS TEXT), '$[2]')
+    WHERE json_extract(value, '$[1]') IN ('READ', 'FULL_CONTROL')
+        AND (json_extract(value, '$[0]') = :owner OR json_extract(value, '$[0]') GLOB 'http://*/global/*'))"""
+_OWNER_IN_FORK = f"CASE WHEN owner = :owner OR {_OWNER_MAY_READ} THEN :owner ELSE owner END"
+"""A fork does not give its owner an object of another account that it could not read in the source."""
+_KEPT = "key, seq, size, etag, modified, attributes, tags, blob, token, inline, segments, parts"
+_INSERT = f"INSERT INTO current (bucket_id, {_KEPT}, owner, acl) SELECT :target, {_KEPT}"
+_INTO_SNAPSHOT = f"{_INSERT}, owner, acl {_ROWS}"
+_INTO_FORK = f"{_INSERT}, {_OWNER_IN_FORK}, NULL {_ROWS}"
+_WITH_MORE_ROWS = f"""SELECT key, seq, segments, EXISTS (SELECT 1 {_ANNOTATIONS}) AS is_annotated {_ROWS}
+    AND (segments IS NOT NULL OR is_annotated) ORDER BY key"""
+
+
+def copy_page(transaction: Transaction, target: int, rows: int) -> bool:
+    """Copy the next rows, and move the cursor. Returns whether it has passed the last key."""
+    db = transaction.connection
+    query = "SELECT source, cursor, last FROM bucket_copies WHERE target = ?"
+    source, cursor, last = db.execute(query, (target,)).fetchone()
+    values = {"source": source, "cursor": cursor, "last": last, "rows": rows}
+    end, found = db.execute(_PAGE, values).fetchone()
+    if found < rows:
+        end = last
+    _copy(transaction, source, target, cursor + b"\0", end)
+    db.execute("DELETE FROM copied_keys WHERE target = ? AND key <= ?", (target, end))
+    db.execute("UPDATE bucket_copies SET cursor = ? WHERE target = ?", (end, target))
+    return bool(end == last)
+
+
+def keep_key(transaction: Transaction, source: int, key: bytes) -> None:
+    """Give the running copies of a bucket their row of a key, because a command may change it."""
+    db = transaction.connection
+    waiting = db.execute(
+        "SELECT target FROM bucket_copies c WHERE source = ?1 AND ?2 > cursor AND ?2 <= last "
+        "AND NOT EXISTS (SELECT 1 FROM copied_keys WHERE target = c.target AND key = ?2) ORDER BY target",
+        (source, key),
+    )
+    for (target,) in waiting.fetchall():
+        transaction.next()
+        _copy(transaction, source, target, key, key)
+        db.execute("INSERT INTO copied_keys (target, key) VALUES (?, ?)", (target, key))
+
+
+def _copy(transaction: Transaction, source: int, target: int, first: bytes, last: bytes) -> None:
+    """Copy the rows from ``first`` to ``last``, except those in ``copied_keys``."""
+    db, usage = transaction.connection, transaction.usage
+    values: dict[str, Any] = {"source": source, "target": target, "first": first, "last": last}
+    objects, size = db.execute(f"SELECT count(*), coalesce(sum(size), 0) {_ROWS}", values).fetchone()
+    if not objects:
+        return
+    values["owner"] = usage.owner(target)
+    is_fork = transaction.facts(target).name.endswith(HIDDEN)
+    db.execute(_INTO_FORK if is_fork else _INTO_SNAPSHOT, values)
+    db.execute(_SHARE, values)
+    more = 0
+    if usage.counts_overhead(target):
+        query = f"SELECT sum({overhead.OF_VERSION}) {_ROWS}"
+        (more,) = db.execute(query, {**values, "source": target}).fetchone()
+    usage.add(target, objects, size, overhead=more)
+    for key, seq, segments, is_annotated in db.execute(_WITH_MORE_ROWS, values).fetchall():
+        if is_annotated:
+            annotation_rows.copy(transaction, (source, key, seq), (target, key, seq))
+        if segments is not None:
+            copy_list(db, segments, number := transaction.next())
+            query = "UPDATE current SET segments = ? WHERE bucket_id = ? AND key = ?"
+            db.execute(query, (number, target, key))
+    db.execute(
+        "UPDATE bucket_copies SET objects = max(objects - ?, 0), bytes = max(bytes - ?, 0) WHERE target = ?",
+        (objects, size + more, target),
+    )
+    if usage.limited(target):
+        usage.forget_quotas()  # the reservation has changed

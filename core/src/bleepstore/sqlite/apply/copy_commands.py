@@ -1,0 +1,161 @@
+"""BeginCopy and CopyRows, and the step before every command of a store that has snapshots or forks."""
+
+from __future__ import annotations
+
+import json
+
+from bleepstore.metadata import Reason, Refused
+from bleepstore.metadata import commands as c
+from bleepstore.metadata.bucket_copies import (
+    COPY_OF,
+    FORK,
+    HIDDEN,
+    MAX_RUNNING,
+    MAX_SNAPSHOTS,
+    SNAPSHOT,
+    BeginCopy,
+    CopyOf,
+    CopyRows,
+)
+from bleepstore.metadata.encryption import ENCRYPTION
+from bleepstore.metadata.object_annotations import RekeyAnnotation
+from bleepstore.metadata.rename_commands import RenameObject
+from bleepstore.metadata.watch_commands import BUCKET_CREATED
+from bleepstore.sqlite.apply import bucket_commands, copied_rows, overhead
+from bleepstore.sqlite.apply.transaction import Transaction
+from bleepstore.sqlite.copy_tables import IS_SNAPSHOT_OF
+
+INHERITED = (ENCRYPTION, "ownership", "public-access")
+"""The documents that a fork gets from its source."""
+_FOR_HIDDEN_BUCKETS = (c.RekeyVersion, RekeyAnnotation, c.CountUsage, c.AddOverhead, c.AbortUpload)
+_COUNT = f"""SELECT count(*), coalesce(sum(size + :overhead * ({overhead.OF_VERSION})), 0)
+        + :overhead * (SELECT coalesce(sum({overhead.OF_ANNOTATION}), 0) FROM annotations
+        WHERE (bucket_id, key, seq) IN (SELECT bucket_id, key, seq FROM current WHERE bucket_id = :source))
+    FROM current WHERE bucket_id = :source"""
+
+
+def prepare(transaction: Transaction, command: c.Command) -> None:
+    """Keep the rows that a command may change for running copies. This stays if the command is refused.
+
+    Raises Refused NO_SUCH_BUCKET if the command would change a hidden bucket.
+    """
+    bucket = getattr(command, "bucket", 0)
+    if not bucket:
+        return
+    if transaction.is_hidden(bucket) and not isinstance(command, _FOR_HIDDEN_BUCKETS):
+        raise Refused(Reason.NO_SUCH_BUCKET)
+    if bucket in transaction.copied_buckets and (key := getattr(command, "key", None)):
+        copied_rows.keep_key(transaction, bucket, key.encode())
+        if isinstance(command, RenameObject):
+            copied_rows.keep_key(transaction, bucket, command.source.encode())
+
+
+def begin_copy(transaction: Transaction, command: BeginCopy) -> int:
+    db, source = transaction.connection, command.source
+    bucket, snapshot = _checked_source(transaction, command)
+    target = transaction.seq + 1
+    if command.is_fork:
+        origin = CopyOf(FORK, bucket, command.name, "", snapshot)
+        name = command.name + HIDDEN
+        bucket_commands.check_free(transaction, command.name)
+    else:
+        version = f"{command.at:013}{target % 1_000_000:06}"
+        origin = CopyOf(SNAPSHOT, bucket, command.name or version, command.label, version)
+        name = bucket + HIDDEN + origin.name
+        bucket_commands.check_free(transaction, name)
+    objects, size = _reserve(transaction, source)
+
+    documents = {COPY_OF: json.dumps(origin._asdict(), sort_keys=True).encode()}
+    live, owner, region = db.execute(
+        "SELECT id, owner, region FROM buckets WHERE name = ?", (bucket,)
+    ).fetchone()
+    if command.is_fork:
+        inherited = {one: body for one in INHERITED if (body := transaction.document(live, one)) is not None}
+        documents = {**inherited, **command.documents, **documents}
+    creation = c.CreateBucket(
+        id=command.id, at=command.at, name=name, owner=owner, region=region, documents=documents
+    )
+    bucket_commands.insert_bucket(transaction, creation)
+    db.execute(
+        "INSERT INTO bucket_copies (target, source, cursor, last, objects, bytes) "
+        "SELECT ?1, ?2, X'', coalesce(max(key), X''), ?3, ?4 FROM current WHERE bucket_id = ?2",
+        (target, source, objects, size),
+    )
+    transaction.load_copies()
+    return target
+
+
+def _checked_source(transaction: Transaction, command: BeginCopy) -> tuple[str, str]:
+    """The name of the bucket, and the version of its snapshot if that is the source. Raises Refused."""
+    db, source = transaction.connection, command.source
+    bucket, hidden, snapshot = transaction.facts(source).name.partition(HIDDEN)
+    if hidden and not (bucket and snapshot and command.is_fork):
+        raise Refused(Reason.NO_SUCH_BUCKET)
+    if hidden and is_running(transaction, source):
+        raise Refused(Reason.BUCKET_STATE, f"The snapshot {snapshot} is not finished yet.")
+    if source in transaction.copied_buckets:
+        (running,) = db.execute("SELECT count(*) FROM bucket_copies WHERE source = ?", (source,)).fetchone()
+        if running >= MAX_RUNNING:
+            text = (
+                f"{running} snapshots or forks of {bucket} are being copied. Try again when one is finished."
+            )
+            raise Refused(Reason.BUCKET_STATE, text)
+    if not command.is_fork:
+        query = f"SELECT count(*) FROM buckets b WHERE {IS_SNAPSHOT_OF}"
+        if db.execute(query, {"source": bucket}).fetchone()[0] >= MAX_SNAPSHOTS:
+            text = f"{bucket} has {MAX_SNAPSHOTS} snapshots, which is the limit. Remove one first."
+            raise Refused(Reason.BUCKET_STATE, text)
+    return bucket, json.loads(transaction.document(source, COPY_OF) or b"")["version"] if hidden else ""
+
+
+def _reserve(transaction: Transaction, source: int) -> tuple[int, int]:
+    """The objects and bytes that a copy adds at most. Raises Refused QUOTA_EXCEEDED.
+
+    The counters of the source also have its older versions. Only if the account has a quota is it worth the
+    time to count the latest ones.
+    """
+    usage = transaction.usage
+    account = next((used for used in usage.limited(source) if not used.bucket), None)
+    used = usage.of_bucket(source)
+    if account is None:
+        return used.objects, used.bytes
+    has_overhead = account.max_bytes is not None
+    if transaction.facts(source).versioning is None and not used.parts:
+        objects, size = used.objects, used.bytes + (usage.overhead_of(source) if has_overhead else 0)
+    else:
+        values = {"source": source, "overhead": has_overhead}
+        objects, size = transaction.connection.execute(_COUNT, values).fetchone()
+    account.check(objects, size)
+    return objects, size
+
+
+def is_running(transaction: Transaction, target: int) -> bool:
+    """Whether the rows of a snapshot or a fork are still being copied."""
+    query = "SELECT 1 FROM bucket_copies WHERE target = ?"
+    return transaction.connection.execute(query, (target,)).fetchone() is not None
+
+
+def copy_rows(transaction: Transaction, command: CopyRows) -> bool:
+    db, target = transaction.connection, command.target
+    name = transaction.facts(target).name
+    if name.startswith(HIDDEN):
+        raise Refused(Reason.NO_SUCH_BUCKET)
+    if not is_running(transaction, target):
+        return True
+    transaction.next()
+    if not copied_rows.copy_page(transaction, target, max(command.rows, 1)):
+        return False
+    db.execute("DELETE FROM bucket_copies WHERE target = ?", (target,))
+    transaction.load_copies()
+    transaction.bucket_seq = transaction.seq
+    if name.endswith(HIDDEN):
+        rename_bucket(transaction, target, name.removesuffix(HIDDEN))
+        transaction.bucket_event(BUCKET_CREATED, name.removesuffix(HIDDEN), command.at)
+    return True
+
+
+def rename_bucket(transaction: Transaction, bucket: int, name: str) -> None:
+    """Open or hide a bucket. Call it after ``Transaction.next``."""
+    transaction.connection.execute("UPDATE buckets SET name = ? WHERE id = ?", (name, bucket))
+    transaction.bucket_seq = transaction.seq
+    transaction.forget_facts(bucket)

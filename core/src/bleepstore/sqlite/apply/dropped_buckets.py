@@ -1,0 +1,65 @@
+"""DropBucket and DropRows: delete a snapshot or a fork with its objects, without a long transaction."""
+
+from __future__ import annotations
+
+from bleepstore.metadata import Reason, Refused
+from bleepstore.metadata.bucket_copies import COPY_OF, HIDDEN, DropBucket, DropRows
+from bleepstore.metadata.commands import DeleteObject
+from bleepstore.sqlite.apply import bucket_commands, key_versions
+from bleepstore.sqlite.apply.copy_commands import is_running, rename_bucket
+from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow
+from bleepstore.sqlite.apply.transaction import Transaction
+
+_NEXT_VERSION = f"""SELECT key, {{marker}}, 1 + (SELECT count(*) FROM segments WHERE list = v.segments)
+        + (SELECT count(*) FROM annotations a WHERE a.bucket_id = ?1 AND a.key = v.key AND a.seq = v.seq),
+        {CURRENT_COLUMNS}
+    FROM {{table}} v WHERE bucket_id = ?1 ORDER BY key LIMIT 1"""
+_NEXT_OLDER = _NEXT_VERSION.format(table="history", marker="marker")
+_NEXT_CURRENT = _NEXT_VERSION.format(table="current", marker="0")
+
+
+def drop_bucket(transaction: Transaction, command: DropBucket) -> None:
+    db, target = transaction.connection, command.target
+    facts = transaction.facts(target)
+    if facts.name.startswith(HIDDEN):
+        raise Refused(Reason.NO_SUCH_BUCKET)
+    if command.only_unfinished and not is_running(transaction, target):
+        return
+    if transaction.document(target, COPY_OF) is None:
+        raise Refused(Reason.BUCKET_STATE, "Only a fork can be deleted together with its objects.")
+    if facts.locked or facts.tracked:
+        cause = "has object lock" if facts.locked else "has taken part in replication"
+        raise Refused(
+            Reason.BUCKET_STATE, f"The fork {cause}. Delete its objects first, and then the bucket."
+        )
+    bucket_commands.check_no_snapshots(transaction, facts.name)
+    transaction.next()
+    if HIDDEN not in facts.name:
+        bucket_commands.end_events(transaction, target, command.at)
+    db.execute("DELETE FROM bucket_copies WHERE target = ?", (target,))
+    db.execute("DELETE FROM copied_keys WHERE target = ?", (target,))
+    transaction.load_copies()
+    rename_bucket(transaction, target, f"{HIDDEN}{target}")
+
+
+def drop_rows(transaction: Transaction, command: DropRows) -> bool:
+    db, target = transaction.connection, command.target
+    name = db.execute("SELECT name FROM buckets WHERE id = ?", (target,)).fetchone()
+    if name is None:
+        return True
+    if not name[0].startswith(HIDDEN):
+        raise Refused(Reason.BUCKET_STATE, "The bucket was not dropped.")
+    if target in transaction.copied_buckets:
+        raise Refused(Reason.BUCKET_STATE, "A running copy still reads the bucket.")
+    seq, left = transaction.next(), max(command.rows, 1)
+    write = DeleteObject(id=command.id, at=command.at, bucket=target, key="")
+    for query in (_NEXT_OLDER, _NEXT_CURRENT):  # a key never has older versions without its latest one
+        while left > 0 and (row := db.execute(query, (target,)).fetchone()):
+            key, marker, rows, *columns = row
+            version = key_versions.Found(CurrentRow(*columns), marker == 1, query is _NEXT_CURRENT)
+            key_versions.remove(transaction, write, key, version, seq)
+            left -= rows
+    if left <= 0:
+        return False
+    bucket_commands.remove_bucket(transaction, target)
+    return True

@@ -1,0 +1,74 @@
+"""Reads of snapshots and forks. They check the feature level first: an older backup lacks the tables."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from typing import Any
+
+from bleepstore.metadata import BucketRecord, Listing
+from bleepstore.metadata.bucket_copies import COPY_OF, HIDDEN, BucketCopy, CopyOf, CopyReads
+from bleepstore.metadata.commands import COPY_LEVEL
+from bleepstore.sqlite.copy_tables import IS_SNAPSHOT_OF
+from bleepstore.sqlite.reader import Reader
+from bleepstore.sqlite.rows import BUCKET_COLUMNS, bucket_record
+
+_COPIES = f"""SELECT {BUCKET_COLUMNS}, d.body, c.objects FROM buckets b
+    CROSS JOIN bucket_documents d ON d.bucket_id = b.id AND d.name = '{COPY_OF}'
+    LEFT JOIN bucket_copies c ON c.target = b.id"""
+_OF_SOURCE = f"{IS_SNAPSHOT_OF} AND EXISTS (SELECT 1 FROM buckets WHERE id = :id AND name = :source)"
+"""The id excludes the snapshots of a later bucket with the same name."""
+_UNFINISHED = (
+    "b.id IN (SELECT target FROM bucket_copies UNION SELECT id FROM buckets WHERE name > '@' AND name < 'A')"
+)
+
+
+class SqliteCopyReads(CopyReads):
+    def __init__(self, reader: Reader) -> None:
+        self._reader = reader
+
+    async def copy(self, bucket: int) -> BucketCopy | None:
+        return next(iter(self._copies("b.id = :id", id=bucket)), None)
+
+    async def snapshots(self, bucket: BucketRecord) -> Sequence[BucketCopy]:
+        return self._copies(_OF_SOURCE, source=bucket.name, id=bucket.id)
+
+    async def snapshot(self, bucket: BucketRecord, name: str) -> BucketCopy | None:
+        is_named = (
+            "(b.name = :source || '@' || :name OR json_extract(CAST(d.body AS TEXT), '$.version') = :name)"
+        )
+        if not name.isascii():
+            return None
+        found = self._copies(f"{_OF_SOURCE} AND {is_named}", source=bucket.name, id=bucket.id, name=name)
+        return next(iter(found), None)
+
+    async def fork(self, name: str) -> BucketCopy | None:
+        if HIDDEN in name:
+            return None
+        return next(iter(self._copies("b.name IN (:name, :name || '@')", name=name)), None)
+
+    async def unfinished(self) -> Sequence[BucketCopy]:
+        return self._copies(_UNFINISHED)
+
+    async def hidden_buckets(self, *, after: str, limit: int) -> Listing[BucketRecord]:
+        if self._reader.feature_level() < COPY_LEVEL:
+            return Listing(entries=(), truncated=False)
+        rows = await self._reader.rows(
+            f"SELECT {BUCKET_COLUMNS} FROM buckets b WHERE name > ? AND instr(name, ?) ORDER BY name LIMIT ?",
+            (after, HIDDEN, limit + 1),
+        )
+        return Listing(entries=[bucket_record(row) for row in rows[:limit]], truncated=len(rows) > limit)
+
+    def _copies(self, condition: str, **values: Any) -> list[BucketCopy]:
+        if self._reader.feature_level() < COPY_LEVEL:
+            return []
+        rows = self._reader.few_rows(f"{_COPIES} WHERE {condition}", values)
+        return sorted(map(_bucket_copy, rows), key=lambda copy: copy.bucket.id)
+
+
+def _bucket_copy(row: Sequence[Any]) -> BucketCopy:
+    *columns, document, remaining = row
+    bucket, origin = bucket_record(columns), CopyOf(**json.loads(document))
+    if bucket.name.startswith(HIDDEN):
+        return BucketCopy(bucket, origin, "dropped", 0)
+    return BucketCopy(bucket, origin, "ready" if remaining is None else "copying", remaining or 0)

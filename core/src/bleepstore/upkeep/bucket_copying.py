@@ -1,0 +1,108 @@
+"""Copies the rows of snapshots and forks, and releases the rows of dropped ones.
+
+The request that began the work does it while its client waits. A task of the store continues all work that
+makes no progress, also after a crash, and also if the feature that began it is no longer installed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import math
+from time import monotonic
+
+from bleepstore.exchange import Services
+from bleepstore.metadata import MetadataFull, Reason, Refused
+from bleepstore.metadata.bucket_copies import BucketCopy, CopyRows, DropBucket, DropRows
+from bleepstore.pacer import Pacer
+from bleepstore.problems import Problem
+
+COPIED_ROWS, DROPPED_ROWS, MIN_ROWS = 500, 200, 20
+"""Rows of one command while no client uses the server. Under load there are fewer."""
+TURN = 1.0
+"""Seconds for which the task works on one bucket before it goes on to the next."""
+GIVEN_UP = "copy-given-up"
+
+log = logging.getLogger("bleepstore.upkeep")
+
+
+async def copy_rows(services: Services, target: int, seconds: float = math.inf) -> bool:
+    """Continue a copy for about ``seconds``. Returns whether it is finished.
+
+    On a full disk it drops the copy and raises MetadataFull: a deletion in the source would otherwise need
+    space for a copy of its row. Raises Refused NO_SUCH_BUCKET if the copy was dropped.
+    """
+    try:
+        return await _in_steps(services, CopyRows, target, COPIED_ROWS, seconds)
+    except MetadataFull:
+        await services.metadata.apply(DropBucket(**services.stamp(), target=target, only_unfinished=True))
+        await drop_rows(services, target, seconds)
+        raise
+
+
+async def drop_rows(services: Services, target: int, seconds: float = math.inf) -> bool:
+    """Release the rows of a dropped bucket for about ``seconds``. Returns whether it is deleted."""
+    try:
+        return await _in_steps(services, DropRows, target, DROPPED_ROWS, seconds)
+    except Refused as refused:
+        if refused.reason is not Reason.BUCKET_STATE:
+            raise
+        return False
+
+
+async def _in_steps(
+    services: Services, step: type[CopyRows | DropRows], target: int, rows: int, seconds: float
+) -> bool:
+    pacer, deadline = Pacer.of(services), monotonic() + seconds
+    while True:
+        command = step(**services.stamp(), target=target, rows=max(int(rows * pacer.scale), MIN_ROWS))
+        if await services.metadata.apply(command):
+            return True
+        if monotonic() >= deadline:
+            return False
+        await pacer.pace()
+
+
+async def finish_all(services: Services, poll_interval: float) -> None:
+    """Continue the unfinished copies and dropped buckets until there are none."""
+    reads, metadata = services.metadata.copy_reads, services.metadata
+    assert reads is not None
+    seen: dict[int, int] = {}
+    """The objects that each bucket had after the last round."""
+    while unfinished := await reads.unfinished():
+        services.report("copies", f"{len(unfinished)} snapshots or forks are being copied or deleted")
+        has_worked, earlier, seen = False, seen, {}
+        for copy in unfinished:
+            bucket = copy.bucket
+            objects = (await metadata.usage(bucket.owner, bucket.id)).objects
+            if earlier.get(bucket.id) == objects or (copy.state == "copying" and _is_old(services, copy)):
+                await _continue(services, copy)
+                before, objects = objects, (await metadata.usage(bucket.owner, bucket.id)).objects
+                has_worked |= objects != before
+            seen[bucket.id] = objects
+        if not has_worked:
+            await asyncio.sleep(poll_interval)
+    services.report("copies", "nothing to do")
+
+
+def _is_old(services: Services, copy: BucketCopy) -> bool:
+    """Writes to the source also copy rows, so progress does not prove that a request does the work."""
+    return abs(services.clock() - copy.bucket.created) > 5000 * TURN
+
+
+async def _continue(services: Services, copy: BucketCopy) -> None:
+    try:
+        await (drop_rows if copy.state == "dropped" else copy_rows)(services, copy.bucket.id, TURN)
+    except Refused as refused:
+        if refused.reason is not Reason.NO_SUCH_BUCKET:
+            raise
+    except MetadataFull:
+        if copy.state == "dropped":
+            raise
+        origin = copy.origin
+        text = f"The {origin.kind} {origin.name} of {origin.source} was given up, because the disk is full."
+        log.warning("%s", text)
+        remedy = f"Free space and make it again. Then run `bleepstore status --acknowledge {GIVEN_UP}`."
+        services.problems.record(
+            Problem(kind=GIVEN_UP, severity="warning", text=text, remedy=remedy, is_loss=True)
+        )

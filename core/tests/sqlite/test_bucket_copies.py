@@ -1,0 +1,181 @@
+"""The commands of snapshots and forks, on a real engine."""
+
+import pytest
+from bleepstore.metadata import ObjectProperties, Reason
+from bleepstore.metadata import commands as c
+from bleepstore.metadata.bucket_copies import (
+    MAX_RUNNING,
+    BeginCopy,
+    CopyRows,
+    DropBucket,
+    DropRows,
+)
+from bleepstore.metadata.rename_commands import RenameObject
+from bleepstore.testing.metadata.kit_store import OWNER, Store, refused
+
+pytestmark = pytest.mark.anyio
+
+
+@pytest.fixture
+async def store(start_engine):
+    engine = await start_engine()
+    store = Store(lambda: engine)
+    store.engine = engine
+    return store
+
+
+@pytest.fixture
+async def bucket(store):
+    """It has an object in a file, one in the database, one in parts, and an empty one."""
+    bucket = await store.make_bucket("photos")
+    await store.put(bucket, "a", blob="a")
+    await store.put(bucket, "b", data=b"small")
+    await store.new_multipart(bucket, "c", {"c1": 10, "c2": 20})
+    await store.put(bucket, "d", size=0)
+    return bucket
+
+
+async def begin(store, source, name="monday", *, is_fork=False):
+    return await store.apply(BeginCopy, source=source.id, is_fork=is_fork, name=name)
+
+
+async def finish(store, target):
+    while not await store.apply(CopyRows, target=target, rows=2):
+        pass
+    return (await store.engine.copy_reads.copy(target)).bucket
+
+
+async def drop(store, target):
+    await store.apply(DropBucket, target=target)
+    while not await store.apply(DropRows, target=target, rows=2):
+        pass
+
+
+async def etags(store, bucket):
+    page = await store.engine.list_objects(bucket.id, prefix="", delimiter="", after="", limit=100)
+    return {entry.key: entry.etag for entry in page.entries}
+
+
+async def test_snapshot_has_the_objects_of_its_moment_while_clients_write(store, bucket):
+    before, target = await etags(store, bucket), await begin(store, bucket)
+    await store.put(bucket, "a")
+    await store.put(bucket, "bb")
+    assert not await store.apply(CopyRows, target=target, rows=1)
+    await store.delete(bucket, "b")
+    await store.apply(
+        RenameObject, bucket=bucket.id, key="z", source="c", seq=(await store.object(bucket, "c")).seq
+    )
+    snapshot = await finish(store, target)
+    assert await etags(store, snapshot) == before
+    assert (await store.object(snapshot, "b", data=True)).data == b"small"
+    assert [span.blob for span in await store.spans(await store.object(snapshot, "c"))] == ["c1", "c2"]
+    assert await store.engine.is_counted(snapshot)
+
+
+async def test_blobs_become_garbage_after_their_last_holder(store, bucket):
+    snapshot = await finish(store, await begin(store, bucket))
+    fork = await finish(store, await begin(store, snapshot, "trial", is_fork=True))
+    for key in "abcd":
+        await store.delete(bucket, key)
+    await drop(store, snapshot.id)
+    assert await store.garbage() == []
+    await drop(store, fork.id)
+    assert sorted(await store.garbage()) == ["a", "c1", "c2"]
+    for table in ("blobs", "inline", "segments", "parts", "current", "bucket_copies", "copied_keys"):
+        assert await store.engine.scan_rows(f"SELECT * FROM {table}", ()) == []
+    await store.apply(c.DeleteBucket, bucket=bucket.id)
+
+
+async def test_hidden_bucket_is_not_found_by_a_spelled_name_and_takes_no_writes(store, bucket):
+    snapshot, engine = await finish(store, await begin(store, bucket)), store.engine
+    assert await engine.bucket(snapshot.name) == snapshot
+    assert await engine.bucket("photos@monday") is None
+    assert await engine.object("photos@monday", "a") == (None, None)
+    assert await engine.upload("photos@monday", "a", "id") == (None, None)
+    assert (await engine.all_buckets(after="", limit=10)).entries == [bucket]
+    assert (await engine.copy_reads.hidden_buckets(after="", limit=10)).entries == [snapshot]
+    with refused(Reason.NO_SUCH_BUCKET):
+        await store.delete(snapshot, "a")
+
+
+async def test_snapshot_is_found_by_its_name_and_by_its_version(store, bucket):
+    reads, _ = store.engine.copy_reads, await finish(store, await begin(store, bucket))
+    (snapshot,) = await reads.snapshots(bucket)
+    assert await reads.snapshot(bucket, "monday") == snapshot
+    assert await reads.snapshot(bucket, snapshot.origin.version) == snapshot
+    assert await reads.snapshot(bucket, "") is None
+    with refused(Reason.BUCKET_EXISTS):
+        await begin(store, bucket)
+
+
+async def test_fork_holds_its_name_and_opens_after_its_last_row(store, bucket):
+    target = await begin(store, bucket, "trial", is_fork=True)
+    assert await store.engine.bucket("trial") is None
+    assert [copy.state for copy in await store.engine.copy_reads.unfinished()] == ["copying"]
+    with refused(Reason.BUCKET_EXISTS):
+        await store.make_bucket("trial")
+    fork = await finish(store, target)
+    assert await store.engine.bucket("trial") == fork
+    await store.delete(fork, "a")
+    assert "a" in await etags(store, bucket)
+
+
+@pytest.mark.parametrize(("permission", "owner"), [("READ", OWNER), ("READ_ACP", "other")])
+async def test_fork_has_no_acls_and_owns_only_objects_that_its_owner_could_read(
+    store, bucket, permission, owner
+):
+    acl = f'[1,"other",[["{OWNER}","{permission}"]]]'.encode()
+    await store.put(bucket, "e", properties=ObjectProperties(owner="other", acl=acl))
+    fork = await finish(store, await begin(store, bucket, "trial", is_fork=True))
+    assert (await store.object(fork, "e")).properties == ObjectProperties(owner=owner)
+
+
+async def test_running_copy_counts_in_full_for_the_quota_of_the_account(store, bucket):
+    await store.apply(c.SetQuota, owner=OWNER, bucket=0, max_objects=9, max_bytes=10**6)
+    target = await begin(store, bucket)
+    with refused(Reason.QUOTA_EXCEEDED):
+        await begin(store, bucket, "tuesday")
+    await store.apply(CopyRows, target=target, rows=2)
+    await store.put(bucket, "e")
+    with refused(Reason.QUOTA_EXCEEDED):
+        await store.put(bucket, "f")
+    assert await store.engine.is_counted(await finish(store, target))
+    assert len(await store.engine.copy_reads.snapshots(bucket)) == 1
+
+
+async def test_source_has_a_limited_number_of_running_copies(store, bucket):
+    for number in range(MAX_RUNNING):
+        await begin(store, bucket, f"s{number}")
+    with refused(Reason.BUCKET_STATE):
+        await begin(store, bucket)
+
+
+async def test_rows_of_a_dropped_snapshot_wait_for_the_fork_that_reads_them(store, bucket):
+    snapshot = await finish(store, await begin(store, bucket))
+    target = await begin(store, snapshot, "trial", is_fork=True)
+    await store.apply(DropBucket, target=snapshot.id)
+    with refused(Reason.BUCKET_STATE):
+        await store.apply(DropRows, target=snapshot.id, rows=10)
+    assert await etags(store, await finish(store, target)) == await etags(store, bucket)
+
+
+async def test_only_copies_are_dropped_and_a_bucket_with_snapshots_is_not_deleted(store):
+    empty = await store.make_bucket()
+    await finish(store, await begin(store, empty))
+    with refused(Reason.BUCKET_STATE):
+        await store.apply(DropBucket, target=empty.id)
+    with refused(Reason.BUCKET_NOT_EMPTY):
+        await store.apply(c.DeleteBucket, bucket=empty.id)
+
+
+async def test_version_is_restored_from_a_snapshot_of_the_same_bucket(store, bucket):
+    snapshot, other = await finish(store, await begin(store, bucket)), await store.make_bucket("other")
+    old = await store.object(bucket, "c")
+    await store.delete(bucket, "c")
+    values = {"key": "c", "seq": old.seq, "latest": 0, "snapshot": snapshot.id}
+    with refused(Reason.SOURCE_CHANGED):
+        await store.apply(c.RestoreVersion, bucket=other.id, **values)
+    await store.apply(c.RestoreVersion, bucket=bucket.id, **values)
+    await drop(store, snapshot.id)
+    assert (await store.object(bucket, "c")).etag == old.etag
+    assert await store.garbage() == []
