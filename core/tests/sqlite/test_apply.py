@@ -23,6 +23,7 @@ from bleepstore.metadata import (
     replication_commands,
 )
 from bleepstore.metadata import commands as c
+from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, DropRows
 from bleepstore.metadata.codec import decode, encode
 from bleepstore.metadata.commands import Command
 from bleepstore.metadata.event_commands import DropEvents
@@ -392,7 +393,7 @@ def test_apply_reads_no_clock_and_no_random_number(
             functions.add(name)
         return sqlite3.SQLITE_OK
 
-    scripts = script_of_everything(), script_of_job(), script_of_rehearsal()
+    scripts = script_of_everything(), script_of_job(), script_of_rehearsal(), script_of_fork()
     for script in scripts:
         connection = new_database()
         connection.set_authorizer(authorize)
@@ -400,7 +401,19 @@ def test_apply_reads_no_clock_and_no_random_number(
         replica.run(script)
         assert not [answer for answer in replica.answers if isinstance(answer, tuple)]
     assert {type(command) for script in scripts for command in script} == set(APPLY) - {Shrink}
-    assert functions <= {"sum", "max", "min", "count", "coalesce", "iif", "json_extract", "length"}
+    aggregates = {"sum", "max", "min", "count"}
+    assert functions <= aggregates | {"coalesce", "iif", "json_extract", "json_valid", "length", "glob"}
+
+
+def script_of_fork() -> list[Command]:
+    common: dict[str, Any] = {"id": "0", "at": 1}
+    return [
+        *script_of_everything()[:11],
+        BeginCopy(**common, source=1, is_fork=True, name="fork"),
+        CopyRows(**common, target=12, rows=10),
+        DropBucket(**common, target=12),
+        DropRows(**common, target=12, rows=10),
+    ]
 
 
 def script_of_rehearsal() -> list[Command]:

@@ -15,6 +15,7 @@ import pytest
 from bleepstore import metadata
 from bleepstore.metadata import (
     ObjectProperties,
+    bucket_copies,
     codec,
     commands,
     event_commands,
@@ -50,6 +51,7 @@ patient = settings(suppress_health_check=[HealthCheck.too_slow])
 COMMANDS = [
     kind
     for module in (
+        bucket_copies,
         commands,
         event_commands,
         job_commands,

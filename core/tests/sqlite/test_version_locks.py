@@ -13,6 +13,7 @@ from bleepstore.metadata import commands as c
 from bleepstore.metadata import job_commands as jobs
 from bleepstore.metadata import object_annotations as a
 from bleepstore.metadata import replication_commands as r
+from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, DropRows
 from bleepstore.metadata.commands import Command
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.rehearsal_commands import AgeBucket, MarkForTests
@@ -130,6 +131,14 @@ def attempts(lock: Lock) -> dict[type[Command], Iterable[Command]]:
         MarkForTests: [MarkForTests(**common)],
         StartRestore: [StartRestore(**common, bucket=1, key="k", seq=2, duration=1, days=1)],
         SettleRestores: [SettleRestores(**common, bucket=1)],
+        BeginCopy: [BeginCopy(**common, source=1, is_fork=True, name="fork")],
+        CopyRows: [CopyRows(**common, target=target, rows=10) for target in (1, 3)],
+        DropBucket: [
+            c.PutBucketDocument(**common, bucket=1, name="copy-of", body=b"{}"),
+            DropBucket(**common, target=1),
+            DropRows(**common, target=1, rows=10),
+        ],
+        DropRows: [DropRows(**common, target=1, rows=10)],
         ExpireWatches: [ExpireWatches(**common)],
         r.WalkExisting: [r.WalkExisting(**common, bucket=1, target="t", keys=1)],
         r.QueueVersions: [r.QueueVersions(**common, bucket=1, target="t", versions=(("k", 2, 1),))],
