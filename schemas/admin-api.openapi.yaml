@@ -414,6 +414,126 @@ paths:
                       modified_ms: {type: array, items: {type: integer}}
         default:
           $ref: "#/components/responses/Error"
+  /_bleepstore/v1/buckets/{bucket}/snapshots:
+    get:
+      operationId: ListSnapshots
+      summary: The snapshots of a bucket, the oldest first.
+      description: Needs the permission bleepstore:ReadSnapshot for the bucket, and not the rights of an administrator.
+      parameters:
+        - $ref: "#/components/parameters/Bucket"
+      responses:
+        "200":
+          description: All snapshots.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Snapshots"
+        default:
+          $ref: "#/components/responses/Error"
+    post:
+      operationId: AddSnapshot
+      summary: Take a snapshot. After 2 seconds the call returns, and the server continues the copy.
+      description: Needs the permission bleepstore:CreateSnapshot for the bucket, and not the rights of an administrator.
+      parameters:
+        - $ref: "#/components/parameters/Bucket"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                name:
+                  type: [string, "null"]
+                  pattern: "^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$"
+                  description: It must not consist of 19 digits. Without it, the version is the name.
+      responses:
+        "200":
+          description: The snapshot, which may be unfinished.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Snapshot"
+        default:
+          $ref: "#/components/responses/Error"
+  /_bleepstore/v1/buckets/{bucket}/snapshots/{snapshot}:
+    get:
+      operationId: GetSnapshot
+      summary: One snapshot with the progress of its copy.
+      description: Needs the permission bleepstore:ReadSnapshot for the bucket, and not the rights of an administrator.
+      parameters:
+        - $ref: "#/components/parameters/Bucket"
+        - $ref: "#/components/parameters/Snapshot"
+      responses:
+        "200":
+          description: The snapshot.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Snapshot"
+        default:
+          $ref: "#/components/responses/Error"
+    delete:
+      operationId: RemoveSnapshot
+      summary: Delete a snapshot, also an unfinished one.
+      description: Needs the permission bleepstore:DeleteSnapshot for the bucket, and not the rights of an administrator.
+      parameters:
+        - $ref: "#/components/parameters/Bucket"
+        - $ref: "#/components/parameters/Snapshot"
+      responses:
+        "200":
+          description: An empty object.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: "#/components/responses/Error"
+  /_bleepstore/v1/buckets/{bucket}/forks:
+    post:
+      operationId: AddFork
+      summary: Copy a bucket or a snapshot to a new bucket. After 2 seconds the server continues the copy.
+      description: Needs s3:CreateBucket and the rights to list and read all objects, and for a snapshot bleepstore:ReadSnapshot.
+      parameters:
+        - $ref: "#/components/parameters/Bucket"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [name]
+              additionalProperties: false
+              properties:
+                name: {type: string, description: Name of the new bucket.}
+                snapshot: {type: [string, "null"], description: Name or version of the snapshot to copy.}
+      responses:
+        "200":
+          description: The fork, which may be unfinished.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Fork"
+        default:
+          $ref: "#/components/responses/Error"
+  /_bleepstore/v1/buckets/{bucket}/forks/{fork}:
+    get:
+      operationId: GetFork
+      summary: A fork of the bucket with the progress of its copy.
+      description: Needs the permission s3:ListBucket for the bucket, and not the rights of an administrator.
+      parameters:
+        - $ref: "#/components/parameters/Bucket"
+        - $ref: "#/components/parameters/Fork"
+      responses:
+        "200":
+          description: The fork.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Fork"
+        default:
+          $ref: "#/components/responses/Error"
   /_bleepstore/v1/buckets/{bucket}/at:
     get:
       operationId: ListObjectsAt
@@ -1263,6 +1383,18 @@ components:
       required: true
       description: Name of the bucket.
       schema: {type: string}
+    Snapshot:
+      name: snapshot
+      in: path
+      required: true
+      description: Name or version of the snapshot.
+      schema: {type: string}
+    Fork:
+      name: fork
+      in: path
+      required: true
+      description: Name of the fork.
+      schema: {type: string}
     Account:
       name: account
       in: path
@@ -1852,6 +1984,45 @@ components:
         users: {type: boolean, description: "A user, an access key or an account is affected."}
         names:
           description: Empty unless the caller has the permission iam:ListUsers.
+          type: array
+          items: {type: string}
+    Snapshots:
+      type: object
+      required: [snapshots]
+      additionalProperties: false
+      properties:
+        snapshots:
+          type: array
+          items:
+            $ref: "#/components/schemas/Snapshot"
+    Snapshot:
+      type: object
+      required: [name, label, version, created, state, objects, bytes, remaining]
+      additionalProperties: false
+      properties:
+        name: {type: string}
+        label: {type: string, description: "The name in Tigris's header, if it was invalid or taken."}
+        version: {type: string, description: 19 digits that identify the snapshot.}
+        created: {type: string, description: The moment whose objects it has.}
+        state: {type: string, enum: [copying, ready]}
+        objects: {type: integer}
+        bytes: {type: integer}
+        remaining: {type: integer, description: At most this many objects are not copied yet.}
+    Fork:
+      type: object
+      required: [name, source, snapshot, created, state, objects, bytes, remaining]
+      additionalProperties: false
+      properties:
+        name: {type: string}
+        source: {type: string}
+        snapshot: {type: [string, "null"], description: The version of the snapshot that was copied.}
+        created: {type: string, description: The time at which the copy began.}
+        state: {type: string, enum: [copying, ready]}
+        objects: {type: integer}
+        bytes: {type: integer}
+        remaining: {type: integer, description: At most this many objects are not copied yet.}
+        warnings:
+          description: Only in the reply to AddFork. The denies that cover the source and not the fork.
           type: array
           items: {type: string}
     UndoneChanges:

@@ -32,6 +32,8 @@ class AdminError(S3Error):
         "NoSuchTarget": (404, "No target has this name."),
         "NoSuchAccount": (404, "No account has this access key or canonical id."),
         "NoSuchProblem": (404, "No problem has this id or kind."),
+        "NoSuchSnapshot": (404, "The bucket has no snapshot with this name or version."),
+        "SnapshotAlreadyExists": (409, "The bucket already has a snapshot with this name."),
         "Conflict": (409, "Another request has changed it at the same time."),
     }
 

@@ -52,7 +52,7 @@ async def test_get_is_refused(client, monkeypatch):
         await put(client, "GLACIER")
         raise BlobMissing("replaced")
 
-    monkeypatch.setattr(get, "_get", replace_and_fail)
+    monkeypatch.setattr(get, "get_loaded", replace_and_fail)
     with pytest.raises(ClientError) as caught:
         await client.request("GET", "/cold/k")
     assert caught.value.code == "InvalidObjectState"

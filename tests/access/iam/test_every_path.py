@@ -22,6 +22,7 @@ from bleepstore.access import Scope
 from bleepstore_features.jobs import task_requests
 from botocore.exceptions import ClientError
 
+from tests.access.iam import snapshot_paths
 from tests.access.iam.guarded_scene import (
     ENCRYPTED,
     EVERYONE_READS,
@@ -37,6 +38,7 @@ from tests.access.iam.guarded_scene import (
     put_logging,
     set_rights,
 )
+from tests.features.snapshots.snapshot_scene import fork
 from tests.support.accounts import FIRST, Account
 from tests.support.commands import run
 from tests.support.encryption import ARN
@@ -75,6 +77,7 @@ class Scene:
     """It has object lock."""
     other: str
     """A destination with object lock and default encryption."""
+    fork: str
     user: Account | KeyPair
     s3: Any
     control: Any
@@ -305,6 +308,12 @@ PATHS = {
     "CompleteMultipartUpload": ("prefix encryption", complete),
     "ListParts": ("prefix", lambda c: c.s3.list_parts(**c.upload())),
     "AbortMultipartUpload": ("prefix", lambda c: c.s3.abort_multipart_upload(**c.upload())),
+    # Snapshots and forks.
+    "GetObject of a snapshot": ("prefix tag", partial(snapshot_paths.read_snapshot, "GetObject", "GET")),
+    "HeadObject of a snapshot": ("prefix tag", partial(snapshot_paths.read_snapshot, "HeadObject", "HEAD")),
+    "AddFork": ("prefix tag", snapshot_paths.add_fork),
+    "CreateBucket of a fork": ("prefix tag", snapshot_paths.create_fork),
+    "DeleteObjects by the deletion of a fork": ("prefix version", snapshot_paths.delete_fork),
     # Work that a person starts.
     "bleepstore mv": ("prefix tag new-tag acl encryption", move),
     "UndoChanges": ("prefix tag new-tag version acl encryption", undo_deletion),
@@ -363,7 +372,10 @@ WITHOUT_OBJECTS = {
     "they are not implemented": "GetObjectTorrent RestoreObject",
     "they show no more than a listing, and need its right": """
         ListMatchingObjects ListSortedObjects ListFolder ListObjectsAt ListBucketRights
-        GetReplicationStatus CheckReplication
+        GetReplicationStatus CheckReplication GetFork
+    """,
+    "they show and change no object, and their own actions decide": """
+        ListSnapshots AddSnapshot GetSnapshot RemoveSnapshot
     """,
     "they only warn before a move, whose requests are checked": "CheckMoveQuota CheckMoveRights",
     "they show only names from the configuration": "ListReplicationTargets ListWebsiteHosts",
@@ -402,12 +414,13 @@ def new_scene(server, name, place):
     bucket, other = (server.bucket(ObjectLockEnabledForBucket=True) for _ in range(2))
     default = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": "one"}}
     server.s3.put_bucket_encryption(Bucket=other, ServerSideEncryptionConfiguration={"Rules": [default]})
-    user, keys = add_user(server, allow("s3:*"))
+    everything, buckets = allow(["s3:*", "bleepstore:*Snapshot"]), (bucket, other, fork(server, other))
+    user, keys = add_user(server, everything)
     denies = {}
     if name is not None:
         action, pattern, condition = DENIES[name]
-        denies = {one: deny(action, f"{one}/{pattern}") | {"Condition": condition} for one in (bucket, other)}
-    statements = (allow("s3:*"), *denies.values())
+        denies = {one: deny(action, f"{one}/{pattern}") | {"Condition": condition} for one in buckets}
+    statements = (everything, *denies.values())
     if place == "bucket":
         principal = {"Principal": {"AWS": server.iam.get_user(UserName=user)["User"]["Arn"]}}
         for one, statement in denies.items():
@@ -420,7 +433,7 @@ def new_scene(server, name, place):
         set_rights(server, user, *statements)
         if place == "user of a session":
             keys = request_session(server.url, keys)
-    return Scene(server, bucket, other, keys, server.client(keys), server.jobs.control_client(keys))
+    return Scene(server, *buckets, keys, server.client(keys), server.jobs.control_client(keys))
 
 
 def is_stopped(scene, attempt):

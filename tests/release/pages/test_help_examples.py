@@ -22,6 +22,7 @@ WITH_SERVER = (
     *("status", "health", "config", "plugins", "plugin", "completion", "presign", "find", "sql", "mv"),
     *("user add", "user list", "user key", "user session", "admin", "user remove"),
     *("replication add", "replication status", "replication check", "replication remove"),
+    *("snapshot add", "snapshot list", "fork", "snapshot remove"),
     *("lifecycle", "events", "alerts", "batch", "undo", "conformance", "key", "rekey"),
     *("scrub", "backup", "restore", "backups", "export", "import"),
     "disks",

@@ -24,6 +24,8 @@ FIXED_LIMITS = {
     "tags of a bucket": "bleepstore.s3.tags.MAX_BUCKET_TAGS",
     "size of a bucket policy": "bleepstore.auth.policies.bucket_policy.MAX_DOCUMENT_BYTES",
     "grants of an ACL": "bleepstore.auth.policies.acl.MAX_GRANTS",
+    "snapshots of a bucket": "bleepstore.metadata.bucket_copies.MAX_SNAPSHOTS",
+    "snapshots and forks of a bucket that are being copied": "bleepstore.metadata.bucket_copies.MAX_RUNNING",
     "CORS rules": "bleepstore.s3.bucket.cors.MAX_RULES",
     "lifecycle rules": "bleepstore.xml.elements.MAX_ITEMS",
     "replication rules": "bleepstore_features.replication.checks.MAX_RULES",

@@ -62,8 +62,8 @@ ADDED: dict[Version, dict[str, str]] = {
         "configuration section": "groups policies users",
     },
     (2, 6): {
-        "plugin": "files",
-        "command": "alerts backups",
+        "plugin": "files snapshots",
+        "command": "alerts backups fork snapshot",
         "configuration section": "alerts backup data_dir",
         "storage backend": "files",
     },

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from bleepstore.exchange import Services
+from bleepstore.metadata.bucket_copies import HIDDEN, MAX_SNAPSHOTS
 from bleepstore.metadata.job_records import CANCELLABLE, COMPLETING, FAILING
 from bleepstore.monitoring.failing_work import FailingWork
 from bleepstore.optional.parts import Part
@@ -24,6 +25,7 @@ ACCESS_LOG = "access-log"
 REMOVALS = {
     "access_log": "delete these configurations and lines",
     "jobs": "cancel these jobs with `bleepstore batch cancel JOB`",
+    "snapshots": "delete these snapshots with `bleepstore snapshot remove BUCKET NAME`",
 }
 
 
@@ -53,6 +55,8 @@ async def _uses(part: Part, services: Services) -> str:
     """What the store has of a feature, such as ``buckets that use it: a, b``. Empty if nothing."""
     if part.name == "jobs":
         return await _open_jobs(services)
+    if part.name == "snapshots":
+        return await _buckets_with_snapshots(services)
     buckets = await buckets_with(services, part.documents)
     if buckets and part.name == "lifecycle":
         buckets = await _expiring_buckets(services)
@@ -67,6 +71,22 @@ async def _open_jobs(services: Services) -> str:
     jobs = () if reads is None else await reads.queue((*CANCELLABLE, COMPLETING, FAILING))
     more = f" and {len(jobs) - NAMED_JOBS:,} more" if jobs[NAMED_JOBS:] else ""
     return f"jobs that have not ended: {', '.join(job.id for job in jobs[:NAMED_JOBS])}{more}" if jobs else ""
+
+
+async def _buckets_with_snapshots(services: Services) -> str:
+    """Forks are not a use: they are ordinary buckets."""
+    reads, after, names = services.metadata.copy_reads, "", list[str]()
+    while reads is not None and len(names) <= NAMED_BUCKETS:
+        page = await reads.hidden_buckets(after=after, limit=MAX_SNAPSHOTS)
+        for bucket in page.entries:
+            assert not isinstance(bucket, str)
+            after, (source, _, snapshot) = bucket.name, bucket.name.partition(HIDDEN)
+            if source and snapshot and source not in names:
+                names.append(source)
+        if not page.truncated:
+            break
+    more = " and others" if names[NAMED_BUCKETS:] else ""
+    return f"buckets with snapshots: {', '.join(names[:NAMED_BUCKETS])}{more}" if names else ""
 
 
 async def _expiring_buckets(services: Services) -> str:

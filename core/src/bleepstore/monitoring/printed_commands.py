@@ -30,7 +30,10 @@ STORE_COMMANDS = {
     "backups remove": 2,
 }
 """The commands whose first argument is the data directory, each with its number of further arguments."""
-SERVER_COMMANDS = ("admin", "alerts", "batch", "events", "lifecycle", "replication", "undo", "user")
+SERVER_COMMANDS = (
+    *("admin", "alerts", "batch", "events", "fork", "lifecycle"),
+    *("replication", "snapshot", "undo", "user"),
+)
 """The commands that connect to a running server. They have ``--config`` and ``--endpoint``."""
 _ADDRESS = ("server.host", "server.port", "server.tls.certificate")
 _COMMAND = rf"`{PROGRAM} ([^`]+)`"

@@ -114,6 +114,12 @@ FEATURES = (
         failure_kinds=("replication-target-failing",),
         when_off="Their new versions are queued, but not copied, and lifecycle rules skip queued versions.",
     ),
+    Part(
+        "snapshots",
+        commands=("fork", "snapshot"),
+        admin_paths=("buckets/*/snapshots", "buckets/*/snapshots/*", "buckets/*/forks", "buckets/*/forks/*"),
+        when_off="Their snapshots keep their space, but cannot be read. These buckets cannot be deleted.",
+    ),
     Part("undo", commands=("undo",), admin_paths=("buckets/*/at", "buckets/*/undo")),
     Part(
         "websites",

@@ -1,10 +1,10 @@
-"""The parts of two APIs that features implement: websites, and the jobs of S3 Control."""
+"""The parts of APIs that features implement: websites, the jobs of S3 Control, and Tigris's headers."""
 
 from __future__ import annotations
 
 import re
 from abc import abstractmethod
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Set
 from typing import NamedTuple
 
 from bleepstore.exchange import AddressResolver, Exchange, Handler, Operation, Services
@@ -37,3 +37,13 @@ class ControlRow(NamedTuple):
 
 class ControlRows(list[Callable[[], Iterable[ControlRow]]]):
     """In ``Services.shared``: sources of further rows, called if no row of the kernel matches."""
+
+
+class SnapshotApi(NamedTuple):
+    """In ``Services.shared``: the answers to Tigris's headers. Without it, such requests get 501."""
+
+    authorize: Callable[[Exchange, Set[str]], Awaitable[Handler | None]]
+    """Loads and authorizes a request with these headers in place of the pipeline, and returns its handler.
+    It returns ``None`` and changes nothing if the operation does not take them. Raises S3Error."""
+    bucket_headers: Callable[[Exchange], Awaitable[Mapping[str, str]]]
+    """Returns further headers for the reply to HeadBucket."""

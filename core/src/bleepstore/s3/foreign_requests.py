@@ -5,7 +5,8 @@ than the client asked for:
 
 - ``events`` listens for MinIO's notifications. minio-py takes a listing for the end of the stream, and asks
   again without end.
-- With ``X-Tigris-Snapshot-Version``, DeleteBucket deletes a snapshot, and reads return the past.
+- With ``X-Tigris-Snapshot-Version``, DeleteBucket deletes a snapshot, and reads return the past. The feature
+  ``snapshots`` answers most of these requests (:class:`~bleepstore.s3.endpoints.SnapshotApi`).
 - :mod:`bleepstore.s3.minio_extensions` has the other names of MinIO, and is imported by the first of them.
 
 Authority: https://www.tigrisdata.com/docs/buckets/snapshots-and-forks
@@ -17,13 +18,16 @@ import re
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Handler, Reply
+from bleepstore.s3.endpoints import SnapshotApi
 from bleepstore.s3.minio_names import MINIO, MINIO_PARAMETERS, NEW_VERSION, REPLICATION_STATUS, SNOWBALL
 from bleepstore.s3.registry import Registry
 
 _EVENTS = "events"
 _TIGRIS = "x-tigris-"
 _PARAMETERS = MINIO_PARAMETERS | {_EVENTS}
-_is_tigris_header = re.compile(f"{_TIGRIS}(fork-|.*snapshot)").match
+_is_tigris_header = re.compile(f"{_TIGRIS}(fork(-|$)|.*snapshot)").match
+_FORCE_DELETE = f"{_TIGRIS}force-delete"
+"""Without the feature it is ignored: DeleteBucket then refuses a bucket that has objects."""
 
 
 def may_be_foreign(x: Exchange) -> bool:
@@ -51,6 +55,22 @@ def _has_foreign_parameter(x: Exchange) -> bool:
     return not _PARAMETERS.isdisjoint(x.query) or ("versionId" in x.query and x.operation.name in NEW_VERSION)
 
 
+async def snapshot_handler(x: Exchange) -> Handler | None:
+    """Let the feature ``snapshots`` load and authorize a request. ``None``: it does not answer this one.
+
+    A request that also names a version or an extension of MinIO is never for it. Raises S3Error.
+    """
+    api, names = x.services.shared.get(SnapshotApi), set(filter(_is_tigris_header, x.headers))
+    if _FORCE_DELETE in x.headers and x.operation.name == "DeleteBucket":
+        names.add(_FORCE_DELETE)
+    if api is None or not names or any(name.startswith(MINIO) for name in x.headers):
+        return None
+    listings = (spec.name for spec in x.services.shared[Registry].listings())
+    if not x.query.keys().isdisjoint((*_PARAMETERS, "versionId", *listings)):
+        return None
+    return await api.authorize(x, names)
+
+
 async def answer_foreign(handler: Handler, x: Exchange) -> Reply:
     """Call the handler, or raise S3Error NotImplemented.
 
@@ -61,16 +81,24 @@ async def answer_foreign(handler: Handler, x: Exchange) -> Reply:
     if _EVENTS in x.query:
         message = "Listening for events (?events) is not implemented. Use bucket notifications instead."
         raise S3Error("NotImplemented", message)
-    if name := next(filter(_is_tigris_header, x.headers), None):
-        raise S3Error("NotImplemented", Header=name[:256])
+    _refuse_tigris_headers(x)
     return await answer(handler, x)
 
 
+def _refuse_tigris_headers(x: Exchange) -> None:
+    if name := next(filter(_is_tigris_header, x.headers), None):
+        raise S3Error("NotImplemented", Header=name[:256])
+
+
 def refuse_foreign_read(x: Exchange, error: S3Error) -> None:
-    """Raises S3Error NotImplemented if ``error`` says that a key is missing which MinIO would find."""
+    """Raises S3Error NotImplemented if ``error`` says that a key is missing which the client may expect.
+
+    MinIO would find it in an archive, and Tigris in a snapshot.
+    """
     if error.code == "NoSuchKey" and may_be_foreign(x):
         from bleepstore.s3.minio_extensions import refuse_reading
 
+        _refuse_tigris_headers(x)
         refuse_reading(x)
 
 

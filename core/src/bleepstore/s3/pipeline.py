@@ -34,6 +34,7 @@ from bleepstore.s3.foreign_requests import (
     may_be_foreign,
     refuse_foreign_post,
     refuse_foreign_read,
+    snapshot_handler,
 )
 from bleepstore.s3.replica_protocol import REPLICA
 from bleepstore.s3.router import OperationTable
@@ -158,20 +159,23 @@ class Pipeline:
         return S3Error("MethodNotAllowed", Method=x.method, ResourceType=kind, headers=headers)
 
     async def _run_operation(self, x: Exchange, operation: Operation) -> Reply:
+        is_foreign = may_be_foreign(x)
+        if is_foreign and (handler := await snapshot_handler(x)):
+            return await wrapped(handler, self._wrappers)(x)
         await self._load(x)
         if x.object is None and "+" in x.raw_path:
             await self._try_key_with_spaces(x, operation)
         try:
             await authorize(x)
+            if operation.source is not None:
+                await load_source(x)
         except S3Error as error:
             refuse_foreign_read(x, error)
             raise
-        if operation.source is not None:
-            await load_source(x)
         handler = self._handlers.get(operation.name)
         if handler is None:
             raise not_implemented(operation)
-        if may_be_foreign(x):
+        if is_foreign:
             handler = wrapped(partial(answer_foreign, _handler_of(operation)), self._wrappers)
         reply = await handler(x)
         if x.bucket is not None and REQUESTER_PAYS in x.bucket.documents and not is_owner(x, x.bucket):

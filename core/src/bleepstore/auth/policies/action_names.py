@@ -151,6 +151,7 @@ ListReplicationTargets ListRequests ListSortedObjects ListTasks ListUploads List
 RepairReplication ResetRehearsal RunAnalytics RunInventory SetAccountQuota SetBucketQuota SetKeepDeleted
 SetLeniency SetLogLevel TestAlerts TestEventTarget UndoChanges
 """
+_OWN_SNAPSHOTS = "CreateSnapshot DeleteSnapshot ReadSnapshot"
 
 NAMES: Mapping[str, Mapping[str, str]] = {
     service: {name.lower(): name for name in names.split()}
@@ -160,7 +161,7 @@ NAMES: Mapping[str, Mapping[str, str]] = {
         ("sts", _STS),
         ("kms", _KMS + _MINIO_KMS),
         ("admin", _MINIO_ADMIN),
-        ("bleepstore", _OWN_ADMIN),
+        ("bleepstore", _OWN_ADMIN + _OWN_SNAPSHOTS),
     )
 }
 """By service, the names of its actions by their lower case."""

@@ -9,6 +9,7 @@ are taken to be favorable. ACLs do not count. The result is for warnings, and au
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import product
 from typing import NamedTuple
@@ -76,6 +77,43 @@ async def changed_rights(
             elif is_affected and user_name not in group.names[-1:]:
                 group.names.append(name)
     return changes
+
+
+class LostDenies(NamedTuple):
+    """The denies that cover a bucket and not a new copy of it. Their conditions and actions are ignored."""
+
+    of_bucket: list[str]
+    """The names of statements of the bucket policy."""
+    callers: list[str]
+    """The users and access keys that have such a deny in their policies."""
+
+
+async def lost_denies(services: Services, source: BucketRecord, copy: str) -> LostDenies:
+    """``copy``: the name of a bucket without a policy, which has the objects of ``source``."""
+    place = await _place(services, source)
+    lost = LostDenies([statement.origin for statement in place.statements if not statement.allow], [])
+    async for name, user_name, identity in _principals(services):
+        with suppress(S3Error):  # a damaged policy refuses all requests of its user
+            policies = required_policies(identity, services.dialect)
+            statements = (statement for policy in policies for statement in policy.statements)
+            is_lost = any(_denies_only(one, ARN + source.name, ARN + copy) for one in statements)
+            if is_lost and user_name not in lost.callers:
+                lost.callers.append(name)
+    return lost
+
+
+def _denies_only(statement: Statement, bucket: str, other: str) -> bool:
+    """Whether a statement denies something in one bucket and not in the other. Both are ARNs."""
+    resources = statement.resources
+    if statement.allow:
+        return False
+    if resources.has(bucket) and not resources.has(other):
+        return True
+    if resources.negated:
+        return resources.touches_prefix(f"{bucket}/") and not resources.has_prefix(f"{other}/")
+    return not resources.has_prefix(f"{other}/") and any(
+        one.matches_some(f"{bucket}/") and not one.matches_some(f"{other}/") for one in resources.patterns
+    )
 
 
 async def _place(services: Services, bucket: BucketRecord) -> _Place:

@@ -25,6 +25,7 @@ _shtab_bleepstore_commands() {
     events:'Show and test notification targets.'
     export:'Copy objects of a store or a backup to a directory or another S3 server.'
     find:'Find objects by a part of their keys, or the newest or biggest ones.'
+    fork:'Copy a bucket or a snapshot to a new bucket, without copying the data.'
     health:'Check whether a server is ready (exit code 0) or not (1).'
     import:'Import objects from a directory, another S3 server, or the cloud behind a gateway.'
     key:'Create and rotate encryption keys.'
@@ -41,6 +42,7 @@ _shtab_bleepstore_commands() {
     scrub:'Read and check all stored data, also while the server runs.'
     serve:'Run the server.'
     server:'Run the server with the command line and the variables of MinIO.'
+    snapshot:'Keep the objects of a bucket as they are now.'
     sql:'Query a CSV, JSON or Parquet object with SQL.'
     status:'Show whether the store of a running server is safe, on all its nodes, and how to mend each problem. Exit code 1: there is a problem, or the server does not answer.'
     undo:'Make the objects of a bucket what they were at an earlier time.'
@@ -194,6 +196,15 @@ _shtab_bleepstore_replication_commands() {
     status:'Show the lag and the last error of each rule.'
   )
   _describe 'bleepstore replication commands' _commands
+}
+
+_shtab_bleepstore_snapshot_commands() {
+  local _commands=(
+    add:'Take a snapshot of a bucket.'
+    list:'List the snapshots of a bucket.'
+    remove:'Delete a snapshot; the bucket and its forks stay as they are.'
+  )
+  _describe 'bleepstore snapshot commands' _commands
 }
 
 _shtab_bleepstore_user_commands() {
@@ -1059,6 +1070,18 @@ _shtab_bleepstore_find_options=(
 # guard to ensure default positional specs are added only once per session
 _shtab_bleepstore_find_defaults_added=0
 
+_shtab_bleepstore_fork_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--json[print JSON]"
+  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  ":the bucket to copy\; with \@NAME, one of its snapshots:"
+  ":the name of the new bucket:"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_fork_defaults_added=0
+
 _shtab_bleepstore_health_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--endpoint[URL of the server (default\: from the configuration)]:URL:"
@@ -1384,6 +1407,49 @@ _shtab_bleepstore_server_options=(
 # guard to ensure default positional specs are added only once per session
 _shtab_bleepstore_server_defaults_added=0
 
+_shtab_bleepstore_snapshot_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_snapshot_defaults_added=0
+
+_shtab_bleepstore_snapshot_add_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--json[print JSON]"
+  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  ":BUCKET:"
+  ":letters, digits, dots, dashes and underscores\; by default a number of 19 digits:"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_snapshot_add_defaults_added=0
+
+_shtab_bleepstore_snapshot_list_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--json[print JSON]"
+  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  ":BUCKET:"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_snapshot_list_defaults_added=0
+
+_shtab_bleepstore_snapshot_remove_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--yes[do not ask for a confirmation]"
+  "--json[print JSON]"
+  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  ":BUCKET:"
+  ":the name or the version of the snapshot:"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_snapshot_remove_defaults_added=0
+
 _shtab_bleepstore_sql_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--format[json is one document, jsonl a value in each line (default\: by extension or content type)]:format:(csv json jsonl parquet)"
@@ -1547,6 +1613,7 @@ _shtab_bleepstore() {
         events) _shtab_bleepstore_events ;;
         export) _arguments -C -s $_shtab_bleepstore_export_options ;;
         find) _arguments -C -s $_shtab_bleepstore_find_options ;;
+        fork) _arguments -C -s $_shtab_bleepstore_fork_options ;;
         health) _arguments -C -s $_shtab_bleepstore_health_options ;;
         import) _arguments -C -s $_shtab_bleepstore_import_options ;;
         key) _shtab_bleepstore_key ;;
@@ -1563,6 +1630,7 @@ _shtab_bleepstore() {
         scrub) _arguments -C -s $_shtab_bleepstore_scrub_options ;;
         serve) _arguments -C -s $_shtab_bleepstore_serve_options ;;
         server) _arguments -C -s $_shtab_bleepstore_server_options ;;
+        snapshot) _shtab_bleepstore_snapshot ;;
         sql) _arguments -C -s $_shtab_bleepstore_sql_options ;;
         status) _arguments -C -s $_shtab_bleepstore_status_options ;;
         undo) _arguments -C -s $_shtab_bleepstore_undo_options ;;
@@ -1938,6 +2006,31 @@ _shtab_bleepstore_replication() {
         check) _arguments -C -s $_shtab_bleepstore_replication_check_options ;;
         remove) _arguments -C -s $_shtab_bleepstore_replication_remove_options ;;
         status) _arguments -C -s $_shtab_bleepstore_replication_status_options ;;
+      esac
+  esac
+}
+
+_shtab_bleepstore_snapshot() {
+  local context state line curcontext="$curcontext" one_or_more='(*)' remainder='(-)*:' default='*::: :->snapshot'
+
+  # Add default positional/remainder specs only if none exist, and only once per session
+  if (( ! _shtab_bleepstore_snapshot_defaults_added )); then
+    if (( ${_shtab_bleepstore_snapshot_options[(I)${(q)one_or_more}*]} +          ${_shtab_bleepstore_snapshot_options[(I)${(q)remainder}*]} +          ${_shtab_bleepstore_snapshot_options[(I)${(q)default}]} == 0 )); then
+      _shtab_bleepstore_snapshot_options+=(': :_shtab_bleepstore_snapshot_commands' '*::: :->snapshot')
+    fi
+    _shtab_bleepstore_snapshot_defaults_added=1
+  fi
+  _arguments -C -s $_shtab_bleepstore_snapshot_options
+
+  case $state in
+    snapshot)
+      words=($line[1] "${words[@]}")
+      (( CURRENT += 1 ))
+      curcontext="${curcontext%:*:*}:_shtab_bleepstore_snapshot-$line[1]:"
+      case $line[1] in
+        add) _arguments -C -s $_shtab_bleepstore_snapshot_add_options ;;
+        list) _arguments -C -s $_shtab_bleepstore_snapshot_list_options ;;
+        remove) _arguments -C -s $_shtab_bleepstore_snapshot_remove_options ;;
       esac
   esac
 }

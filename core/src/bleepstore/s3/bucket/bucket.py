@@ -12,6 +12,7 @@ from bleepstore.exchange import Exchange, Reply
 from bleepstore.metadata.commands import DeleteBucket
 from bleepstore.s3.authorization import may_list
 from bleepstore.s3.documents import XML_TYPE, document
+from bleepstore.s3.endpoints import SnapshotApi
 from bleepstore.xml.shapes import LocationConstraint
 
 
@@ -29,12 +30,14 @@ async def delete_bucket(x: Exchange) -> Reply:
 
 async def head_bucket(x: Exchange) -> Reply:
     """Tells the client that the bucket exists, that it may list it, and the region."""
+    snapshots = x.services.shared.get(SnapshotApi)
     return Reply(
         headers={
             "content-type": XML_TYPE,
             "x-amz-bucket-arn": ARN + x.loaded_bucket.name,
             "x-amz-bucket-region": region_of(x.services.settings, x.loaded_bucket),
             "x-amz-access-point-alias": "false",
+            **({} if snapshots is None else await snapshots.bucket_headers(x)),
         }
     )
 

@@ -61,7 +61,7 @@ class _Selection(NamedTuple):
 async def get_object(x: Exchange) -> Reply:
     """Also for HeadObject: the reply is the same without a body."""
     try:
-        reply = await _get(x)
+        reply = await get_loaded(x)
     except CHANGED:
         return await _get_again(x)
     except S3Error as error:
@@ -81,8 +81,11 @@ async def _is_stale(x: Exchange) -> bool:
     return x.method != "HEAD" and x.object is not None and await x.services.objects.is_stale(x.object)
 
 
-async def _get(x: Exchange) -> Reply:
-    """Raises S3Error PreconditionFailed, InvalidRange, InvalidPartNumber, InvalidArgument, InvalidRequest."""
+async def get_loaded(x: Exchange) -> Reply:
+    """The reply for ``x.object``. Raises one of CHANGED if its bytes were replaced.
+
+    Raises S3Error PreconditionFailed, InvalidRange, InvalidPartNumber, InvalidArgument, InvalidRequest.
+    """
     record, sent = x.loaded_object, x.headers
     customer_key = key_of_read(x, record)
     headers = _stored_headers(x, record)
@@ -122,7 +125,7 @@ async def _get_again(x: Exchange) -> Reply:
             if check := RehearsalHooks.of(x.services).check_replaced_read:
                 await check(x)
             try:
-                return await _get(x)
+                return await get_loaded(x)
             except CHANGED:
                 continue
     raise Unavailable(f"{key} is overwritten faster than it can be read")

@@ -1,0 +1,109 @@
+"""The rights for snapshots and forks. Only the account that owns a bucket, and its users, can have them.
+
+The actions for snapshots are not of the service ``s3``, so ``s3:*`` does not include them: a snapshot has
+objects that were deleted, and may be the only way back.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from copy import copy
+from dataclasses import replace
+
+from bleepstore.access import AclRight, Decision, Permission, Scope
+from bleepstore.auth.policies.decision import decide, implied_request, refusal
+from bleepstore.auth.policies.named_buckets import documents_of_owner
+from bleepstore.auth.regions import location_of
+from bleepstore.errors import S3Error
+from bleepstore.exchange import Access, Exchange
+from bleepstore.metadata import BucketRecord
+from bleepstore.metadata.commands import CreateBucket
+from bleepstore.s3.authorization import MAY_LIST, authorize_bucket, denied
+from bleepstore.s3.bucket.creation_rights import authorize_creation
+
+
+def _of_owner(action: str) -> Permission:
+    return Permission(action=action, right=AclRight.OWNER, on=Scope.BUCKET)
+
+
+CREATE_SNAPSHOT = _of_owner("bleepstore:CreateSnapshot")
+DELETE_SNAPSHOT = _of_owner("bleepstore:DeleteSnapshot")
+READ_SNAPSHOT = _of_owner("bleepstore:ReadSnapshot")
+_CREATE_BUCKET = Permission(action="s3:CreateBucket", right=AclRight.SIGNED, on=Scope.SERVICE)
+_READS = ("s3:GetObject", "s3:GetObjectTagging", "s3:GetObjectAnnotation")
+_DELETIONS = ("s3:DeleteObject", "s3:DeleteObjectVersion")
+
+
+def require_owner(x: Exchange, bucket: BucketRecord) -> None:
+    """Raises S3Error AccessDenied for another account, even if the bucket policy allows it everything."""
+    account = x.identity.account
+    if account is None or not account.acts_as(bucket.owner):
+        x.refusal = "only the account that owns a bucket can use its snapshots and forks"
+        raise denied(x)
+
+
+async def require(x: Exchange, permission: Permission, bucket: BucketRecord) -> None:
+    """Require a permission for a bucket of the caller's account. Raises S3Error AccessDenied."""
+    require_owner(x, bucket)
+    question = copy(x)
+    question.bucket = bucket
+    await authorize_bucket(question, permission)
+
+
+async def authorize_fork(
+    x: Exchange, source: BucketRecord, name: str, *, of_snapshot: bool
+) -> Mapping[str, bytes]:
+    """Require the rights to create the bucket, and to list and read all of the source. Raises S3Error.
+
+    Returns the documents that a new bucket of this account must get.
+    """
+    account = x.identity.account
+    if account is None or account.id != source.owner:
+        raise S3Error("AccessDenied", "Only the account that owns a bucket, and its users, can fork it.")
+    creation = copy(x)
+    creation.operation = replace(x.operation, name="CreateBucket", permission=_CREATE_BUCKET)
+    creation.bucket_name, creation.bucket = name, None
+    region = location_of(x.services.settings, source)
+    command = CreateBucket(**x.services.stamp(), name=name, owner=account.id, region=region)
+    await authorize_creation(creation, command)
+    if of_snapshot:
+        await require(x, READ_SNAPSHOT, source)
+    copying = implied_request(x, "CopyObject")
+    listing = Access(
+        identity=x.identity, permission=MAY_LIST, bucket=source, exchange=copying, facts={"s3:prefix": ""}
+    )
+    await _require(listing, "A fork")
+    await _require_all_keys(copying, source, _READS, "A fork")
+    await _require(_all_keys(copying, source, "s3:ListObjectAnnotations"), "A fork", needs_allow=False)
+    return documents_of_owner(account)
+
+
+async def authorize_emptying(x: Exchange, bucket: BucketRecord) -> None:
+    """Require the right to delete all objects and versions. Raises S3Error AccessDenied."""
+    work = "Deleting a fork with its objects"
+    await _require_all_keys(implied_request(x, "DeleteObject"), bucket, _DELETIONS, work)
+
+
+async def _require_all_keys(x: Exchange, bucket: BucketRecord, actions: Iterable[str], work: str) -> None:
+    for action in actions:
+        await _require(_all_keys(x, bucket, action), work)
+
+
+def _all_keys(x: Exchange, bucket: BucketRecord, action: str) -> Access:
+    """A deny that could apply to any object refuses this access."""
+    permission = _of_owner(action)
+    return Access(
+        identity=x.identity, permission=permission, bucket=bucket, exchange=x, key="*", key_prefix=""
+    )
+
+
+async def _require(access: Access, work: str, *, needs_allow: bool = True) -> None:
+    decision = await decide(access)
+    if decision is Decision.ALLOW or (decision is Decision.ABSTAIN and not needs_allow):
+        return
+    assert access.bucket is not None
+    resource, rule = access.bucket.name + ("" if access.key is None else "/*"), refusal(access)
+    message = f"{work} needs your right {access.permission.action} for {resource}: {rule}."
+    error = S3Error("AccessDenied", message)
+    error.add_note(rule)
+    raise error
