@@ -10,7 +10,12 @@ from bleepstore.metadata.bucket_copies import (
     DropBucket,
     DropRows,
 )
+from bleepstore.metadata.object_annotations import Annotation, PutAnnotation
+from bleepstore.metadata.rehearsal_commands import MarkForTests
 from bleepstore.metadata.rename_commands import RenameObject
+from bleepstore.metadata.restore_commands import SettleRestores, StartRestore
+from bleepstore.sqlite.apply.machine import State
+from bleepstore.sqlite.apply.overhead import OF_VERSION
 from bleepstore.testing.metadata.kit_store import OWNER, Store, refused
 
 pytestmark = pytest.mark.anyio
@@ -179,3 +184,76 @@ async def test_version_is_restored_from_a_snapshot_of_the_same_bucket(store, buc
     await drop(store, snapshot.id)
     assert (await store.object(bucket, "c")).etag == old.etag
     assert await store.garbage() == []
+
+
+@pytest.mark.parametrize(("name", "is_fork"), [("monday@", False), ("a@b", True), ("", True)])
+async def test_name_that_would_hide_a_copy_in_another_way_is_refused(store, bucket, name, is_fork):
+    with refused(Reason.BUCKET_STATE):
+        await begin(store, bucket, name, is_fork=is_fork)
+
+
+def new_state(db, keys):
+    """A bucket with the id 1, whose objects have two parts."""
+    state, stamp = State(db), {"id": "0", "at": 1}
+    state.apply(c.CreateBucket(**stamp, name="photos", owner=OWNER, region="r"))
+    for key in keys:
+        upload = {**stamp, "bucket": 1, "key": key, "upload": key}
+        state.apply(c.CreateUpload(**upload, properties=ObjectProperties(owner="other"), initiator="i"))
+        for number in (1, 2):
+            content = c.Content(size=1, blob=f"{key}-{number}")
+            state.apply(c.CommitPart(**upload, number=number, content=content, etag="e"))
+        state.apply(
+            c.CompleteUpload(**upload, generation=2, parts=((1, 2),), size=2, etag="e", checksum=None)
+        )
+    return state
+
+
+def test_damaged_row_does_not_stop_a_fork(new_database):
+    state = new_state(db := new_database(), "a")
+    db.execute("UPDATE current SET attributes = '[{', acl = X'5b', blob = 'a'")
+    target = state.apply(BeginCopy(id="0", at=1, source=1, is_fork=True, name="trial"))
+    assert state.apply(CopyRows(id="0", at=1, target=target, rows=10))
+    assert db.execute("SELECT owner FROM current WHERE bucket_id = ?", (target,)).fetchall() == [("other",)]
+
+
+def test_work_of_a_page_does_not_grow_with_the_bucket(new_database):
+    def instructions(objects):
+        state, stamp = new_state(db := new_database(), map(str, range(objects))), {"id": "0", "at": 1}
+        counts, target = [], state.seq + 1
+        db.set_progress_handler(lambda: counts.append(1), 10)
+        state.apply(BeginCopy(**stamp, source=1, is_fork=True, name="trial"))
+        state.apply(c.DeleteObject(**stamp, bucket=1, key="5"))
+        state.apply(CopyRows(**stamp, target=target, rows=9))
+        db.set_progress_handler(None, 0)
+        state.apply(CopyRows(**stamp, target=target, rows=3 * objects - 12))
+        db.set_progress_handler(lambda: counts.append(1), 10)
+        state.apply(CopyRows(**stamp, target=target, rows=9))
+        state.apply(DropBucket(**stamp, target=target))
+        state.apply(DropRows(**stamp, target=target, rows=9))
+        return len(counts)
+
+    assert instructions(100) < 1.05 * instructions(10)
+
+
+def test_dropped_fork_settles_no_restores(new_database):
+    """The task of cold storage may have chosen the fork before it was dropped."""
+    db, stamp = new_database(), {"id": "0", "at": 1}
+    (state := State(db)).apply(MarkForTests(**stamp))
+    state.save()
+    state = new_state(db, "a")
+    fork = state.apply(BeginCopy(**stamp, source=1, is_fork=True, name="trial"))
+    state.apply(CopyRows(**stamp, target=fork, rows=10))
+    state.apply(StartRestore(**stamp, bucket=fork, key="a", seq=5, duration=1, days=1))
+    state.apply(DropBucket(**stamp, target=fork))
+    assert state.apply(SettleRestores(id="0", at=9, bucket=fork)) == {"completed": 0, "expired": 0}
+
+
+def test_copied_annotations_leave_the_reservation_of_a_quota(new_database):
+    state, stamp = new_state(db := new_database(), "ab"), {"id": "0", "at": 1}
+    state.apply(c.SetQuota(**stamp, owner=OWNER, max_bytes=10**6))
+    annotation = Annotation(name="n", size=1, etag="e", modified=1, blob="note")
+    state.apply(PutAnnotation(**stamp, bucket=1, key="a", seq=5, annotation=annotation, data=b"x"))
+    target = state.apply(BeginCopy(**stamp, source=1, is_fork=False, name="monday"))
+    state.apply(CopyRows(**stamp, target=target, rows=1))
+    left = db.execute(f"SELECT size + {OF_VERSION} FROM current WHERE key = X'62'").fetchall()
+    assert db.execute("SELECT bytes FROM bucket_copies").fetchall() == left

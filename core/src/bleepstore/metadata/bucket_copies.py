@@ -50,7 +50,7 @@ class BeginCopy(Command):
     """Begin a snapshot or a fork of the latest versions, as they are now. Result: the id of the new bucket.
 
     Refused: NO_SUCH_BUCKET, QUOTA_EXCEEDED; BUCKET_EXISTS if the name is taken, with the owner as detail;
-    BUCKET_STATE if the source is unfinished, or has too many snapshots or running copies.
+    BUCKET_STATE if the source is unfinished, has too many snapshots or running copies, or the name has an @.
     """
 
     level = COPY_LEVEL

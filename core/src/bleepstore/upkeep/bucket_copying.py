@@ -1,7 +1,8 @@
 """Copies the rows of snapshots and forks, and releases the rows of dropped ones.
 
-The request that began the work does it while its client waits. A task of the store continues all work that
-makes no progress, also after a crash, and also if the feature that began it is no longer installed.
+The request that began the work does it while its client waits. A task of the store joins all work that lasts
+longer than a moment, also after a crash, and also if the feature that began it is no longer installed. The
+cursor is in the database, so both can send commands for the same bucket.
 """
 
 from __future__ import annotations
@@ -17,10 +18,13 @@ from bleepstore.metadata.bucket_copies import BucketCopy, CopyRows, DropBucket, 
 from bleepstore.pacer import Pacer
 from bleepstore.problems import Problem
 
-COPIED_ROWS, DROPPED_ROWS, MIN_ROWS = 500, 200, 20
-"""Rows of one command while no client uses the server. Under load there are fewer."""
+COPIED_ROWS, DROPPED_ROWS, MIN_ROWS = 500, 100, 20
+"""Rows of one command while no client uses the server: a few milliseconds. Under load it has fewer."""
 TURN = 1.0
 """Seconds for which the task works on one bucket before it goes on to the next."""
+HEAD_START = 0.5
+"""Seconds for which the task leaves new work to its request."""
+ROUND_PAUSE = 0.02
 GIVEN_UP = "copy-given-up"
 
 log = logging.getLogger("bleepstore.upkeep")
@@ -36,6 +40,9 @@ async def copy_rows(services: Services, target: int, seconds: float = math.inf) 
         return await _in_steps(services, CopyRows, target, COPIED_ROWS, seconds)
     except MetadataFull:
         await services.metadata.apply(DropBucket(**services.stamp(), target=target, only_unfinished=True))
+        reads = services.metadata.copy_reads
+        if reads is not None and (copy := await reads.copy(target)) and copy.state == "ready":
+            return True  # another caller has finished it
         await drop_rows(services, target, seconds)
         raise
 
@@ -63,31 +70,19 @@ async def _in_steps(
         await pacer.pace()
 
 
-async def finish_all(services: Services, poll_interval: float) -> None:
-    """Continue the unfinished copies and dropped buckets until there are none."""
-    reads, metadata = services.metadata.copy_reads, services.metadata
+async def finish_all(services: Services) -> None:
+    """Continue the unfinished copies and dropped buckets in turns, until there are none."""
+    reads = services.metadata.copy_reads
     assert reads is not None
-    seen: dict[int, int] = {}
-    """The objects that each bucket had after the last round."""
+    seen: set[int] = set()
     while unfinished := await reads.unfinished():
         services.report("copies", f"{len(unfinished)} snapshots or forks are being copied or deleted")
-        has_worked, earlier, seen = False, seen, {}
-        for copy in unfinished:
-            bucket = copy.bucket
-            objects = (await metadata.usage(bucket.owner, bucket.id)).objects
-            if earlier.get(bucket.id) == objects or (copy.state == "copying" and _is_old(services, copy)):
-                await _continue(services, copy)
-                before, objects = objects, (await metadata.usage(bucket.owner, bucket.id)).objects
-                has_worked |= objects != before
-            seen[bucket.id] = objects
-        if not has_worked:
-            await asyncio.sleep(poll_interval)
+        due = [copy for copy in unfinished if copy.bucket.id in seen]
+        seen = {copy.bucket.id for copy in unfinished}
+        for copy in due:
+            await _continue(services, copy)
+        await asyncio.sleep(ROUND_PAUSE if due else HEAD_START)
     services.report("copies", "nothing to do")
-
-
-def _is_old(services: Services, copy: BucketCopy) -> bool:
-    """Writes to the source also copy rows, so progress does not prove that a request does the work."""
-    return abs(services.clock() - copy.bucket.created) > 5000 * TURN
 
 
 async def _continue(services: Services, copy: BucketCopy) -> None:

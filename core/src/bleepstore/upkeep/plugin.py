@@ -135,7 +135,7 @@ async def _finish_copies(services: Services) -> None:
         if seq != (seq := metadata.iam_seq) and await reads.unfinished():
             from bleepstore.upkeep.bucket_copying import finish_all
 
-            await finish_all(services, COPY_POLL_INTERVAL)
+            await finish_all(services)
         await asyncio.sleep(COPY_POLL_INTERVAL)
 
 

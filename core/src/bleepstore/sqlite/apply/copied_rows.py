@@ -14,7 +14,7 @@ from typing import Any
 from bleepstore.metadata.bucket_copies import HIDDEN
 from bleepstore.metadata.encryption import BLOCK, TAG
 from bleepstore.sqlite.apply import annotation_rows, overhead
-from bleepstore.sqlite.apply.references import copy_list
+from bleepstore.sqlite.apply.references import LIST_COLUMNS
 from bleepstore.sqlite.apply.transaction import Transaction
 
 _ROWS = """FROM current c WHERE bucket_id = :source AND key BETWEEN :first AND :last
@@ -23,20 +23,19 @@ _ANNOTATIONS = "FROM annotations a WHERE a.bucket_id = c.bucket_id AND a.key = c
 _PAGE = f"""
     WITH RECURSIVE page (key, rows) AS (
         SELECT :cursor, 0 UNION ALL
-        SELECT c.key, rows + 1 + (SELECT count(*) FROM segments WHERE list = c.segments)
+        SELECT c.key, rows + 1 + max(c.parts, (SELECT count(*) FROM segments WHERE list = c.segments))
             + (SELECT count(*) {_ANNOTATIONS})
         FROM page CROSS JOIN current c ON c.bucket_id = :source
             AND c.key = (SELECT min(key) FROM current WHERE bucket_id = :source AND key > page.key)
         WHERE rows < :rows AND c.key <= :last)
     SELECT max(key), max(rows) FROM page"""
-_STORED_SIZE = (
-    f"size + CASE WHEN json_extract(attributes, '$[4][1]') THEN {TAG} * ((size + {BLOCK - 1}) / {BLOCK}) "
-    "ELSE 0 END"
-)
-"""The same as :func:`bleepstore.metadata.encryption.stored_size`."""
+_STORED_SIZE = f"""size + CASE WHEN json_valid(attributes) AND json_extract(attributes, '$[4][1]')
+    THEN {TAG} * ((size + {BLOCK - 1}) / {BLOCK}) ELSE 0 END"""
+"""The same as :func:`bleepstore.metadata.encryption.stored_size`. A damaged row must not stop the copy."""
 _SHARE = f"""INSERT INTO blobs (id, size, kind, refs) SELECT blob, {_STORED_SIZE}, inline, 2 {_ROWS}
     AND blob IS NOT NULL ON CONFLICT (id) DO UPDATE SET refs = refs + 1"""
-_OWNER_MAY_READ = """EXISTS (SELECT 1 FROM json_each(CAST(acl AS TEXT), '$[2]')
+_OWNER_MAY_READ = """json_valid(CAST(acl AS TEXT))
+    AND EXISTS (SELECT 1 FROM json_each(CAST(acl AS TEXT), '$[2]')
     WHERE json_extract(value, '$[1]') IN ('READ', 'FULL_CONTROL')
         AND (json_extract(value, '$[0]') = :owner OR json_extract(value, '$[0]') GLOB 'http://*/global/*'))"""
 _OWNER_IN_FORK = f"CASE WHEN owner = :owner OR {_OWNER_MAY_READ} THEN :owner ELSE owner END"
@@ -45,8 +44,21 @@ _KEPT = "key, seq, size, etag, modified, attributes, tags, blob, token, inline, 
 _INSERT = f"INSERT INTO current (bucket_id, {_KEPT}, owner, acl) SELECT :target, {_KEPT}"
 _INTO_SNAPSHOT = f"{_INSERT}, owner, acl {_ROWS}"
 _INTO_FORK = f"{_INSERT}, {_OWNER_IN_FORK}, NULL {_ROWS}"
-_WITH_MORE_ROWS = f"""SELECT key, seq, segments, EXISTS (SELECT 1 {_ANNOTATIONS}) AS is_annotated {_ROWS}
-    AND (segments IS NOT NULL OR is_annotated) ORDER BY key"""
+_LISTS = f"""(SELECT key, segments AS old, :seq + count(*) OVER (ORDER BY key) AS new {_ROWS}
+    AND segments IS NOT NULL) AS l"""
+"""The lists of segments, with the numbers of their copies."""
+_COPY_LISTS = (
+    f"""INSERT INTO blobs (id, size, kind, refs) SELECT blob, blob_size, inline, 2
+        FROM {_LISTS} CROSS JOIN segments WHERE list = old ON CONFLICT (id) DO UPDATE SET refs = refs + 1""",
+    *(
+        f"INSERT INTO {table} (list, {columns}) "
+        f"SELECT new, {columns} FROM {_LISTS} CROSS JOIN {table} WHERE list = old"
+        for table, columns in LIST_COLUMNS.items()
+    ),
+    f"""UPDATE current SET segments = new FROM {_LISTS}
+        WHERE bucket_id = :target AND current.key BETWEEN :first AND :last AND current.key = l.key""",
+)
+_ANNOTATED = f"SELECT key, seq {_ROWS} AND EXISTS (SELECT 1 {_ANNOTATIONS}) ORDER BY key"
 
 
 def copy_page(transaction: Transaction, target: int, rows: int) -> bool:
@@ -82,25 +94,28 @@ def _copy(transaction: Transaction, source: int, target: int, first: bytes, last
     """Copy the rows from ``first`` to ``last``, except those in ``copied_keys``."""
     db, usage = transaction.connection, transaction.usage
     values: dict[str, Any] = {"source": source, "target": target, "first": first, "last": last}
-    objects, size = db.execute(f"SELECT count(*), coalesce(sum(size), 0) {_ROWS}", values).fetchone()
+    query = f"SELECT count(*), coalesce(sum(size), 0), count(segments) {_ROWS}"
+    objects, size, lists = db.execute(query, values).fetchone()
     if not objects:
         return
-    values["owner"] = usage.owner(target)
-    is_fork = transaction.facts(target).name.endswith(HIDDEN)
-    db.execute(_INTO_FORK if is_fork else _INTO_SNAPSHOT, values)
+    if transaction.facts(target).name.endswith(HIDDEN):
+        db.execute(_INTO_FORK, {**values, "owner": usage.owner(target)})
+    else:
+        db.execute(_INTO_SNAPSHOT, values)
     db.execute(_SHARE, values)
-    more = 0
-    if usage.counts_overhead(target):
+    if lists:
+        for statement in _COPY_LISTS:
+            db.execute(statement, {**values, "seq": transaction.seq})
+        transaction.seq += lists
+    more, counts_overhead = 0, usage.counts_overhead(target)
+    if counts_overhead:
         query = f"SELECT sum({overhead.OF_VERSION}) {_ROWS}"
         (more,) = db.execute(query, {**values, "source": target}).fetchone()
     usage.add(target, objects, size, overhead=more)
-    for key, seq, segments, is_annotated in db.execute(_WITH_MORE_ROWS, values).fetchall():
-        if is_annotated:
+    if transaction.facts(source).annotated:
+        for key, seq in db.execute(_ANNOTATED, values).fetchall():
             annotation_rows.copy(transaction, (source, key, seq), (target, key, seq))
-        if segments is not None:
-            copy_list(db, segments, number := transaction.next())
-            query = "UPDATE current SET segments = ? WHERE bucket_id = ? AND key = ?"
-            db.execute(query, (number, target, key))
+            more += annotation_rows.overhead_of(transaction, (target, key, seq)) if counts_overhead else 0
     db.execute(
         "UPDATE bucket_copies SET objects = max(objects - ?, 0), bytes = max(bytes - ?, 0) WHERE target = ?",
         (objects, size + more, target),

@@ -20,6 +20,7 @@ from bleepstore.metadata.bucket_copies import (
 from bleepstore.metadata.encryption import ENCRYPTION
 from bleepstore.metadata.object_annotations import RekeyAnnotation
 from bleepstore.metadata.rename_commands import RenameObject
+from bleepstore.metadata.restore_commands import SettleRestores
 from bleepstore.metadata.watch_commands import BUCKET_CREATED
 from bleepstore.sqlite.apply import bucket_commands, copied_rows, overhead
 from bleepstore.sqlite.apply.transaction import Transaction
@@ -27,7 +28,15 @@ from bleepstore.sqlite.copy_tables import IS_SNAPSHOT_OF
 
 INHERITED = (ENCRYPTION, "ownership", "public-access")
 """The documents that a fork gets from its source."""
-_FOR_HIDDEN_BUCKETS = (c.RekeyVersion, RekeyAnnotation, c.CountUsage, c.AddOverhead, c.AbortUpload)
+_FOR_HIDDEN_BUCKETS = (
+    c.RekeyVersion,
+    RekeyAnnotation,
+    c.CountUsage,
+    c.AddOverhead,
+    c.AbortUpload,
+    SettleRestores,
+)
+"""The server's own work. Some of it was chosen before a fork was dropped."""
 _COUNT = f"""SELECT count(*), coalesce(sum(size + :overhead * ({overhead.OF_VERSION})), 0)
         + :overhead * (SELECT coalesce(sum({overhead.OF_ANNOTATION}), 0) FROM annotations
         WHERE (bucket_id, key, seq) IN (SELECT bucket_id, key, seq FROM current WHERE bucket_id = :source))
@@ -53,6 +62,8 @@ def prepare(transaction: Transaction, command: c.Command) -> None:
 def begin_copy(transaction: Transaction, command: BeginCopy) -> int:
     db, source = transaction.connection, command.source
     bucket, snapshot = _checked_source(transaction, command)
+    if HIDDEN in command.name or (command.is_fork and not command.name):
+        raise Refused(Reason.BUCKET_STATE, f"{command.name!r} is not a valid name.")
     target = transaction.seq + 1
     if command.is_fork:
         origin = CopyOf(FORK, bucket, command.name, "", snapshot)

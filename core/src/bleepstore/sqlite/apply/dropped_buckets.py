@@ -10,10 +10,12 @@ from bleepstore.sqlite.apply.copy_commands import is_running, rename_bucket
 from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow
 from bleepstore.sqlite.apply.transaction import Transaction
 
-_NEXT_VERSION = f"""SELECT key, {{marker}}, 1 + (SELECT count(*) FROM segments WHERE list = v.segments)
+_NEXT_VERSION = f"""SELECT key, {{marker}},
+        1 + max(parts, (SELECT count(*) FROM segments WHERE list = v.segments))
         + (SELECT count(*) FROM annotations a WHERE a.bucket_id = ?1 AND a.key = v.key AND a.seq = v.seq),
         {CURRENT_COLUMNS}
-    FROM {{table}} v WHERE bucket_id = ?1 ORDER BY key LIMIT 1"""
+    FROM {{table}} v WHERE bucket_id = ?1 ORDER BY key DESC, seq LIMIT 1"""
+"""The oldest version of a key is released first, so that its latest one stays the same."""
 _NEXT_OLDER = _NEXT_VERSION.format(table="history", marker="marker")
 _NEXT_CURRENT = _NEXT_VERSION.format(table="current", marker="0")
 
@@ -27,7 +29,7 @@ def drop_bucket(transaction: Transaction, command: DropBucket) -> None:
         return
     if transaction.document(target, COPY_OF) is None:
         raise Refused(Reason.BUCKET_STATE, "Only a fork can be deleted together with its objects.")
-    if facts.locked or facts.tracked:
+    if HIDDEN not in facts.name and (facts.locked or facts.tracked):
         cause = "has object lock" if facts.locked else "has taken part in replication"
         raise Refused(
             Reason.BUCKET_STATE, f"The fork {cause}. Delete its objects first, and then the bucket."
@@ -36,6 +38,8 @@ def drop_bucket(transaction: Transaction, command: DropBucket) -> None:
     transaction.next()
     if HIDDEN not in facts.name:
         bucket_commands.end_events(transaction, target, command.at)
+    if facts.has_restores:  # they would cause events
+        db.execute("DELETE FROM restores WHERE bucket_id = ?", (target,))
     db.execute("DELETE FROM bucket_copies WHERE target = ?", (target,))
     db.execute("DELETE FROM copied_keys WHERE target = ?", (target,))
     transaction.load_copies()

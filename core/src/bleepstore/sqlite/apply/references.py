@@ -19,6 +19,11 @@ from bleepstore.metadata.encryption import Encryption, stored_size
 
 INLINE, STORED = 1, 0
 """Kinds of blobs."""
+LIST_COLUMNS = {
+    "segments": "part, n, blob, blob_size, token, inline, offset, length, start",
+    "parts": "number, size, etag, modified, checksum",
+}
+"""The tables of a list, with their columns after ``list``."""
 
 
 class Span(NamedTuple):
@@ -109,10 +114,7 @@ def copy_list(connection: sqlite3.Connection, segments: int, copy: int) -> None:
         "WHERE list = ? ON CONFLICT (id) DO UPDATE SET refs = refs + 1",
         (segments,),
     )
-    for table, columns in (
-        ("segments", "part, n, blob, blob_size, token, inline, offset, length, start"),
-        ("parts", "number, size, etag, modified, checksum"),
-    ):
+    for table, columns in LIST_COLUMNS.items():
         connection.execute(
             f"INSERT INTO {table} (list, {columns}) SELECT ?, {columns} FROM {table} WHERE list = ?",
             (copy, segments),
