@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import sys
-from collections.abc import Generator, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -156,6 +156,27 @@ def s3_bucket(s3_server: Server) -> Iterator[str]:
     s3_server.create_bucket(name)
     yield name
     s3_server.delete_bucket(name)
+
+
+@pytest.fixture
+def s3_fork(s3_server: Server) -> Iterator[Callable[[str], str]]:
+    """``s3_fork("golden")`` returns the name of a new copy of that bucket. It is deleted after the test.
+
+    While ``mock_s3`` is active, the bucket is on the server of the mock. Since API 2.6.
+    """
+    from uuid import uuid4
+
+    with contextlib.ExitStack() as forks:
+
+        def fork(source: str) -> str:
+            uses = sys.modules.get("bleepstore.testing.mock_uses")
+            server: Server = (uses and uses.MOCK_SERVER.current) or s3_server
+            name = f"test-{uuid4()}"
+            server.fork_bucket(source, name)
+            forks.callback(server.delete_bucket, name)
+            return name
+
+        yield fork
 
 
 @pytest.fixture

@@ -17,6 +17,9 @@ def delete(monkeypatch):
     async def empty(services, bucket):
         steps.append("empty")
 
+    async def drop_copies(services, bucket):
+        return False
+
     def run(late):
         async def handler(x):
             if len(steps) <= late:
@@ -29,6 +32,7 @@ def delete(monkeypatch):
         return steps
 
     monkeypatch.setattr(emptying, "empty", empty)
+    monkeypatch.setattr(emptying, "drop_copies", drop_copies)
     return run
 
 

@@ -1,20 +1,23 @@
 """A plugin of the test server: ``DELETE /BUCKET?with-objects`` deletes a bucket together with its content.
 
-This includes older versions, delete markers, and versions with an object lock. Only the test server loads
-this plugin.
+This includes older versions, delete markers, versions with an object lock, and snapshots. Only the test
+server loads this plugin.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable
+from contextlib import suppress
 
 from bleepstore.exchange import Exchange, ExchangeWrapper, Handler, Reply, Services
 from bleepstore.metadata import AgedVersion, BucketRecord, Reason, Refused
+from bleepstore.metadata.bucket_copies import COPY_OF, DropBucket
 from bleepstore.metadata.commands import DeleteObject, LockVersion
 from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.plugin import API_VERSION, Context, hookimpl
 from bleepstore.testing.server import WITH_OBJECTS
+from bleepstore.upkeep.bucket_copying import copy_rows, drop_rows
 
 PAGE = 100
 ATTEMPTS = 100
@@ -40,6 +43,8 @@ async def _delete(x: Exchange, handler: Handler) -> Reply:
         return await handler(x)
     attempts = ATTEMPTS
     while True:
+        if await drop_copies(x.services, x.loaded_bucket):
+            return Reply(status=204)
         await empty(x.services, x.loaded_bucket)
         try:
             return await handler(x)
@@ -47,6 +52,32 @@ async def _delete(x: Exchange, handler: Handler) -> Reply:
             attempts -= 1
             if refused.reason is not Reason.BUCKET_NOT_EMPTY or not attempts:
                 raise
+
+
+async def drop_copies(services: Services, bucket: BucketRecord) -> bool:
+    """Delete the snapshots of a bucket, and the bucket if it is a fork. Returns whether the bucket is deleted.
+
+    Forks of the bucket that are still being copied are finished first.
+    """
+    reads = services.metadata.copy_reads
+    if reads is None:
+        return False
+    for copy in await reads.unfinished():
+        if copy.state == "copying" and copy.origin.source == bucket.name:
+            with suppress(Refused):  # another request has dropped it
+                await copy_rows(services, copy.bucket.id)
+    for snapshot in await reads.snapshots(bucket):
+        await _drop(services, snapshot.bucket)
+    return COPY_OF in bucket.documents and await _drop(services, bucket)
+
+
+async def _drop(services: Services, bucket: BucketRecord) -> bool:
+    try:
+        await services.metadata.apply(DropBucket(**services.stamp(), target=bucket.id))
+    except Refused:  # a fork with object lock or replication is emptied like any other bucket
+        return False
+    await drop_rows(services, bucket.id)
+    return True
 
 
 async def empty(services: Services, bucket: BucketRecord) -> None:

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 _OF_SERVER = frozenset(
     ("fail", "hold", "age", "requests", "events", "create_bucket", "delete_bucket", "reset", "environment")
-) | {"endpoint", "access_key", "secret_key", "region"}
+) | {"fork_bucket", "keep_bucket", "endpoint", "access_key", "secret_key", "region"}
 """The attributes of the server that an active mock has too."""
 
 _T = TypeVar("_T")

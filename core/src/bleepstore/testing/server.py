@@ -16,6 +16,7 @@ from pathlib import Path
 from shutil import rmtree
 from subprocess import PIPE, Popen
 from tempfile import mkdtemp
+from time import sleep
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self
 
@@ -37,6 +38,8 @@ _INITIAL_STATE = "initial-state"
 """Query parameter of ListBuckets that only the test server supports (``testing.initial_state``)."""
 _MOCK = "mock"
 """The last argument of ``testing.process`` for the server of ``mock_s3``."""
+_POLL_INTERVAL = 0.1
+"""Seconds between two questions whether a large fork is finished."""
 
 
 class Server(Rehearsing):
@@ -63,6 +66,7 @@ class Server(Rehearsing):
         given = _with_folder(dict(settings or {}), files)
         self._serves_folder = (given.get("storage") or {}).get("backend") == "files"
         super().__init__(obstacle_in(given))
+        self._kept: set[str] = set()
         for_tests = {} if self._obstacle else {"for_tests": True}
         auth, server = (given.get(name) or {} for name in ("auth", "server"))
         self.access_key = auth.get("access_key", self.access_key)
@@ -176,12 +180,34 @@ class Server(Rehearsing):
         body = f"<CreateBucketConfiguration>{location}</CreateBucketConfiguration>".encode()
         self._request("PUT", name, body=b"" if self.region == "us-east-1" else body)
 
+    def fork_bucket(self, source: str, name: str) -> None:
+        """Create the bucket ``name`` with the objects of ``source``. No data is copied. Since API 2.6.
+
+        Raises ValueError if ``source`` does not exist or ``name`` is not valid, and RuntimeError.
+        """
+        self._refuse_for_folder(f"fork the bucket {source}")
+        try:
+            fork = self._admin("POST", "buckets", source, "forks", content={"name": name, "snapshot": None})
+        except ValueError as error:
+            raise ValueError(f"cannot fork the bucket {source}: {error}") from None
+        while fork["state"] != "ready":
+            sleep(_POLL_INTERVAL)
+            fork = self._admin("GET", "buckets", source, "forks", name)
+
+    def keep_bucket(self, name: str) -> None:
+        """Let ``reset()`` keep a bucket, until it is deleted by :meth:`delete_bucket`. Since API 2.6.
+
+        ``reset(initial=True)`` still deletes it.
+        """
+        self._kept.add(name)
+
     def delete_bucket(self, name: str) -> None:
-        """Delete a bucket with its content, including versions, delete markers, locked objects and uploads.
+        """Delete a bucket with its versions, delete markers, locked objects, uploads and snapshots.
 
         If the bucket does not exist, nothing happens. Raises RuntimeError.
         """
         self._refuse_for_folder(f"delete the bucket {name}")
+        self._kept.discard(name)
         try:
             self._request("DELETE", name, {WITH_OBJECTS: ""})
         except RuntimeError:  # the bucket policy may deny it
@@ -218,7 +244,7 @@ class Server(Rehearsing):
 
         ``initial``: return to the state of a new server. This also removes users and the buckets of other
         accounts, and then applies the settings again. Raises RuntimeError if this is not a server for tests.
-        The buckets of a served folder stay.
+        The buckets of a served folder stay. Without ``initial``, so do those of :meth:`keep_bucket`.
         """
         if initial and self._obstacle:
             raise RuntimeError(
@@ -227,10 +253,12 @@ class Server(Rehearsing):
         self._reset_rehearsal()
         if initial:
             self._request("GET", "", {_INITIAL_STATE: ""})
+            self._kept.clear()
             self._begin_test(with_fixtures=False)
             return
         for name in () if self._serves_folder else re.findall("<Name>(.+?)</Name>", self._request("GET", "")):
-            self.delete_bucket(name)
+            if name not in self._kept:
+                self.delete_bucket(name)
 
     @cached_property
     def _client(self) -> OwnClient:
