@@ -593,6 +593,37 @@ paths:
                 $ref: "#/components/schemas/UndoneChanges"
         default:
           $ref: "#/components/responses/Error"
+  /_bleepstore/v1/buckets/{bucket}/snapshots/{snapshot}/restore:
+    post:
+      operationId: RestoreSnapshot
+      summary: Make the objects of a bucket what they are in one of its snapshots.
+      description: >-
+        Every user with the permissions s3:ListBucket and bleepstore:ReadSnapshot may make this call. Objects
+        that the caller may not change through S3 stay as they are. Unless versioning is enabled, the call first
+        takes a snapshot, which needs bleepstore:CreateSnapshot. The reply comes when all objects are changed.
+      parameters:
+        - $ref: "#/components/parameters/Bucket"
+        - $ref: "#/components/parameters/Snapshot"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [prefix, dry_run]
+              additionalProperties: false
+              properties:
+                prefix: {type: string, description: Only objects whose keys begin with this.}
+                dry_run: {type: boolean, description: Only count.}
+      responses:
+        "200":
+          description: The numbers of objects.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RestoredSnapshot"
+        default:
+          $ref: "#/components/responses/Error"
   /_bleepstore/v1/buckets/{bucket}/rights:
     get:
       operationId: ListBucketRights
@@ -2041,6 +2072,32 @@ components:
         undated: {type: integer, description: Unchanged objects that may have been written after that time.}
         deleted: {type: integer, description: Objects that did not exist at that time.}
         lost: {type: integer, description: Unchanged objects whose version of that time was not kept.}
+        denied: {type: integer, description: Unchanged objects that the caller may not change.}
+        newer: {type: integer, description: Unchanged objects that were written after the call.}
+        bytes: {type: integer, description: Total size of the restored objects.}
+        missing_objects: {type: integer, description: By how much the quota is too small. Only in a dry run.}
+        missing_bytes: {type: integer}
+        stopped:
+          type: [string, "null"]
+          description: Why the call ended before all objects were changed. Repeat it to continue.
+    RestoredSnapshot:
+      type: object
+      required:
+        [before, kept_as, restored, restored_undated, deleted, lost, undated, denied, newer, bytes,
+         missing_objects, missing_bytes, stopped]
+      additionalProperties: false
+      properties:
+        before:
+          type: [string, "null"]
+          description: If versioning is enabled, the time before the first change. UndoChanges can return to it.
+        kept_as:
+          type: [string, "null"]
+          description: The name of the snapshot that this call took first. Restore it to undo this call.
+        restored: {type: integer, description: Objects that are as in the snapshot again.}
+        restored_undated: {type: integer, description: Always 0.}
+        undated: {type: integer, description: Always 0.}
+        lost: {type: integer, description: Always 0.}
+        deleted: {type: integer, description: Objects that the snapshot does not have.}
         denied: {type: integer, description: Unchanged objects that the caller may not change.}
         newer: {type: integer, description: Unchanged objects that were written after the call.}
         bytes: {type: integer, description: Total size of the restored objects.}

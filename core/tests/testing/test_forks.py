@@ -52,13 +52,14 @@ def test_fork_with_object_lock_is_deleted_after_the_test(golden, s3_client, s3_f
 
 
 def test_fork_is_neither_failed_nor_listed(golden, s3_server, s3_fork):
+    before = s3_server.requests()
     with s3_server.fail(required=False):
         s3_fork(golden)
-    assert s3_server.requests() == []
+    assert s3_server.requests() == before
 
 
 def test_fork_of_a_missing_bucket_names_it(s3_fork):
-    with pytest.raises(ValueError, match="cannot fork the bucket missing: .*does not exist"):
+    with pytest.raises(ValueError, match=r"cannot fork the bucket missing: .*does not exist"):
         s3_fork("missing")
 
 

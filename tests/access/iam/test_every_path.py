@@ -38,7 +38,7 @@ from tests.access.iam.guarded_scene import (
     put_logging,
     set_rights,
 )
-from tests.features.snapshots.snapshot_scene import fork
+from tests.features.snapshots.snapshot_scene import fork, take
 from tests.support.accounts import FIRST, Account
 from tests.support.commands import run
 from tests.support.encryption import ARN
@@ -170,11 +170,10 @@ def now():
     return moment
 
 
-def undo(scene, key, moment):
-    content = {"to": moment, "prefix": key, "dry_run": False}
+def undo(scene, path, key, **goal):
+    content = {**goal, "prefix": key, "dry_run": False}
     # Headers of the call must not change the decision.
     headers = {"x_amz_acl": "private", "x_amz_server_side_encryption": "AES256"}
-    path = f"/buckets/{scene.bucket}/undo"
     status, done = admin_call(scene.server, "POST", path, content, scene.user, **headers)
     assert (status, done["restored"] + done["deleted"] + done["denied"]) == (200, 1), done
     if done["denied"]:
@@ -184,12 +183,22 @@ def undo(scene, key, moment):
 def undo_deletion(scene):
     at, moment = scene.at, now()
     scene.server.s3.delete_object(**at)
-    undo(scene, at["Key"], moment)
+    undo(scene, f"/buckets/{scene.bucket}/undo", at["Key"], to=moment)
 
 
 def undo_upload(scene):
     moment = now()
-    undo(scene, scene.at["Key"], moment)
+    undo(scene, f"/buckets/{scene.bucket}/undo", scene.at["Key"], to=moment)
+
+
+def restore_snapshot(scene, *, of_upload=False):
+    at = scene.at
+    version = take(scene.server, scene.bucket, None)["version"]
+    if of_upload:
+        at = scene.at
+    else:
+        scene.server.s3.delete_object(**at)
+    undo(scene, f"/buckets/{scene.bucket}/snapshots/{version}/restore", at["Key"])
 
 
 def delete_job(scene):
@@ -318,6 +327,8 @@ PATHS = {
     "bleepstore mv": ("prefix tag new-tag acl encryption", move),
     "UndoChanges": ("prefix tag new-tag version acl encryption", undo_deletion),
     "UndoChanges of an upload": ("prefix", undo_upload),
+    "RestoreSnapshot": ("prefix tag new-tag acl encryption", restore_snapshot),
+    "RestoreSnapshot of an upload": ("prefix", partial(restore_snapshot, of_upload=True)),
     "S3PutObjectCopy": (ALL, copy_job),
     "S3PutObjectTagging": ("prefix tag new-tag", lambda c: c.job({"S3PutObjectTagging": {"TagSet": TAGS}})),
     "S3DeleteObjectTagging": (

@@ -7,7 +7,7 @@ import pytest
 
 from tests.release.pages.help_examples import PROGRAMS, Shell, parsers, runnable
 from tests.support.accounts import FIRST
-from tests.support.commands import run_command
+from tests.support.commands import run, run_command
 from tests.support.emulators import aws
 from tests.support.emulators.faulty_http import Faults, listening
 from tests.support.encryption import key_file
@@ -74,6 +74,17 @@ def prepare(server, shell, command):
             TAGGING, generated("lake"), ConfirmationRequired=waits
         )
         server.jobs.wait(job, "Suspended" if waits else "Complete")
+    if command == "undo":
+        run(
+            "snapshot",
+            "add",
+            "photos",
+            "before-import",
+            "--endpoint",
+            server.url,
+            "--config",
+            server.configure(),
+        )
     if command == "backups check":
         shell.variables["BLEEPSTORE_BACKUP_TO"] = shell.replaced["s3://offsite/store"]
         shell.variables["BLEEPSTORE_BACKUP_KEY_FILE"] = "backup.key"

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 from typing import Literal, NamedTuple
 
 from bleepstore.metadata.commands import COPY_LEVEL, Command
-from bleepstore.metadata.records import BucketRecord, Listing
+from bleepstore.metadata.records import BucketRecord, ChangedKey, Listing
 
 HIDDEN = "@"
 COPY_OF = "copy-of"
@@ -131,6 +131,28 @@ class BucketCopy(NamedTuple):
     """While it is copying: at most this many objects are left. Older versions of the source may count."""
 
 
+class Difference(NamedTuple):
+    """A change of an undo, and the amounts that it adds to the usage of the bucket. They can be negative."""
+
+    change: ChangedKey
+    objects: int
+    size: int
+    overhead: int
+
+    @property
+    def needs_space(self) -> bool:
+        """Whether a quota can refuse the change. It never refuses a deletion."""
+        return self.change.seq > 0 and (self.objects > 0 or self.size + self.overhead > 0)
+
+
+class Differences(NamedTuple):
+    """A page of a comparison, with the fields of ``ChangedKeys``. It can be empty although others follow."""
+
+    keys: Sequence[Difference]
+    after: str | None
+    seq: int
+
+
 class CopyReads(ABC):
     """The reads of an engine that applies the commands of this module."""
 
@@ -157,3 +179,11 @@ class CopyReads(ABC):
     @abstractmethod
     async def hidden_buckets(self, *, after: str, limit: int) -> Listing[BucketRecord]:
         """The buckets that other listings omit, by name."""
+
+    @abstractmethod
+    async def differences(self, bucket: int, snapshot: int, *, prefix: str, after: str) -> Differences | None:
+        """The keys after ``after`` whose object is not the same as in a snapshot of the bucket.
+
+        Dates and a rekey are not differences. The engine chooses the page size. ``None``: the snapshot is
+        unfinished or was dropped.
+        """

@@ -120,7 +120,11 @@ FEATURES = (
         admin_paths=("buckets/*/snapshots", "buckets/*/snapshots/*", "buckets/*/forks", "buckets/*/forks/*"),
         when_off="Their snapshots keep their space, but cannot be read. These buckets cannot be deleted.",
     ),
-    Part("undo", commands=("undo",), admin_paths=("buckets/*/at", "buckets/*/undo")),
+    Part(
+        "undo",
+        commands=("undo",),
+        admin_paths=("buckets/*/at", "buckets/*/undo", "buckets/*/snapshots/*/restore"),
+    ),
     Part(
         "websites",
         settings=("server.websites",),

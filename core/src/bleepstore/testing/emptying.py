@@ -55,7 +55,7 @@ async def _delete(x: Exchange, handler: Handler) -> Reply:
 
 
 async def drop_copies(services: Services, bucket: BucketRecord) -> bool:
-    """Delete the snapshots of a bucket, and the bucket if it is a fork. Returns whether the bucket is deleted.
+    """Delete the snapshots of a bucket, and the bucket if it is a fork. Returns whether it is deleted.
 
     Forks of the bucket that are still being copied are finished first.
     """

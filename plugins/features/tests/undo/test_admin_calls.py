@@ -3,17 +3,20 @@
 import base64
 import hashlib
 import json
+import re
 from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from datetime import UTC, datetime, timedelta
 from typing import Any
+from urllib.parse import urlencode
 
 import httpx
 import pytest
 from bleepstore.admin.api import PREFIX
 from bleepstore.app import create_app
 from bleepstore.secret import Secret
-from bleepstore.settings import AuthSettings, Settings, UserSettings
-from botocore.auth import S3SigV4Auth
+from bleepstore.settings import AuthSettings, PluginsSettings, Settings, UserSettings
+from botocore.auth import S3SigV4Auth, SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
@@ -47,6 +50,17 @@ class Client:
         assert reply.status_code < 300, reply.text
         return reply.text
 
+    async def iam(self, action: str, **values: str) -> str:
+        url, content = (
+            "http://localhost:9000/",
+            urlencode({"Action": action, "Version": "2010-05-08", **values}),
+        )
+        request = AWSRequest("POST", url, {"content-type": "application/x-www-form-urlencoded"}, content)
+        SigV4Auth(FIRST, "iam", "us-east-1").add_auth(request)
+        reply = await self.http.post(url, headers=dict(request.headers), content=content)
+        assert reply.status_code == 200, reply.text
+        return reply.text
+
     async def undo(
         self, to: Any, *, keys: Credentials = FIRST, bucket: str = "lake", **values: Any
     ) -> httpx.Response:
@@ -58,12 +72,31 @@ class Client:
         }
         return await self.send("POST", f"{PREFIX}/buckets/{bucket}/undo", json.dumps(content), keys)
 
+    async def restore(
+        self, snapshot: str = "monday", *, keys: Credentials = FIRST, bucket: str = "plain", **values: Any
+    ) -> httpx.Response:
+        content = json.dumps({"prefix": "", "dry_run": False, **values})
+        return await self.send(
+            "POST", f"{PREFIX}/buckets/{bucket}/snapshots/{snapshot}/restore", content, keys
+        )
+
+    async def snapshots(self, bucket: str = "plain") -> list[str]:
+        reply = json.loads(await self.s3("GET", f"{PREFIX}/buckets/{bucket}/snapshots"))
+        return [snapshot["name"] for snapshot in reply["snapshots"]]
+
 
 @pytest.fixture
 async def client(tmp_path: Any) -> AsyncIterator[Client]:
+    async with serving(tmp_path) as client:
+        yield client
+
+
+@asynccontextmanager
+async def serving(directory: Any, *disabled: str) -> AsyncIterator[Client]:
     other = UserSettings(access_key="other", secret_key=Secret("other-secret"))
     auth = AuthSettings(access_key="admin", secret_key=Secret("admin-secret"), users=(other,))
-    app = create_app(Settings(auth=auth, buckets=("lake",)), data=tmp_path)
+    settings = Settings(auth=auth, buckets=("lake",), plugins=PluginsSettings(disabled=disabled))
+    app = create_app(settings, data=directory)
     await app.start()
     try:
         async with httpx.AsyncClient(transport=httpx.ASGITransport(app)) as http:
@@ -209,3 +242,108 @@ async def test_invalid_undo_is_refused_with_the_reason(client: Client) -> None:
         (await client.undo(now, bucket="plain"), 409, "Versioning is not enabled for plain"),
     ):
         assert (reply.status_code, message in reply.json()["message"]) == (status, True), reply.text
+
+
+async def changed_since_snapshot(client: Client, bucket: str = "plain") -> None:
+    """In the snapshot monday the bucket has ``a``. Now it has another ``a``, and ``b``."""
+    await client.send("PUT", f"/{bucket}")
+    await client.s3("PUT", f"/{bucket}/a", "old")
+    await client.s3("POST", f"{PREFIX}/buckets/{bucket}/snapshots", '{"name": "monday"}')
+    for key in "ab":
+        await client.s3("PUT", f"/{bucket}/{key}", "new")
+
+
+async def test_restore_without_versioning_takes_a_snapshot_only_if_it_changes_objects(client: Client) -> None:
+    await changed_since_snapshot(client)
+    planned = (await client.restore(dry_run=True)).json()
+    assert {"restored": 1, "deleted": 1, "kept_as": None, "before": None}.items() <= planned.items()
+    assert await client.snapshots() == ["monday"]
+    done = (await client.restore()).json()
+    assert done == {**planned, "kept_as": done["kept_as"]}
+    assert await client.s3("GET", "/plain/a") == "old"
+    again = (await client.restore()).json()
+    assert (again["restored"], again["deleted"], again["kept_as"]) == (0, 0, None)
+    assert await client.snapshots() == ["monday", done["kept_as"]]
+    await client.restore(done["kept_as"])
+    assert [await client.s3("GET", f"/plain/{key}") for key in "ab"] == ["new", "new"]
+
+
+async def test_restore_with_versioning_takes_no_snapshot_and_is_undone_by_its_time(client: Client) -> None:
+    await changed_since_snapshot(client, "lake")
+    next_moment()
+    done = (await client.restore(bucket="lake")).json()
+    assert (done["restored"], done["deleted"], await client.snapshots("lake")) == (1, 1, ["monday"])
+    await client.undo(done["before"])
+    assert [await client.s3("GET", f"/lake/{key}") for key in "ab"] == ["new", "new"]
+
+
+async def test_restore_needs_the_rights_for_snapshots_in_addition_to_those_of_s3(client: Client) -> None:
+    async def allow(*actions: str) -> None:
+        policy = json.dumps({"Statement": [{"Effect": "Allow", "Action": actions, "Resource": "*"}]})
+        await client.iam("PutUserPolicy", UserName="anna", PolicyName="all", PolicyDocument=policy)
+
+    await changed_since_snapshot(client)
+    acl = (await client.s3("GET", "/plain/b", acl="")).replace("</Grant>", f"</Grant>{EVERYONE}", 1)
+    await client.s3("PUT", "/plain/b", acl, acl="")
+    await client.s3("POST", f"{PREFIX}/buckets/plain/snapshots", '{"name": "public"}')
+    await client.iam("CreateUser", UserName="anna")
+    created = await client.iam("CreateAccessKey", UserName="anna")
+    anna = Credentials(
+        *(re.findall(f"<{name}>(.+?)<", created)[0] for name in ("AccessKeyId", "SecretAccessKey"))
+    )
+    await allow("s3:*")
+    for name in ("monday", "unknown"):
+        refused = await client.restore(name, keys=anna, dry_run=True)
+        assert (refused.status_code, "bleepstore:ReadSnapshot" in refused.json()["message"]) == (403, True)
+    await allow("s3:*", "bleepstore:ReadSnapshot")
+    assert (await client.restore(keys=anna, dry_run=True)).json()["deleted"] == 1
+    refused = await client.restore(keys=anna)
+    assert (refused.status_code, "bleepstore:CreateSnapshot" in refused.json()["message"]) == (403, True)
+    await allow("s3:ListBucket", "s3:DeleteObject", "bleepstore:ReadSnapshot", "bleepstore:CreateSnapshot")
+    done = (await client.restore(keys=anna)).json()
+    assert (done["deleted"], done["denied"], await client.s3("GET", "/plain/a")) == (1, 1, "new")
+    await allow("s3:ListBucket", "s3:Put*", "s3:GetObjectAcl", "bleepstore:*Snapshot")
+    assert (await client.restore("public", keys=anna)).json()["denied"] == 1  # the ACL grants no read
+
+
+@pytest.mark.parametrize(("deleted", "message"), [("none", "may have 4 objects"), ("b", "With it, the")])
+async def test_restore_leaves_no_snapshot_if_the_quota_of_the_account_is_too_small(
+    client: Client, deleted: str, message: str
+) -> None:
+    await client.s3("PUT", "/plain")
+    for key in "ab":
+        await client.s3("PUT", f"/plain/{key}", "old")
+    await client.s3("POST", f"{PREFIX}/buckets/plain/snapshots", '{"name": "monday"}')
+    await client.s3("PUT", "/plain/a", "new")
+    await client.s3("DELETE", f"/plain/{deleted}")
+    content = json.dumps({"max_bytes": None, "max_objects": 4})
+    await client.s3("PUT", f"{PREFIX}/accounts/admin/quota", content)
+    refused = (await client.restore()).json()
+    assert (refused["code"], message in refused["message"]) == ("QuotaExceeded", True), refused
+    assert (await client.snapshots(), await client.s3("GET", "/plain/a")) == (["monday"], "new")
+
+
+async def test_invalid_restore_is_refused_with_the_reason(client: Client) -> None:
+    await changed_since_snapshot(client)
+    statement = {"Effect": "Allow", "Principal": "*", "Action": "*", "Resource": "arn:aws:s3:::plain*"}
+    await client.s3("PUT", "/plain", json.dumps({"Statement": [statement]}), policy="")
+    for reply, status, code in (
+        (await client.restore("tuesday"), 404, "NoSuchSnapshot"),
+        (await client.restore(bucket="lake"), 404, "NoSuchSnapshot"),
+        (await client.restore(bucket="plain@monday"), 404, "NoSuchBucket"),
+        (await client.restore(prefix=None), 400, "InvalidArgument"),
+        (await client.restore(keys=OTHER), 403, "AccessDenied"),
+    ):
+        assert (reply.status_code, reply.json()["code"]) == (status, code), reply.text
+    assert await client.s3("GET", "/plain/b") == "new"
+
+
+async def test_restore_needs_versioning_if_the_feature_snapshots_is_disabled(tmp_path: Any) -> None:
+    async with serving(tmp_path) as client:
+        await changed_since_snapshot(client)
+    async with serving(tmp_path, "snapshots") as client:
+        assert (await client.restore(dry_run=True)).json()["restored"] == 1
+        refused = await client.restore()
+        assert (refused.status_code, "or enable versioning" in refused.json()["message"]) == (501, True)
+        await client.s3("PUT", "/plain", ENABLED, versioning="")
+        assert (await client.restore()).json()["restored"] == 1

@@ -106,6 +106,30 @@ def test_undo_brings_back_a_deleted_folder(run, monkeypatch):
         assert (code, "Versioning is not enabled for plain" in err) == (2, True)
 
 
+@pytest.mark.ci
+def test_undo_to_a_snapshot_names_the_snapshot_that_undoes_it(run, monkeypatch):
+    with Server() as server:
+        monkeypatch.setenv("BLEEPSTORE_AUTH_ACCESS_KEY", server.access_key)
+        monkeypatch.setenv("BLEEPSTORE_AUTH_SECRET_KEY", server.secret_key)
+        server.create_bucket("photos")
+        server._request("PUT", "photos/cats/a", body=b"old")
+        assert run("snapshot", "add", "photos", "monday", "--endpoint", server.endpoint)[0] == 0
+        for key in ("cats/a", "dogs/b"):
+            server._request("PUT", f"photos/{key}", body=b"new")
+        command = ("undo", "s3://photos/cats/", "--endpoint", server.endpoint, "--snapshot")
+
+        code, out, _ = run(*command, "monday", "--dry-run")
+        assert (code, out) == (0, "photos/cats/ in the snapshot monday:\n1  to restore (3 B)\n")
+        code, out, _ = run(*command, "monday")
+        assert (code, server._request("GET", "photos/cats/a")) == (0, "old")
+        kept = out.partition("to undo this, use --snapshot ")[2].strip()
+        assert json.loads(run(*command, kept, "--json")[1])["restored"] == 1
+        assert [server._request("GET", f"photos/{key}") for key in ("cats/a", "dogs/b")] == ["new", "new"]
+
+        code, _, err = run(*command, "tuesday")
+        assert (code, "photos has no snapshot 'tuesday'" in err) == (2, True)
+
+
 def listing(s3) -> dict[str, tuple[str, int]]:
     """ETag and size of each object."""
     found = s3.list_objects_v2(Bucket="photos").get("Contents", ())

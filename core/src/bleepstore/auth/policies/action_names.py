@@ -148,8 +148,8 @@ GetKeepDeleted GetLogLevel GetReplicationStatus GetRequestHistory GetServer GetS
 ListBucketRights ListBuckets ListEventTargets ListExpirations ListFaults ListFolder ListIamRights
 ListInventories ListMatchingObjects ListObjectsAt ListOwnFolders ListRecordedRequests ListReplicationRules
 ListReplicationTargets ListRequests ListSortedObjects ListTasks ListUploads ListWebsiteHosts ReleaseFault
-RepairReplication ResetRehearsal RunAnalytics RunInventory SetAccountQuota SetBucketQuota SetKeepDeleted
-SetLeniency SetLogLevel TestAlerts TestEventTarget UndoChanges
+RepairReplication ResetRehearsal RestoreSnapshot RunAnalytics RunInventory SetAccountQuota SetBucketQuota
+SetKeepDeleted SetLeniency SetLogLevel TestAlerts TestEventTarget UndoChanges
 """
 _OWN_SNAPSHOTS = "CreateSnapshot DeleteSnapshot ReadSnapshot"
 

@@ -45,7 +45,7 @@ _shtab_bleepstore_commands() {
     snapshot:'Keep the objects of a bucket as they are now.'
     sql:'Query a CSV, JSON or Parquet object with SQL.'
     status:'Show whether the store of a running server is safe, on all its nodes, and how to mend each problem. Exit code 1: there is a problem, or the server does not answer.'
-    undo:'Make the objects of a bucket what they were at an earlier time.'
+    undo:'Make the objects of a bucket what they were at an earlier time, or in a snapshot.'
     user:'Manage users of a running server and their keys, or get temporary keys.'
   )
   _describe 'bleepstore commands' _commands
@@ -1485,6 +1485,7 @@ _shtab_bleepstore_status_defaults_added=0
 _shtab_bleepstore_undo_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--to[the time to go back to\: 10\:05 (today), 2h (ago), 2026-01-31T10\:05 or 2026-01-31T10\:05Z]:TIME:"
+  "--snapshot[the snapshot to go back to\; needs no versioning]:NAME:"
   "--prefix[only objects whose keys begin with this]:prefix:"
   "--dry-run[show what would change, and change nothing]"
   "--json[print JSON]"

@@ -96,8 +96,12 @@ class RestoreVersion(Command):
     """As in :class:`CommitObject`."""
     snapshot: int | None = None
     """The id of the bucket's snapshot that has the version. The bucket then needs no versioning."""
+    kept_in: int | None = None
+    """The id of the bucket that must keep the replaced object: this bucket, with versioning enabled, or a
+    finished snapshot of it. Otherwise BUCKET_STATE; OBJECT_CHANGED if the key differs from that snapshot.
+    Since API 2.6."""
 
-    level = property(lambda command: RESTORE_LEVEL if command.snapshot is None else COPY_LEVEL)
+    level = property(lambda command: COPY_LEVEL if command.snapshot or command.kept_in else RESTORE_LEVEL)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -130,8 +134,10 @@ class DeleteObject(Command):
     """As in :class:`CommitObject`."""
     replica: Replica | None = None
     """Adds the replica of a delete marker, without conditions. Refusals: as in :class:`CommitObject`."""
+    kept_in: int | None = None
+    """As in :class:`RestoreVersion`. Since API 2.6."""
 
-    level = property(_level_of_origin)  # see Command.level
+    level = property(lambda command: COPY_LEVEL if command.kept_in else _level_of_origin(command))
 
 
 @dataclass(slots=True, kw_only=True)

@@ -17,6 +17,7 @@ from bleepstore.sqlite.apply import (
     version_locks,
     write_intents,
 )
+from bleepstore.sqlite.apply.kept_objects import NOT_VERSIONED, check_kept
 from bleepstore.sqlite.apply.overhead import stored_size
 from bleepstore.sqlite.apply.preconditions import check, check_deletion, check_match, only_version
 from bleepstore.sqlite.apply.references import CurrentRow, add_segments, share, shared_row, spans
@@ -72,7 +73,9 @@ def restore_version(transaction: Transaction, command: c.RestoreVersion) -> Comm
         ):
             raise Refused(Reason.SOURCE_CHANGED)
     elif facts.versioning != "Enabled":
-        raise Refused(Reason.BUCKET_STATE, "Versioning is not enabled for the bucket.")
+        raise Refused(Reason.BUCKET_STATE, NOT_VERSIONED)
+    if command.kept_in is not None:
+        check_kept(transaction, bucket, key, command.kept_in)
     old = transaction.current(bucket, key)
     if key_versions.latest_seq(transaction, bucket, key, old) != command.latest:
         raise Refused(Reason.OBJECT_CHANGED)
@@ -132,6 +135,8 @@ def delete_object(transaction: Transaction, command: c.DeleteObject) -> Deleted:
         return replica_versions.put_marker(transaction, command, command.replica)
     versioned = transaction.facts(command.bucket).versioning is not None
     key = command.key.encode()
+    if command.kept_in is not None:
+        check_kept(transaction, command.bucket, key, command.kept_in)
     latest = transaction.current(command.bucket, key)
     if versioned and command.version is not None:
         found = key_versions.find(transaction, command.bucket, key, command.version)

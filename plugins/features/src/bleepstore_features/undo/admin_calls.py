@@ -1,6 +1,6 @@
-"""Undo: shows the objects of a bucket as they were at a time, and makes them so again.
+"""Undo: shows the objects of a bucket as they were at a time, and restores a time or a snapshot.
 
-The caller needs the permissions of S3 for each change, and no others.
+The caller needs the permissions of S3 for each change, and not those of an administrator.
 """
 
 from __future__ import annotations
@@ -8,15 +8,20 @@ from __future__ import annotations
 import logging
 from dataclasses import asdict
 from datetime import UTC, datetime
+from typing import TYPE_CHECKING
 
-from bleepstore.admin.bucket_rights import LIST_VERSIONS, authorize
+from bleepstore.admin.bucket_rights import LIST_BUCKET, LIST_VERSIONS, authorize
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
+from bleepstore.app.feature import lazy
 from bleepstore.errors import S3Error
 from bleepstore.events import NOTIFICATION
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
 from bleepstore.metadata.write_times import UndatedObject
 from bleepstore.s3.event_origin import request_origin
+
+if TYPE_CHECKING:
+    from bleepstore_features.undo.undo import Changes
 
 PAGE = 1000
 
@@ -61,21 +66,16 @@ async def undo(call: Call) -> Json:
     from bleepstore_features.undo.rights import UndoRights
     from bleepstore_features.undo.undo import Stopped, Undo
 
-    prefix, dry_run = call.content["prefix"], call.content["dry_run"]
-    if not isinstance(prefix, str) or not isinstance(dry_run, bool):
-        raise AdminError("InvalidArgument", "prefix must be a string, and dry_run must be true or false.")
-    await authorize(call.exchange, call.path["bucket"], prefix)
+    prefix, dry_run = await checked_arguments(call)
     bucket = await _versioned_bucket(call)
     time = _time(call, bucket, call.content["to"], "to")
-    x = call.exchange
-    origin = request_origin(x) if NOTIFICATION in bucket.documents else None
-    work = Undo(call.services, bucket, time, prefix, UndoRights(x, bucket).may, origin)
+    rights = UndoRights(call.exchange, bucket)
+    work = Undo(call.services, bucket, time, prefix, rights.may, event_origin(call, bucket))
     planned, stopped = await work.plan(), None
-    times = {"to": _precise(time), "before": _precise(call.services.clock() - 1)}
+    times = {"to": precise(time), "before": precise(call.services.clock() - 1)}
     if dry_run:
         return {**times, **asdict(planned), "stopped": None}
-    if planned.missing_bytes > 0 or planned.missing_objects > 0:
-        raise AdminError("QuotaExceeded", _missing(planned.missing_objects, planned.missing_bytes))
+    check_quota(planned)
     try:
         await work.run()
     except Stopped as reason:
@@ -87,11 +87,24 @@ async def undo(call: Call) -> Json:
         "%s has undone changes in %s since %s: %d objects restored, %d deleted",
         call.caller,
         bucket.name,
-        _precise(time),
+        precise(time),
         done.restored,
         done.deleted,
     )
     return {**times, **asdict(done), "stopped": stopped}
+
+
+async def checked_arguments(call: Call) -> tuple[str, bool]:
+    """``prefix`` and ``dry_run``. Raises AdminError, also if the caller may not list the prefix."""
+    prefix, dry_run = call.content["prefix"], call.content["dry_run"]
+    if not isinstance(prefix, str) or not isinstance(dry_run, bool):
+        raise AdminError("InvalidArgument", "prefix must be a string, and dry_run must be true or false.")
+    await authorize(call.exchange, call.path["bucket"], prefix)
+    return prefix, dry_run
+
+
+def event_origin(call: Call, bucket: BucketRecord) -> str | None:
+    return request_origin(call.exchange) if NOTIFICATION in bucket.documents else None
 
 
 async def _versioned_bucket(call: Call) -> BucketRecord:
@@ -125,23 +138,25 @@ def _time(call: Call, bucket: BucketRecord, text: object, name: str) -> int:
         message = f"{name} must be a time with its offset from UTC, such as 2026-01-31T10:05:00Z."
         raise AdminError("InvalidArgument", message)
     if time > call.services.clock():
-        raise AdminError("InvalidArgument", f"{name} is in the future: {_precise(time)}.")
+        raise AdminError("InvalidArgument", f"{name} is in the future: {precise(time)}.")
     if time < bucket.created:
         message = (
-            f"{bucket.name} did not exist at {_precise(time)}: it was created at {_precise(bucket.created)}."
+            f"{bucket.name} did not exist at {precise(time)}: it was created at {precise(bucket.created)}."
         )
         raise AdminError("InvalidArgument", message)
     return time
 
 
-def _missing(objects: int, size: int) -> str:
-    """The message for a quota that does not suffice."""
-    counts = ((objects, "object"), (size, "byte"))
+def check_quota(planned: Changes, beginning: str = "The") -> None:
+    """Raises AdminError QuotaExceeded if a quota does not suffice."""
+    counts = ((planned.missing_objects, "object"), (planned.missing_bytes, "byte"))
     parts = [f"{count:,} {unit}{'' if count == 1 else 's'}" for count, unit in counts if count > 0]
-    return f"The restored objects exceed the quota by {' and '.join(parts)}. Nothing was changed."
+    if parts:
+        text = f"{beginning} restored objects exceed the quota by {' and '.join(parts)}. Nothing was changed."
+        raise AdminError("QuotaExceeded", text)
 
 
-def _precise(milliseconds: int) -> str:
+def precise(milliseconds: int) -> str:
     """``2026-01-02T03:04:05.678Z``."""
     moment = datetime.fromtimestamp(milliseconds / 1000, UTC)
     return moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
@@ -163,5 +178,13 @@ CALLS = (
         handler=undo,
         content=("to", "prefix", "dry_run"),
         permission=LIST_VERSIONS,
+    ),
+    CallSpec(
+        name="RestoreSnapshot",
+        method="POST",
+        path="/buckets/{bucket}/snapshots/{snapshot}/restore",
+        handler=lazy("bleepstore_features.undo.snapshot_call.restore_snapshot"),
+        content=("prefix", "dry_run"),
+        permission=LIST_BUCKET,
     ),
 )

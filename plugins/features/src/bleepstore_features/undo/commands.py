@@ -1,4 +1,4 @@
-"""``bleepstore undo``: makes the objects of a bucket what they were at an earlier time."""
+"""``bleepstore undo``: makes the objects of a bucket what they were at an earlier time, or in a snapshot."""
 
 from __future__ import annotations
 
@@ -19,33 +19,42 @@ UNDATED = "an earlier release has rekeyed or imported them"
 
 def configure(parser: ArgumentParser) -> None:
     parser.add_argument("bucket", type=address, metavar="BUCKET[/PREFIX]")
-    parser.add_argument("--to", required=True, metavar="TIME", help=f"the time to go back to: {PAST_TIMES}")
+    goal = parser.add_mutually_exclusive_group(required=True)
+    goal.add_argument("--to", metavar="TIME", help=f"the time to go back to: {PAST_TIMES}")
+    goal.add_argument("--snapshot", metavar="NAME", help="the snapshot to go back to; needs no versioning")
     parser.add_argument("--prefix", default="", help="only objects whose keys begin with this")
     parser.add_argument("--dry-run", action="store_true", help="show what would change, and change nothing")
     add_options(parser)
 
 
 def run(options: Namespace) -> int:
-    moment = read_time(options.to, datetime.now().astimezone())
     bucket, prefix = options.bucket.with_key(options.prefix)
-    content: Json = {"to": moment.isoformat(), "prefix": prefix, "dry_run": True}
-    path = ("buckets", bucket, "undo")
+    content: Json = {"prefix": prefix, "dry_run": True}
+    if options.snapshot is None:
+        moment = read_time(options.to, datetime.now().astimezone())
+        content["to"] = moment.isoformat()
+        path, goal = ["buckets", bucket, "undo"], f"at {shown_time(moment)}"
+        again = f"To continue, run the command again with --to {moment.isoformat()}"
+    else:
+        path = ["buckets", bucket, "snapshots", options.snapshot, "restore"]
+        goal, again = f"in the snapshot {options.snapshot}", "To continue, run the command again"
     with admin_client(options) as server:
         server.wait(TIMEOUT)
         reply = server.call("POST", *path, content=content)
         if not options.json:
             place = f"{bucket}/{prefix}" if prefix else bucket
-            print_shown(f"{place} at {shown_time(moment)}:", *_show(reply, done=False))
+            print_shown(f"{place} {goal}:", *_show(reply, done=False))
         if not options.dry_run:
             reply = server.call("POST", *path, content={**content, "dry_run": False})
             if not options.json:
                 print_shown("", *_show(reply, done=True))
-                if reply["restored"] or reply["deleted"]:
+                if reply.get("kept_as"):
+                    print_shown(f"to undo this, use --snapshot {reply['kept_as']}")
+                elif reply["restored"] or reply["deleted"]:
                     print_shown(f"to undo this, use --to {reply['before']}")
     if options.json:
         print_json(reply, indent=2)
     if reply["stopped"]:
-        again = f"To continue, run the command again with --to {moment.isoformat()}"
         raise CommandFailed(f"the undo has stopped: {reply['stopped']} {again}")
     return DONE
 

@@ -11,11 +11,12 @@ class UndoPlugin(Feature):
     commands = (
         CommandSpec(
             name="undo",
-            help="make the objects of a bucket what they were at an earlier time",
+            help="make the objects of a bucket what they were at an earlier time, or in a snapshot",
             module="bleepstore_features.undo.commands",
             group="Objects",
             examples=(
                 "bleepstore undo s3://photos/2026/ --to 1h --dry-run  # what has changed in the last hour",
+                "bleepstore undo photos --snapshot before-import --dry-run  # what differs from a snapshot",
             ),
         ),
     )

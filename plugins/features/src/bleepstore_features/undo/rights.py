@@ -5,22 +5,46 @@ from __future__ import annotations
 from dataclasses import replace
 
 from bleepstore.access import AclRight, Permission, Scope
-from bleepstore.auth.policies.decision import implied_request, is_allowed
+from bleepstore.admin_calls import AdminError
+from bleepstore.auth.policies.decision import implied_request, is_allowed, refusal
 from bleepstore.auth.policies.exact_copies import copy_refusal
+from bleepstore.auth.refusal_reasons import access_denied, refusal_message
 from bleepstore.auth.signatures.signers import renewed_identity
 from bleepstore.exchange import Access, Exchange
-from bleepstore.metadata import BucketRecord, ChangedKey
+from bleepstore.metadata import BucketRecord, ChangedKey, ObjectRecord
 from bleepstore.metadata.object_annotations import ANNOTATED
 from bleepstore.metadata.version_ids import NULL_VERSION
 
+READ = Permission(action="s3:GetObject", right=AclRight.READ, on=Scope.OBJECT)
 DELETE = Permission(action="s3:DeleteObject", right=AclRight.WRITE, on=Scope.BUCKET)
+READ_SNAPSHOT = Permission(action="bleepstore:ReadSnapshot", right=AclRight.OWNER, on=Scope.BUCKET)
+CREATE_SNAPSHOT = Permission(action="bleepstore:CreateSnapshot", right=AclRight.OWNER, on=Scope.BUCKET)
+
+
+async def require(x: Exchange, permission: Permission, bucket: BucketRecord, cause: str) -> None:
+    """Raises AdminError AccessDenied unless the caller has a right for snapshots.
+
+    No bucket policy gives these rights to another account. ``cause``: why undo needs the right.
+    """
+    access = Access(identity=x.identity, permission=permission, bucket=bucket, exchange=x)
+    if x.identity.account is None or not x.identity.account.acts_as(bucket.owner):
+        raise access_denied("only the account that owns a bucket can use its snapshots")
+    if not await is_allowed(access):
+        x.refusal = refusal(access)
+        message = f"{cause} That needs {permission.action}. {refusal_message(x.identity, x.refusal) or ''}"
+        error = AdminError("AccessDenied", message.strip())
+        error.add_note(x.refusal)
+        raise error
 
 
 class UndoRights:
-    def __init__(self, x: Exchange, bucket: BucketRecord) -> None:
+    """``snapshot``: the hidden bucket from which objects are restored, instead of older versions."""
+
+    def __init__(self, x: Exchange, bucket: BucketRecord, snapshot: BucketRecord | None = None) -> None:
         self._copy = implied_request(x, "CopyObject")
         self._deletion = implied_request(x, "DeleteObject")
         self._bucket = bucket
+        self._snapshot = snapshot
 
     async def may(self, change: ChangedKey) -> bool:
         """Whether the caller may make a change now. Raises S3Error if its access key is no longer valid."""
@@ -31,16 +55,34 @@ class UndoRights:
         bucket = await metadata.bucket(self._bucket.name)
         if bucket is None or bucket.id != self._bucket.id:
             return False
+        if self._snapshot is not None and not await is_allowed(
+            Access(identity=identity, permission=READ_SNAPSHOT, bucket=bucket, exchange=x)
+        ):
+            return False
         if not change.seq:
             return await is_allowed(
                 Access(identity=identity, permission=DELETE, bucket=bucket, key=change.key, exchange=x)
             )
-        version = change.version or NULL_VERSION
-        _, source = await metadata.object(bucket.name, change.key, version)
+        holder, version = self._snapshot or bucket, None if self._snapshot else change.version or NULL_VERSION
+        _, source = await metadata.object(holder.name, change.key, version)
         if source is None:
             return True  # it has just been deleted permanently, and nothing will be restored
         if identity.account is None or not identity.account.acts_as(source.properties.owner):
             return False  # a copy by this caller would not belong to that account
-        reads = metadata.annotation_reads if ANNOTATED in bucket.documents else None
+        if self._snapshot is not None and not await _may_read_without_acl(x, bucket, source):
+            return False
+        reads = metadata.annotation_reads if ANNOTATED in holder.documents else None
         annotated = reads is not None and bool(await reads.page(source, limit=1))
         return await copy_refusal(x, bucket, source, version, change.key, annotated=annotated) is None
+
+
+async def _may_read_without_acl(x: Exchange, bucket: BucketRecord, source: ObjectRecord) -> bool:
+    """The owner cannot revoke an ACL in a snapshot, so it grants no read there."""
+    if source.properties.acl is None:
+        return True
+    private = replace(source, properties=replace(source.properties, acl=None))
+    return await is_allowed(
+        Access(
+            identity=x.identity, permission=READ, bucket=bucket, key=source.key, object=private, exchange=x
+        )
+    )

@@ -9,12 +9,13 @@ that version stays.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, ChangedKey, MetadataFull, Reason, Refused
+from bleepstore.metadata import BucketRecord, ChangedKey, MetadataFull, Reason, Refused, Usage
+from bleepstore.metadata.bucket_copies import Difference
 from bleepstore.metadata.commands import DeleteObject, RestoreVersion
 from bleepstore.metadata.lifecycle_rules import Rules, next_midnight
 from bleepstore.metadata.write_times import UndatedChange
@@ -66,6 +67,25 @@ class Changes:
             self.deleted += 1
 
 
+@dataclass(slots=True)
+class _Growth:
+    """The amounts that the planned changes add to the usage of the bucket."""
+
+    objects: int = 0
+    size: int = 0
+    overhead: int = 0
+    needs_objects: bool = False
+    """Whether a single change adds an object. Otherwise no quota of objects refuses one."""
+    needs_space: bool = False
+
+    def add(self, difference: Difference) -> None:
+        self.objects += difference.objects
+        self.size += difference.size
+        self.overhead += difference.overhead
+        self.needs_objects |= difference.objects > 0
+        self.needs_space |= difference.needs_space
+
+
 class Stopped(Exception):
     """The undo has ended before all objects were changed. The message has the reason."""
 
@@ -91,6 +111,7 @@ class Undo:
         self._begun_at: int | None = None
         """The seq of the last change that the undo considers."""
         self._rules = Rules(())
+        self._growth = _Growth()
         self._since_check = 0
         self.done = Changes()
 
@@ -101,40 +122,60 @@ class Undo:
         stored = await stored_rules(self._services.metadata, self._bucket.id, ended=True)
         if stored is not None:
             self._rules = await stored.read_in_turns(self._services.settings.lifecycle.day)
-        planned, overhead = Changes(), 0
-        async for change in self._changes():
+        planned, self._growth = Changes(), _Growth()
+        async for difference in self._differences():
+            change = difference.change
             if not change.is_known:
                 planned.lost += 1
-            elif change.seq == change.latest:
+            elif isinstance(change, UndatedChange) and change.seq == change.latest:
                 planned.undated += 1
             elif not await self._may(change):
                 planned.denied += 1
             else:
                 planned.add(change)
-                overhead += change.overhead
-        for used in await metadata.quotas(self._bucket):
-            if used.max_objects is not None and planned.restored:
-                missing = used.objects + planned.restored - used.max_objects
+                self._growth.add(difference)
+        await self.count_missing(planned)
+        return planned
+
+    async def count_missing(self, planned: Changes) -> None:
+        """Record by how much the quotas are too small now for the changes of :meth:`plan`."""
+        growth = self._growth
+        for used in await self._services.metadata.quotas(self._bucket):
+            if used.max_objects is not None and growth.needs_objects:
+                missing = used.objects + growth.objects - used.max_objects
                 planned.missing_objects = max(planned.missing_objects, missing)
-            if used.max_bytes is not None and planned.restored:
-                more = planned.bytes + (overhead if used.overhead else 0)  # not all stores count it
+            if used.max_bytes is not None and growth.needs_space:
+                more = growth.size + (growth.overhead if self._counts_overhead(used) else 0)
                 missing = used.counted_bytes + more - used.max_bytes
                 planned.missing_bytes = max(planned.missing_bytes, missing)
-        return planned
+
+    def _counts_overhead(self, used: Usage) -> bool:
+        return used.overhead != 0  # not all stores count it
 
     async def run(self) -> None:
         """Change the objects, and count in ``done``. Call :meth:`plan` before.
 
         Raises Stopped, and the errors of the metadata engine.
         """
+        for is_due in await self._passes():
+            await self._run_pass(is_due)
+
+    async def _passes(self) -> Sequence[Callable[[Difference], bool]]:
+        """For each pass over the keys, a function that selects its changes."""
+        return (lambda difference: True,)
+
+    async def _run_pass(self, is_due: Callable[[Difference], bool]) -> None:
         waiting: list[ChangedKey] = []
-        async for change in self._changes():
+        async for difference in self._differences():
+            if not is_due(difference):
+                continue
+            change = difference.change
             assert self._begun_at is not None
             if change.latest > self._begun_at:
                 self.done.newer += 1
             elif not change.is_known:
                 self.done.lost += 1
-            elif change.seq == change.latest:
+            elif isinstance(change, UndatedChange) and change.seq == change.latest:
                 self.done.undated += 1
             elif not await self._may(change):
                 self.done.denied += 1
@@ -145,7 +186,7 @@ class Undo:
                 waiting = []
         await self._apply(waiting)
 
-    async def _changes(self) -> AsyncIterator[ChangedKey]:
+    async def _differences(self) -> AsyncIterator[Difference]:
         after: str | None = ""
         while after is not None:
             page = await self._services.metadata.changed_keys(
@@ -154,7 +195,8 @@ class Undo:
             if self._begun_at is None:
                 self._begun_at = page.seq
             async for change in in_turns(page.keys):
-                yield change._replace(is_known=change.is_known and not self._may_have_expired(change))
+                checked = change._replace(is_known=change.is_known and not self._may_have_expired(change))
+                yield Difference(checked, int(change.seq > 0), change.size, change.overhead)
             after = page.after
 
     def _may_have_expired(self, change: ChangedKey) -> bool:
@@ -193,14 +235,17 @@ class Undo:
         if failure is not None:
             raise failure
 
-    async def _change(self, change: ChangedKey) -> None:
-        services = self._services
-        common: dict[str, Any] = {
-            **services.stamp(),
+    def _members(self, change: ChangedKey) -> dict[str, Any]:
+        """The members that the commands for a restoration and a deletion have in common."""
+        return {
+            **self._services.stamp(),
             "bucket": self._bucket.id,
             "key": change.key,
             "origin": self._origin,
         }
+
+    async def _change(self, change: ChangedKey) -> None:
+        services, common = self._services, self._members(change)
         if change.seq:
             await services.metadata.apply(RestoreVersion(**common, seq=change.seq, latest=change.latest))
         else:

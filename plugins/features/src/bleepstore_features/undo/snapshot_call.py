@@ -1,0 +1,98 @@
+"""The admin call RestoreSnapshot."""
+
+from __future__ import annotations
+
+import logging
+from dataclasses import asdict
+
+from bleepstore.admin_calls import AdminError, Call, Json
+from bleepstore.errors import S3Error
+from bleepstore.metadata import BucketRecord, Reason, Refused
+from bleepstore.metadata.bucket_copies import BucketCopy
+from bleepstore.metadata.version_ids import VERSIONING
+
+from bleepstore_features.undo.admin_calls import check_quota, checked_arguments, event_origin, precise
+from bleepstore_features.undo.rights import CREATE_SNAPSHOT, READ_SNAPSHOT, UndoRights, require
+from bleepstore_features.undo.snapshot_undo import SnapshotUndo
+from bleepstore_features.undo.undo import Changes, Stopped
+
+log = logging.getLogger("bleepstore.admin")
+
+
+async def restore_snapshot(call: Call) -> Json:
+    """RestoreSnapshot: make all objects below ``prefix`` what they are in a snapshot.
+
+    ``dry_run``: only count. Raises AdminError if it changes nothing because of a right, a quota or a limit.
+    """
+    prefix, dry_run = await checked_arguments(call)
+    bucket, services = await call.bucket(), call.services
+    await require(call.exchange, READ_SNAPSHOT, bucket, "Undo reads the snapshot.")
+    snapshot = await _ready_snapshot(call, bucket)
+    rights = UndoRights(call.exchange, bucket, snapshot.bucket)
+    work = SnapshotUndo(services, bucket, snapshot, prefix, rights.may, event_origin(call, bucket))
+    has_versions = await services.metadata.bucket_document(bucket.id, VERSIONING) == b"Enabled"
+    try:
+        planned = await work.plan()
+    except Stopped as reason:
+        raise AdminError("NoSuchSnapshot", str(reason)) from None
+    before = precise(services.clock() - 1) if has_versions else None
+    reply: Json = {"before": before, "kept_as": None, "stopped": None}
+    if dry_run or not (planned.restored or planned.deleted):
+        return {**asdict(planned), **reply}
+    check_quota(planned)
+    if not has_versions:
+        reply["kept_as"] = await _keep_objects(call, bucket, work)
+    try:
+        await work.run()
+    except Stopped as reason:
+        reply["stopped"] = str(reason)
+    except S3Error as error:  # the caller's access key was deleted
+        reply["stopped"] = error.message
+    log.info(
+        "%s has restored the snapshot %s of %s: %d objects restored, %d deleted",
+        call.caller,
+        snapshot.origin.name,
+        bucket.name,
+        work.done.restored,
+        work.done.deleted,
+    )
+    return {**asdict(work.done), **reply}
+
+
+async def _ready_snapshot(call: Call, bucket: BucketRecord) -> BucketCopy:
+    """The snapshot in the path. Raises AdminError."""
+    metadata, name = call.services.metadata, call.path["snapshot"]
+    if metadata.copy_reads is None or not call.services.objects.keeps_versions:
+        raise AdminError("NotImplemented", "Gateways and served folders have no snapshots.")
+    await metadata.current()
+    snapshot = await metadata.copy_reads.snapshot(bucket, name)
+    if snapshot is None:
+        raise AdminError("NoSuchSnapshot", f"{bucket.name} has no snapshot {name[:100]!r}.")
+    if snapshot.state != "ready":
+        raise AdminError("InvalidBucketState", f"The snapshot {name} is not finished yet. Try again later.")
+    return snapshot
+
+
+async def _keep_objects(call: Call, bucket: BucketRecord, work: SnapshotUndo) -> str:
+    """Take a snapshot of the present objects, and return its name. Raises AdminError."""
+    cause = f"Versioning is not enabled for {bucket.name}, so undo takes a snapshot first."
+    if "snapshots" in call.services.disabled_features:
+        remedy = "The feature snapshots is disabled or not installed. Enable it, or enable versioning."
+        raise AdminError("NotImplemented", f"{cause} {remedy}")
+    await require(call.exchange, CREATE_SNAPSHOT, bucket, cause)
+    try:
+        name = await work.take_snapshot()
+    except Stopped as reason:
+        raise AdminError("Conflict", f"{reason} Nothing was changed.") from None
+    except Refused as refused:
+        codes = {Reason.QUOTA_EXCEEDED: "QuotaExceeded", Reason.BUCKET_STATE: "InvalidBucketState"}
+        if refused.reason not in codes:
+            raise
+        raise AdminError(codes[refused.reason], f"{cause} {refused.detail} Nothing was changed.") from None
+    shortfall = Changes()
+    await work.count_missing(shortfall)  # the new snapshot counts for the quota of the account
+    if shortfall.missing_objects > 0 or shortfall.missing_bytes > 0:
+        await work.remove_snapshot()
+        check_quota(shortfall, f"{cause} With it, the")
+    log.info("%s has taken the snapshot %s of %s before an undo", call.caller, name, bucket.name)
+    return name

@@ -1,0 +1,117 @@
+"""An undo to a snapshot. It compares the bucket with the snapshot, and needs no versioning.
+
+If the bucket does not keep replaced objects as versions, the undo first takes a snapshot that keeps them.
+Each command names the place that keeps its object, and is refused if that place does not have the object as
+it is now. So no write of a client is lost, also not a change of tags or a deletion.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from datetime import UTC, datetime
+from typing import Any
+
+from bleepstore.exchange import Services
+from bleepstore.metadata import BucketRecord, ChangedKey, Reason, Refused, Usage
+from bleepstore.metadata.bucket_copies import BeginCopy, BucketCopy, Difference, DropBucket
+from bleepstore.metadata.commands import DeleteObject, RestoreVersion
+from bleepstore.turns import in_turns
+from bleepstore.upkeep.bucket_copying import copy_rows, drop_rows
+
+from bleepstore_features.undo.undo import Stopped, Undo
+
+NAME = "before-undo-%Y%m%d-%H%M%S"
+"""The name of the snapshot that an undo takes first, with the time in UTC."""
+
+
+class SnapshotUndo(Undo):
+    """Call :meth:`take_snapshot` between ``plan`` and ``run``, unless versioning is enabled."""
+
+    def __init__(
+        self,
+        services: Services,
+        bucket: BucketRecord,
+        snapshot: BucketCopy,
+        prefix: str,
+        may: Callable[[ChangedKey], Awaitable[bool]],
+        origin: str | None,
+    ) -> None:
+        super().__init__(services, bucket, snapshot.bucket.created, prefix, may, origin)
+        assert services.metadata.copy_reads is not None
+        self._reads = services.metadata.copy_reads
+        self._snapshot = snapshot
+        self._kept_in = bucket.id
+
+    async def take_snapshot(self) -> str:
+        """Take the snapshot that keeps the present objects, and return its name.
+
+        Raises Refused QUOTA_EXCEEDED or BUCKET_STATE, Stopped, and the errors of the metadata engine.
+        """
+        services = self._services
+        name = datetime.fromtimestamp(services.clock() / 1000, UTC).strftime(NAME)
+        common: dict[str, Any] = {"source": self._bucket.id, "is_fork": False}
+        try:
+            target = await services.metadata.apply(BeginCopy(**services.stamp(), **common, name=name))
+        except Refused as refused:
+            if refused.reason is not Reason.BUCKET_EXISTS:
+                raise
+            command = BeginCopy(**services.stamp(), **common, name="", label=name)
+            target = await services.metadata.apply(command)
+        try:
+            await copy_rows(services, target)
+        except Refused as refused:
+            if refused.reason is not Reason.NO_SUCH_BUCKET:
+                raise
+        taken = await self._reads.copy(target)
+        if taken is None or taken.state != "ready":
+            raise Stopped(f"The snapshot {name} was removed while the undo was taking it.")
+        self._kept_in = target
+        return taken.origin.name
+
+    async def remove_snapshot(self) -> None:
+        """Remove the snapshot of :meth:`take_snapshot`, if the undo does not run."""
+        services = self._services
+        await services.metadata.apply(DropBucket(**services.stamp(), target=self._kept_in))
+        await drop_rows(services, self._kept_in)
+
+    def _counts_overhead(self, used: Usage) -> bool:
+        return True  # in every store that has snapshots, and also if the bucket is empty now
+
+    async def _passes(self) -> Sequence[Callable[[Difference], bool]]:
+        """If a quota limits the bucket, the changes that free space come first."""
+        if self._kept_in == self._bucket.id or not await self._services.metadata.quotas(self._bucket):
+            return await super()._passes()
+        return (lambda difference: not difference.needs_space, lambda difference: difference.needs_space)
+
+    async def _differences(self) -> AsyncIterator[Difference]:
+        """Raises Stopped."""
+        after: str | None = ""
+        while after is not None:
+            page = await self._reads.differences(
+                self._bucket.id, self._snapshot.bucket.id, prefix=self._prefix, after=after
+            )
+            if page is None:
+                raise self._removed()
+            if self._begun_at is None:
+                self._begun_at = page.seq
+            async for difference in in_turns(page.keys):
+                yield difference
+            after = page.after
+
+    async def _change(self, change: ChangedKey) -> None:
+        services, common = self._services, {**self._members(change), "kept_in": self._kept_in}
+        if not change.seq:
+            await services.objects.remove(self._bucket, DeleteObject(**common, match={"seq": change.latest}))
+            return
+        snapshot = self._snapshot.bucket.id
+        try:
+            await services.metadata.apply(
+                RestoreVersion(**common, seq=change.seq, latest=change.latest, snapshot=snapshot)
+            )
+        except Refused as refused:
+            if refused.reason is Reason.SOURCE_CHANGED:
+                raise self._removed() from refused
+            raise
+
+    def _removed(self) -> Stopped:
+        return Stopped(f"The snapshot {self._snapshot.origin.name} was removed.")
