@@ -1,0 +1,109 @@
+"""A snapshot or a fork has the objects of one moment, while clients write and after a crash."""
+
+from concurrent.futures import ThreadPoolExecutor
+from itertools import islice
+from threading import Event
+
+import pytest
+
+from tests.support.changing_buckets import (
+    KEYS,
+    SMALL_PAGES,
+    SOURCE,
+    begin,
+    changes,
+    contents,
+    fill,
+    pausing,
+    wait_until_copied,
+    wait_until_paused,
+)
+from tests.support.encryption import refused
+from tests.support.releases.release_code import environment_of
+from tests.support.server import ServerProcess
+from tests.support.status_client import call
+from tests.support.waiting import wait_for
+
+SETTINGS = {"metadata": {"durability": "relaxed"}, "console": {"enabled": False}, "upkeep": {"interval": 1}}
+
+
+@pytest.fixture
+def server(tmp_path):
+    """It is not started."""
+    server = ServerProcess(tmp_path / "server", settings=SETTINGS)
+    yield server
+    server.kill()
+
+
+@pytest.mark.full
+def test_copies_have_one_moment_while_a_client_writes(server):
+    server.workers, server.prelude = 2, SMALL_PAGES
+    states, ended = [fill(server.start().s3)], Event()
+
+    def write():
+        for objects in changes(server.client(), states[0]):
+            states.append(objects)
+            if ended.is_set():
+                return
+
+    moments = {}
+    with ThreadPoolExecutor(1) as threads:
+        writing = threads.submit(write)
+        try:
+            for number, kind in enumerate(("snapshots", "forks") * 3):
+                wait_for(lambda number=number: len(states) > 5 * number or writing.done(), "writes")
+                first = len(states) - 1
+                begin(server, kind, f"copy-{number}")
+                moments[kind, f"copy-{number}"] = slice(first, len(states) + 1)
+                wait_until_copied(server, number + 1)
+        finally:
+            ended.set()
+        writing.result()
+    for (kind, name), possible in moments.items():
+        copied = contents(server, name) if kind == "forks" else contents(server, SOURCE, name)
+        assert copied in states[possible]
+    assert contents(server, SOURCE) == states[-1]
+
+
+def test_copies_are_finished_after_a_kill_and_the_last_removal_frees_their_files(server, tmp_path):
+    (pause := tmp_path / "pause").touch()
+    server.prelude = pausing(pause)
+    before = fill(server.start().s3)
+    with ThreadPoolExecutor(2) as threads:  # the kill may end these requests
+        threads.submit(begin, server, "snapshots", "monday")
+        threads.submit(begin, server, "forks", "trial")
+        wait_until_paused(server, 2)
+        *_, objects = islice(changes(server.s3, before), 5)
+        server.kill()
+    server.start()
+    with refused(503, "ServiceUnavailable"):
+        server.keys("trial")
+    *_, objects = islice(changes(server.s3, objects), 7)
+    pause.unlink()
+    wait_until_copied(server, 2)
+    assert contents(server, SOURCE, "monday") == contents(server, "trial") == before
+    assert contents(server, SOURCE) == objects
+
+    for bucket in (SOURCE, "trial"):
+        server.s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": key} for key in KEYS]})
+    assert contents(server, SOURCE, "monday") == before
+    blobs = server.data / "objects" / "blobs"
+    assert any(blobs.glob("*/*"))
+    call(server, "DELETE", "buckets", SOURCE, "snapshots", "monday")
+    wait_for(lambda: not any(blobs.glob("*/*")), "no files")
+    wait_for(lambda: not server.rows("SELECT id FROM blobs UNION SELECT blob FROM inline"), "no rows")
+    assert server.log_lines("Traceback") == []
+
+
+@pytest.mark.system
+def test_release_0_4_opens_a_store_until_its_first_snapshot(server, tmp_path):
+    code = environment_of("bc53116", tmp_path / "code")
+    objects = fill(server.start().s3)
+    assert call(server, "GET", "buckets", SOURCE, "snapshots")["snapshots"] == []
+    server.code = code
+    assert contents(server.restart(), SOURCE) == objects
+    server.code = {}
+    begin(server.restart(), "snapshots", "monday")
+    server.code = code
+    with pytest.raises(RuntimeError, match="needs feature level 18"):
+        server.restart()
