@@ -33,6 +33,7 @@ BENCH_large = --megabytes 200
 BENCH_listing = --keys 10000 50000 --peer-keys 10000 --fill-seconds 5 $(QUICK_SERVERS)
 BENCH_disks = --megabytes 768 --clients 16
 BENCH_backups = --stores 20000:200 2000:20000 --runs 3
+BENCH_snapshots = --small 200 --large 20000 --forks 3
 BENCH_folders = --files 10000 --large 64 --changes 1
 endif
 
@@ -51,7 +52,7 @@ $(SDK_LOAD): $(GO_CLIENTS)/go.mod $(GO_CLIENTS)/go.sum $(wildcard $(GO_CLIENTS)/
 	cd $(GO_CLIENTS) && CGO_ENABLED=0 go build -buildvcs=false -o $(abspath $@) ./load
 	@touch $@
 
-.PHONY: bench bench-large bench-scale bench-folders bench-backups bench-peers sdk-load
+.PHONY: bench bench-large bench-scale bench-folders bench-backups bench-snapshots bench-peers sdk-load
 sdk-load: $(SDK_LOAD)
 bench-peers: $(BENCH_PEERS)/.installed $(EMULATORS)/moto/.installed $(EMULATORS)/seaweedfs/.installed
 
@@ -78,4 +79,8 @@ bench-folders: $(BENCH_ENVIRONMENT)/.installed system-tools $(BENCH_PEERS)/.inst
 
 bench-backups: $(BENCH_ENVIRONMENT)/.installed
 	$(BENCH_PYTHON) $(BENCH)/bench_backups.py $(BENCH_OPTIONS) $(BENCH_backups)
+	$(BENCH_PYTHON) $(BENCH)/summary.py $(BENCH_OUTPUT)
+
+bench-snapshots: $(BENCH_ENVIRONMENT)/.installed system-tools
+	$(BENCH_PYTHON) $(BENCH)/bench_snapshots.py $(BENCH_OPTIONS) $(BENCH_snapshots)
 	$(BENCH_PYTHON) $(BENCH)/summary.py $(BENCH_OUTPUT)

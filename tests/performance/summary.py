@@ -29,6 +29,7 @@ PROGRAMS = {
     "disks": "one disk and three, and the latency during a drain",
     "folders": "a served folder with up to 100,000 files, next to `rclone serve s3`",
     "backups": "backups to a URL: bytes sent, memory, and the latency of clients",
+    "snapshots": "snapshots and forks: their duration, memory, and the latency of clients",
     "startup": "time to start, and memory",
 }
 """The programs, with a description of their results."""
@@ -70,6 +71,8 @@ BACKUP_LIMITS = {
     "maximum memory": (200, ""),
 }
 """Goals for backups, by the beginning of the case: the limit, and the end of the names of its stores."""
+FORK_SECONDS = {"small fork": 0.2, "large fork": 15}
+"""Goals for forks on an idle server, by the beginning of the case."""
 MB_PER_MIB = 1.048576
 
 
@@ -131,6 +134,7 @@ def goals(found: dict[str, Found]) -> Iterator[Goal]:
     yield from _drain(found["disks"])
     yield from _folders(found["folders"])
     yield from _backups(found["backups"])
+    yield from _snapshots(found["snapshots"])
 
 
 def _goal(ours: Figure, limit: str, result: str, *, reached: bool) -> Goal:
@@ -246,6 +250,17 @@ def _backups(part: Found) -> Iterator[Goal]:
                 yield _goal(ours, goal, result, reached=ours.value < limit)
 
 
+def _snapshots(part: Found) -> Iterator[Goal]:
+    for ours in part.figures:
+        if limit := FORK_SECONDS.get(ours.case.partition(":")[0]):
+            yield _goal(ours, f"under {limit:g} s", f"{ours.value:.3g} s", reached=ours.value < limit)
+        elif ours.server.startswith("during ") and (before := part.get(ours.case, "before")):
+            added = ours.latency["99"] - before.latency["99"]
+            yield _goal(
+                ours, f"p99 at most 25 ms higher {ours.server}", f"{added:+.1f} ms", reached=added <= 25
+            )
+
+
 def page(found: dict[str, Found]) -> str:
     """The text of README.md. It has no results, so that each figure is on one page."""
     lines = [
@@ -256,8 +271,8 @@ def page(found: dict[str, Found]) -> str:
         "",
         "## BleepStore and other servers",
         "",
-        "`make bench`, `make bench-large`, `make bench-scale`, `make bench-folders` and `make bench-backups` "
-        "write these pages ([method](../../tests/performance/README.md#method)).",
+        "`make bench`, `make bench-large`, `make bench-scale`, `make bench-folders`, `make bench-backups` "
+        "and `make bench-snapshots` write these pages ([method](../../tests/performance/README.md#method)).",
         "",
         "| page | content | version and commit | processors | data |",
         "|---|---|---|---|---|",

@@ -39,6 +39,7 @@ SHORT = {
     "disks": ["--megabytes", "32", "--files", "20", "--clients", "1", "--sizes", "128 KiB"],
     "folders": ["--files", "1100", "--large", "2", "--changes", "1", "--servers", "bleepstore", "rclone"],
     "backups": ["--stores", "1500:200", "200:20000", "--runs", "2", "--writes", "100"],
+    "snapshots": ["--small", "20", "--large", "5000", "--forks", "1"],
     "startup": ["--starts", "1", "--idle", "0"],
 }
 ENVIRONMENT = {
