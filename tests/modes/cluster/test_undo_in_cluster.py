@@ -123,3 +123,23 @@ def test_markers_with_a_deletion_id_are_alike_on_a_node_of_the_last_release(tmp_
         markers = old.list_object_versions(Bucket="photos")["DeleteMarkers"]
         assert markers == new.list_object_versions(Bucket="photos")["DeleteMarkers"]
         assert [marker["VersionId"][20:] for marker in markers] == ["de1e7e012345"] * len(BEFORE)
+
+
+@pytest.mark.full
+def test_undo_to_a_snapshot_on_each_node_changes_the_bucket_on_all_nodes(tmp_path: Path) -> None:
+    with running(tmp_path, None) as nodes:
+        clients = [client(node) for node in nodes]
+        clients[0].create_bucket(Bucket="photos")
+        for key, content in BEFORE.items():
+            clients[0].put_object(Bucket="photos", Key=key, Body=content)
+        keys = {"AWS_ACCESS_KEY_ID": FIRST.access_key, "AWS_SECRET_ACCESS_KEY": FIRST.secret_key}
+        run("snapshot", "add", "photos", "monday", "--endpoint", nodes[0].url, environ=keys)
+        clients[1].delete_object(Bucket="photos", Key="cats/large")
+        for key in ("cats/replaced", "cats/new"):
+            clients[1].put_object(Bucket="photos", Key=key, Body=b"new")
+        changed, snapshot = contents(clients[1]), "monday"
+
+        for node, expected in zip(nodes, (BEFORE, changed, BEFORE), strict=True):
+            command = ("undo", "photos", "--snapshot", snapshot, "--json", "--endpoint", node.url)
+            snapshot = json.loads(run(*command, environ=keys))["kept_as"]
+            assert [contents(s3) == expected for s3 in clients] == [True] * 3
