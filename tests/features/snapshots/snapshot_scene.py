@@ -29,7 +29,8 @@ def ready(server, path, account=FIRST):
 def take(server, bucket, name="monday", account=FIRST):
     status, added = admin_call(server, "POST", f"/buckets/{bucket}/snapshots", {"name": name}, account)
     assert status == 200, added
-    return ready(server, f"/buckets/{bucket}/snapshots/{added['version']}", account)
+    path = f"/buckets/{bucket}/snapshots/{added['version']}"
+    return added if added["state"] == "ready" else ready(server, path, account)
 
 
 def try_fork(server, bucket, snapshot=None, account=FIRST, name=None):
@@ -42,7 +43,9 @@ def fork(server, bucket, snapshot=None, account=FIRST):
     """The name of a new, finished fork."""
     status, added = try_fork(server, bucket, snapshot, account)
     assert status == 200, added
-    return ready(server, f"/buckets/{bucket}/forks/{added['name']}", account)["name"]
+    if added["state"] != "ready":
+        ready(server, f"/buckets/{bucket}/forks/{added['name']}", account)
+    return added["name"]
 
 
 def snapshot_names(server, bucket):

@@ -15,7 +15,7 @@ from tests.features.snapshots.snapshot_scene import (
     try_fork,
 )
 from tests.support.accounts import FIRST
-from tests.support.encryption import refused
+from tests.support.encryption import KIB, content, refused
 from tests.support.iam_policies import allow, policy
 from tests.support.jobs import TAGGING
 from tests.support.server import boto3_session
@@ -154,11 +154,22 @@ def test_no_request_reaches_a_snapshot_by_its_hidden_name(server, bucket):
     assert not [one for one in server.s3.list_buckets()["Buckets"] if "@" in one["Name"]]
 
 
+@pytest.mark.full
 def test_no_job_reaches_a_snapshot_by_its_hidden_name(server, bucket):
     manifest = server.jobs.manifest(f"{bucket}@monday,old\n".encode())
     described = server.jobs.wait(server.jobs.create(TAGGING, manifest))
     assert described.get("ProgressSummary", {}).get("NumberOfTasksSucceeded", 0) == 0
     assert "x-amz-tagging-count" not in in_snapshot(server, "HEAD", f"/{bucket}/old").headers
+
+
+def test_lost_file_of_a_snapshot_is_an_error_and_not_the_live_object(server):
+    bucket, data = server.bucket(), content(100 * KIB)
+    server.s3.put_object(Bucket=bucket, Key="a", Body=data)
+    take(server, bucket)
+    server.s3.put_object(Bucket=bucket, Key="a", Body=b"live")
+    (name,) = server.files_with(data[:100])
+    next(server.data.rglob(name)).unlink()
+    assert in_snapshot(server, "GET", f"/{bucket}/a").error() == (500, "InternalError")
 
 
 def test_bucket_with_a_snapshot_is_not_deleted(server):

@@ -2,6 +2,7 @@
 
 import json
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
 import pytest
 
@@ -15,6 +16,7 @@ from tests.features.snapshots.snapshot_scene import (
     snapshot_server,
     try_fork,
 )
+from tests.support.emulators import aws
 from tests.support.partial_installation import KERNEL, install_only
 from tests.support.server import ServerProcess
 from tests.support.status_client import problems
@@ -100,6 +102,7 @@ def test_kernel_finishes_the_copies_without_the_feature(held, tmp_path, state):
     assert problems(held, f"{state}-feature") == []
 
 
+@pytest.mark.full
 def test_commands_wait_for_the_copy_and_fail_if_it_vanishes(held, tmp_path):
     bucket = held.bucket(*OBJECTS)
     with ThreadPoolExecutor() as threads:
@@ -127,3 +130,18 @@ def test_served_folder_refuses_snapshots_and_forks(tmp_path):
         assert "A served folder has no snapshots" in try_fork(server, bucket)[1]["message"]
     finally:
         server.kill()
+
+
+@pytest.mark.full
+def test_gateway_refuses_snapshots_and_forks(tmp_path):
+    with aws.bleepstore(tmp_path / "cloud") as cloud, closing(cloud.client()) as client:
+        client.create_bucket(Bucket=aws.BUCKET)
+        section = aws.settings(cloud, "bleepstore", bucket=aws.BUCKET, region="us-east-1")
+        storage = {"backend": "aws", "aws": section}
+        server = ServerProcess(tmp_path / "server", settings={"storage": storage}, environ=aws.KEYS)
+        try:
+            bucket = server.start().bucket("a")
+            assert_headers_get_501(server, bucket)
+            assert "Gateways have no snapshots" in try_fork(server, bucket)[1]["message"]
+        finally:
+            server.kill()
