@@ -92,7 +92,7 @@ def test_list_forks_has_pages_with_only_the_forks_of_the_bucket(server):
     assert tigris.list_forks(s3, bucket)["buckets"] == []
 
 
-@pytest.mark.parametrize("mode", ["plain", "s3", "customer"])
+@pytest.mark.parametrize("mode", [pytest.param("plain", marks=pytest.mark.full), "s3", "customer"])
 def test_snapshot_and_fork_keep_large_and_encrypted_objects_after_their_deletion(server, mode):
     s3, bucket, trial = server.s3, server.bucket(), new_name()
     data, key = content(MIB // 8), to_read(mode)

@@ -120,6 +120,7 @@ def test_commands_wait_for_the_copy_and_fail_if_it_vanishes(held, tmp_path):
     assert (snapshot_names(held, bucket), held.keys("trial")) == ([], OBJECTS)
 
 
+@pytest.mark.full
 def test_served_folder_refuses_snapshots_and_forks(tmp_path):
     (tmp_path / "files").mkdir()
     storage = {"backend": "files", "files": {"path": str(tmp_path / "files")}}
