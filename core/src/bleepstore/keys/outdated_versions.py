@@ -10,12 +10,13 @@ from time import monotonic
 from typing import NamedTuple
 
 from bleepstore.exchange import Services
+from bleepstore.keys.rekeyed_copies import encrypting_bucket
 from bleepstore.metadata import BucketRecord, DataKey, VersionEntry
 from bleepstore.metadata.encryption import SSE_C, SSE_S3, Encryption
 from bleepstore.metadata.version_ids import NULL_VERSION, place_id
 from bleepstore.objects.encryption.bucket_defaults import BucketDefaults
 from bleepstore.turns import in_turns
-from bleepstore.upkeep.store_listing import PAGE, all_buckets
+from bleepstore.upkeep.store_listing import PAGE, open_and_hidden_buckets
 
 SECONDS = 0.25
 """After this time, a call ends with the counts so far."""
@@ -42,7 +43,7 @@ class OutdatedVersions:
     async def count(self, after: Position) -> Position | None:
         """Add to :attr:`counts`. Returns the position for the next call, or ``None`` at the end."""
         end = monotonic() + SECONDS
-        async for bucket in all_buckets(self._services):
+        async for bucket in open_and_hidden_buckets(self._services):
             if bucket.name < after.bucket:
                 continue
             if bucket.name > after.bucket:
@@ -83,6 +84,8 @@ class OutdatedVersions:
             return "earlier_key" if existing.data_key in self._earlier else "current"
         if self._services.objects.encrypts_all:
             return "to_encrypt"
-        wanted = await self._defaults.apply(bucket, existing)
+        wanted = await self._defaults.apply(
+            await encrypting_bucket(self._services.metadata, bucket), existing
+        )
         disk_encrypts = self._services.settings.storage.encrypted_at_rest
         return "plain" if wanted is None or (wanted.algorithm == SSE_S3 and disk_encrypts) else "to_encrypt"

@@ -2,7 +2,7 @@
 
 A version keeps its kind of encryption and its KMS key. A plain version gets the encryption that a new object
 in its bucket would get. Each version is changed by one command, so the command can be interrupted at any
-time, and the next run skips what is done.
+time, and the next run skips what is done. A snapshot gets the encryption of its source.
 """
 
 from __future__ import annotations
@@ -10,14 +10,16 @@ from __future__ import annotations
 import asyncio
 from argparse import ArgumentParser, Namespace
 from collections import Counter
-from collections.abc import AsyncIterator
+from collections.abc import Sequence
 
 from bleepstore.arguments.bucket_addresses import address, merge_prefixes
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.keys.backup_key import has_target
 from bleepstore.keys.key_rotate import OLD_BACKUPS, keyring_of
+from bleepstore.keys.rekeyed_copies import RekeyedCopies, encrypting_bucket
 from bleepstore.metadata import BucketRecord, MetadataBusy, ObjectRecord, Reason, Refused, VersionEntry
+from bleepstore.metadata.bucket_copies import COPY_OF
 from bleepstore.metadata.encryption import SSE_C
 from bleepstore.metadata.version_ids import NULL_VERSION, place_id
 from bleepstore.objects.store import CHANGED
@@ -69,46 +71,77 @@ async def _run(options: Namespace) -> int:
         line = Line(as_json=options.json)
         rekey = Rekey(services, line, dry_run=options.dry_run)
         async with line.ticking(rekey.summary):
-            async for bucket in _buckets(services, options.bucket):
-                await rekey.bucket(bucket, options.prefix)
+            await rekey.run(options.bucket, options.prefix)
         is_saved = rekey.counts["rewritten"] and has_target(options.settings)
         notes = [f"The next backup sends the rewritten versions again. {OLD_BACKUPS}"] if is_saved else []
         print_outcome(rekey.facts(), rekey.summary(), *notes, as_json=options.json)
     return FOUND if rekey.counts["failed"] else DONE
 
 
-async def _buckets(services: Services, names: list[str] | None) -> AsyncIterator[BucketRecord]:
-    """The named buckets, or all. Raises CommandFailed before the first one if a name is unknown."""
-    named = {name: await services.metadata.bucket(name) for name in names or ()}
+async def _buckets(services: Services, names: Sequence[str]) -> list[BucketRecord]:
+    """The named buckets, or all. Raises CommandFailed if a name is unknown."""
+    named = {name: await services.metadata.bucket(name) for name in names}
     if unknown := [name for name, bucket in named.items() if bucket is None]:
         raise CommandFailed(f"--bucket {unknown[0]}: there is no such bucket")
-    for one in filter(None, named.values()):
-        yield one
-    if not named:
-        async for one in all_buckets(services):
-            yield one
+    return [*filter(None, named.values())] or [bucket async for bucket in all_buckets(services)]
 
 
 class Rekey:
     """One run."""
 
-    def __init__(self, services: Services, line: Line, *, dry_run: bool = False) -> None:
+    def __init__(self, services: Services, line: Line | None, *, dry_run: bool = False) -> None:
+        """Without a ``line``, it prints nothing."""
         self._services = services
         self._line = line
         self._dry_run = dry_run
-        self._bytes = 0
+        self._bytes = self._growth = 0
         self.counts = Counter[str]()
         """Versions by outcome: ``rewritten``, or one of OUTCOMES."""
 
     def facts(self) -> dict[str, int]:
         counts = {name: self.counts[name] for name in ("rewritten", *OUTCOMES)}
-        return {**counts, "bytes": self._bytes, "dry_run": self._dry_run}
+        return {**counts, "bytes": self._bytes, "shared_bytes": self._growth, "dry_run": self._dry_run}
 
     def summary(self) -> str:
         verb = "would be rewritten" if self._dry_run else "rewritten"
         done = f"{counted(self.counts['rewritten'], 'version')} {verb} ({format_bytes(self._bytes)})"
         others = (f"{self.counts[name]:,} {text}" for name, text in OUTCOMES.items() if self.counts[name])
         return ", ".join((done, *others))
+
+    async def run(self, names: Sequence[str], prefix: str) -> None:
+        """Rewrite these buckets with their snapshots, or all. Raises CommandFailed, and as :meth:`bucket`."""
+        buckets = await _buckets(self._services, names)
+        copies = RekeyedCopies(self._services, names, dry_run=self._dry_run)
+        await self._state_growth(copies, prefix)
+        for bucket in buckets:
+            if COPY_OF not in bucket.documents:
+                await self.bucket(bucket, prefix)
+        done, may_have_spread = set[int](), True
+        while may_have_spread:  # a new copy may have got an old key from a copy of the last round
+            rewritten, was_removed = self.counts["rewritten"], False
+            for target in [id for id in await copies.ids() if id not in done]:
+                if copy := await copies.finished(target):
+                    await self.bucket(copy, prefix)
+                was_removed |= await copies.finished(target) is None
+                done.add(target)
+            may_have_spread = was_removed or self.counts["rewritten"] > rewritten
+
+    async def _state_growth(self, copies: RekeyedCopies, prefix: str) -> None:
+        """Print the size of the versions in snapshots and forks that get their own data."""
+        counting = Rekey(self._services, None, dry_run=True)
+        for target in await copies.ids(with_forks_of_selected=True):
+            if copy := await copies.finished(target):
+                await counting.bucket(copy, prefix)
+        self._growth = counting._bytes
+        if self._growth:
+            self._say(
+                "Rewritten versions no longer share their data with snapshots and forks, so the store can "
+                f"grow by up to {format_bytes(self._growth)}."
+            )
+
+    def _say(self, text: str) -> None:
+        if self._line is not None:
+            self._line.say(text)
 
     async def bucket(self, bucket: BucketRecord, prefix: str) -> None:
         """Raises OutOfSpace, and the errors of the metadata engine."""
@@ -135,7 +168,7 @@ class Rekey:
                 except (StorageFault, S3Error) as fault:
                     cause = fault.message if isinstance(fault, S3Error) else str(fault)
                     version = f" (version {entry.version})" if entry.version else ""
-                    self._line.say(f"{bucket.name}/{entry.key}{version}: {cause}")
+                    self._say(f"{bucket.name}/{entry.key}{version}: {cause}")
                     outcome = "failed"
                 self.counts[outcome] += 1
 
@@ -170,7 +203,7 @@ class Rekey:
         existing, objects = record.properties.attributes.encryption, self._services.objects
         if existing is not None and existing.algorithm == SSE_C:
             return "customer"
-        chosen = await objects.choose_encryption(bucket, existing)
+        chosen = await objects.choose_encryption(await encrypting_bucket(objects.metadata, bucket), existing)
         if chosen is None or not chosen.cipher:
             return "plain"
         if existing is not None and existing.data_key == chosen.data_key:
