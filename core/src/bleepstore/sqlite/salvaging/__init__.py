@@ -11,5 +11,6 @@ file themselves, by https://www.sqlite.org/fileformat2.html::
     readable_rows    the rows of each table, and the ranges of keys in which some are missing
     row_import       copies these rows, and those of a backup that fall into the ranges
     bucket_repair, user_repair, version_repair      make the rows fit together, and give no new rights
+    copy_repair      keeps snapshots hidden, and drops unfinished copies
     finishing        counts references and usage again
 """

@@ -7,6 +7,7 @@ from collections import Counter, defaultdict
 from bleepstore.auth.policies.actions import POLICY, POLICY_USERS
 from bleepstore.auth.policies.controls import ENFORCED, OWNERSHIP, PUBLIC_ACCESS
 from bleepstore.auth.policies.named_buckets import NEEDS_OWNER
+from bleepstore.metadata.bucket_copies import COPY_OF, HIDDEN
 from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.metadata.encryption import ENCRYPTION
 from bleepstore.metadata.object_annotations import ANNOTATED
@@ -14,13 +15,14 @@ from bleepstore.metadata.replication import REPLICATION, TRACKED
 from bleepstore.metadata.restore_records import HAS_RESTORES
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.metadata.watch_commands import WATCHED
+from bleepstore.sqlite.salvaging.copy_repair import hide_copies
 from bleepstore.sqlite.salvaging.findings import CHANGED, DAMAGE, LOST, OLDER, Finding
 from bleepstore.sqlite.salvaging.page_trees import PageTrees
 from bleepstore.sqlite.salvaging.readable_rows import TableRows
 from bleepstore.sqlite.salvaging.row_import import DOUBTS, Import
 from bleepstore.sqlite.salvaging.table_shapes import BUCKET_NAMES, BUCKET_OWNERS, Row
 
-HARMLESS = (OBJECT_LOCK, ENCRYPTION, "tagging")
+HARMLESS = (OBJECT_LOCK, ENCRYPTION, "tagging", COPY_OF)
 """Documents whose older state gives no rights, deletes nothing and sends nothing."""
 MARKS = (TRACKED, ANNOTATED, HAS_RESTORES, NEEDS_OWNER, WATCHED)
 """Empty documents."""
@@ -38,7 +40,8 @@ def repair_buckets(rows: Import, damaged: PageTrees) -> None:
         rows.database.execute(
             f"DELETE FROM {table} WHERE bucket_id NOT IN (SELECT id FROM buckets UNION SELECT 0)"
         )
-    for bucket in list(rows.select("SELECT * FROM buckets")):
+    hide_copies(rows, remade)
+    for bucket in list(rows.select("SELECT * FROM buckets WHERE NOT instr(name, ?)", HIDDEN)):
         _repair_documents(rows, bucket, is_remade=bucket["id"] in remade)
     for usage in rows.older("usage"):
         is_limited = usage["max_objects"] is not None or usage["max_bytes"] is not None

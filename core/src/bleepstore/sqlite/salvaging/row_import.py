@@ -10,6 +10,7 @@ import sqlite3
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from bleepstore.metadata.commands import COPY_LEVEL
 from bleepstore.sqlite.apply.dialect_note import DIALECT
 from bleepstore.sqlite.salvaging.findings import DAMAGE, LOST, Finding, Report
 from bleepstore.sqlite.salvaging.page_trees import PageTrees
@@ -80,6 +81,8 @@ class Import:
         self.tables: dict[str, TableRows] = {}
         self.state: Row | None = None
         self.backup_state: Row | None = None
+        self.older_copies: set[int] = set()
+        """The snapshots and forks that were running in the backup, and whose state is lost."""
 
     def copy(self, damaged: PageTrees, backup: PageTrees | None) -> None:
         for name in table_shapes():
@@ -96,6 +99,8 @@ class Import:
         self.insert("inline", self.tables["inline"].strays())  # the data of a name never changes
         if backup is not None:
             self.backup_state = next(TableRows(backup, "state").rows(), None)
+            running = (row["target"] for row in TableRows(backup, "bucket_copies").rows())
+            self.older_copies = {id for id in running if self.tables["bucket_copies"].is_in_gap((id,))}
 
     def insert(self, table: str, rows: Iterable[Row]) -> None:
         """Rows that conflict with existing ones are left out."""
@@ -136,6 +141,10 @@ class Import:
         before = self.database.total_changes
         self.insert(table, [row])
         return self.database.total_changes > before
+
+    def has_copies(self) -> bool:
+        """Whether the store may have snapshots or forks. Their rows have the ``seq`` of their source."""
+        return self.exists("state WHERE feature_level >= ?", COPY_LEVEL)
 
     def bucket_name(self, bucket: int) -> str:
         row = self.database.execute("SELECT name FROM buckets WHERE id = ?", (bucket,)).fetchone()

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple, TypeAlias
 from xml.parsers import expat
 
 from bleepstore.auth.users.iam_records import GroupRecord, Named, PolicyRecord, UserRecord
+from bleepstore.metadata.bucket_copies import COPY_OF, FORK, HIDDEN, SNAPSHOT, CopyOf
 from bleepstore.metadata.codec import decode
 from bleepstore.metadata.default_retention import MODES, OBJECT_LOCK, load_default
 from bleepstore.metadata.version_ids import VERSIONING
@@ -152,6 +153,10 @@ def _is_document(row: Row) -> bool:
     if name == OBJECT_LOCK:
         default = load_default(body)
         return default is None or default.mode in MODES
+    if name == COPY_OF:
+        origin = CopyOf(**json.loads(body))
+        is_named = origin.source and origin.name and HIDDEN not in origin.source
+        return bool(is_named) and origin.kind in (SNAPSHOT, FORK) and {*map(type, origin)} == {str}
     if name.startswith("policy"):
         json.loads(body)
     elif body.startswith(b"<"):

@@ -40,15 +40,17 @@ class OlderVersions:
     def __init__(self, rows: Import, was_removed: Callable[[str], bool]) -> None:
         """``was_removed``: whether the server has removed the file of a blob."""
         self._rows, self._was_removed = rows, was_removed
+        self._has_copies = rows.has_copies()
 
     def add(self, backup: PageTrees | None) -> None:
         rows, db = self._rows, self._rows.database
         for table in ("segments", "parts"):
             for row in rows.older(table):
                 rows.add(table, row)
-        db.execute("CREATE TABLE work.taken (seq INTEGER PRIMARY KEY, source)")
+        db.execute("CREATE TABLE work.taken (scope, seq, PRIMARY KEY (scope, seq)) WITHOUT ROWID")
         if rows.exists("older_current") or rows.exists("older_history"):
-            db.execute(f"INSERT OR IGNORE INTO taken SELECT seq, NULL FROM {VERSIONS.format('seq')}")
+            versions = f"SELECT bucket_id * ?, seq FROM {VERSIONS.format('bucket_id, seq')}"
+            db.execute(f"INSERT OR IGNORE INTO taken {versions}", (self._has_copies,))
         both = "SELECT *, 0 AS marker, NULL AS since, 1 AS is_current FROM older_current"
         for query in (both, "SELECT *, 0 AS is_current FROM older_history"):
             for row in rows.select(f"{query} ORDER BY seq DESC, source"):
@@ -77,9 +79,15 @@ class OlderVersions:
         return any(self._is_deleted(span["blob"], is_inline=bool(span["inline"])) for span in blobs)
 
     def _add_version(self, row: Row) -> None:
-        """A ``seq`` identifies a version in the whole store, also after it has moved between the tables."""
+        """A ``seq`` identifies a version in the whole store, also after it has moved between the tables.
+
+        In a store with snapshots or forks, it identifies a version only in its bucket.
+        """
         rows, key = self._rows, (row["bucket_id"], row["key"])
-        if rows.exists("taken WHERE seq = ?", row["seq"]) or not rows.exists("buckets WHERE id = ?", key[0]):
+        identity = row["bucket_id"] if self._has_copies else 0, row["seq"]
+        if rows.exists("taken WHERE scope = ? AND seq = ?", *identity):
+            return
+        if not rows.exists("buckets WHERE id = ? AND name NOT GLOB '@*'", key[0]):  # missing, or dropped
             return
         if self._has_deleted_data(row):
             if row["source"] == BACKUP:
@@ -101,7 +109,7 @@ class OlderVersions:
         if row["version"] is None and rows.exists(f"history WHERE {OF_KEY} AND version IS NULL", *key):
             return
         if rows.add(table, row | {"acl": None}):
-            rows.database.execute("INSERT INTO taken VALUES (?, ?)", (row["seq"], row["source"]))
+            rows.database.execute("INSERT INTO taken VALUES (?, ?)", identity)
             subject = "the delete marker" if row["marker"] else "the object"
             acl = "" if row["acl"] is None else "; its ACL is private now"
             rows.about(row, OLDER, f"{subject} {DOUBTS[row['source']]}{acl}")
@@ -193,7 +201,8 @@ def _reattach_locks(rows: Import, locks: list[Row]) -> None:
     """A lock loses its version if a bit in the key of either row has changed. Its ``seq`` still finds it."""
     by_seq = {lock["seq"]: lock for lock in locks}
     versions = f"SELECT * FROM {VERSIONS.format('bucket_id, key, seq, version')}"
-    for row in rows.select(versions) if locks else ():
+    written = " WHERE seq > bucket_id" * rows.has_copies()  # a copied row has the seq, but never the lock
+    for row in rows.select(versions + written) if locks else ():
         lock = by_seq.pop(row["seq"], None) or by_seq.pop(version_seq(row["version"] or ""), None)
         if lock is not None and rows.add("locks", lock | row):
             rows.about(row, CHANGED, "its lock did not match its key or number, and is attached again")

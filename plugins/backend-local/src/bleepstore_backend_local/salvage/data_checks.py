@@ -40,6 +40,8 @@ class DataChecks:
         self._brought: list[str] = []
         """The files of the row that is being checked."""
         self._db.execute("CREATE TABLE work.rejected (blob TEXT PRIMARY KEY)")
+        self._db.execute("CREATE TABLE work.proven (content BLOB PRIMARY KEY) WITHOUT ROWID")
+        self._has_copies = rows.has_copies()
         lists = VERSIONS.format("segments")
         twice = f"SELECT segments FROM {lists} WHERE segments IS NOT NULL GROUP BY 1 HAVING count(*) > 1"
         self._shared_lists = {number for (number,) in self._db.execute(twice)}
@@ -97,6 +99,16 @@ class DataChecks:
             self._check_list(table, row, is_plain=is_plain)
         if not is_plain:
             return
+        if not self._has_copies:
+            self._check_bytes(table, row, spans, attributes)
+            return
+        content = _content(row, spans)  # each snapshot would otherwise read the same bytes again
+        is_proven = self._rows.exists("proven WHERE content = ?", content)
+        if not is_proven and self._check_bytes(table, row, spans, attributes):
+            self._db.execute("INSERT INTO proven VALUES (?)", (content,))
+
+    def _check_bytes(self, table: str, row: Row, spans: list[Row], attributes: Attributes) -> bool:
+        """Whether plain bytes match the ETag and the checksum without a correction. Raises Unproven."""
         stored = attributes.checksum
         is_whole = stored is not None and stored.type == FULL_OBJECT and stored.algorithm in ALGORITHMS
         checksum = checksummer(stored.algorithm) if stored is not None and is_whole else None
@@ -117,6 +129,7 @@ class DataChecks:
         if checksum is not None and not is_checksum_right:
             without = dump_attributes(replace(attributes, checksum=None))
             self._change(table, row, "attributes", without, CHANGED, "its checksum was wrong, and is removed")
+        return etag == row["etag"] and (checksum is None or is_checksum_right)
 
     def _change(self, table: str, row: Row, column: str, value: object, kind: str, text: str) -> None:
         self._db.execute(f"UPDATE {table} SET {column} = ? WHERE {OF_VERSION}", (value, *place(row)))
@@ -127,6 +140,9 @@ class DataChecks:
         is_imported = (
             not row["parts"] and row["etag"].rpartition("-")[2].isdigit() and row["etag"][32:33] == "-"
         )
+        if not is_imported and self._has_copies and row["seq"] < row["bucket_id"]:  # copied from its source
+            of_source = "replicas WHERE bucket_id IN (SELECT id FROM buckets) AND key = ? AND seq = ?"
+            return self._rows.exists(of_source, row["key"], row["seq"])
         return is_imported or self._rows.exists(
             "replicas WHERE bucket_id = ? AND key = ? AND version = ?",
             row["bucket_id"],
@@ -269,6 +285,14 @@ class DataChecks:
             self._bring(span, attributes)
         if is_plain and self._md5(spans) != part["etag"]:
             raise Unproven("its bytes do not match its ETag")
+
+
+def _content(row: Row, spans: Sequence[Row]) -> bytes:
+    """A digest of all values on which the check of a version's bytes depends."""
+    ranges = [
+        (span.get("part"), span["blob"], span["inline"], span["offset"], span["length"]) for span in spans
+    ]
+    return hashlib.sha256(repr((row["etag"], row["attributes"], row["parts"], ranges)).encode()).digest()
 
 
 def _by_part(spans: Sequence[Row]) -> list[list[Row]]:

@@ -14,6 +14,7 @@ from bleepstore.sqlite.after_restore import Precautions, after_restore
 from bleepstore.sqlite.copying import leave_cluster
 from bleepstore.sqlite.salvaging import finishing, version_repair
 from bleepstore.sqlite.salvaging.bucket_repair import repair_buckets
+from bleepstore.sqlite.salvaging.copy_repair import CopyRepair
 from bleepstore.sqlite.salvaging.findings import DAMAGE, LOST, Finding
 from bleepstore.sqlite.salvaging.row_import import Import
 from bleepstore.sqlite.salvaging.user_repair import repair_users
@@ -107,8 +108,11 @@ def _fill(rows: Import, old: OldStore, files: SourceFiles, configuration: Server
     version_repair.OlderVersions(rows, files.was_removed).add(old.backup)
     repair_data_keys(rows, old, configuration.settings.encryption)
     finishing.raise_seq(rows)
+    copies = CopyRepair(rows)
+    copies.before_checks()
     checks = DataChecks(rows, files)
     checks.run()
+    copies.after_checks(recorded)
     version_repair.repair_keys(rows, time.time_ns() // 1_000_000)
     version_repair.hold_versions(rows)
     version_repair.drop_dependent_rows(rows)
