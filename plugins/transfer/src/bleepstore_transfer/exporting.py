@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import re
 from argparse import ArgumentParser, Namespace
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from contextlib import aclosing, nullcontext
 from functools import partial
 from pathlib import Path
@@ -67,7 +67,8 @@ def run(options: Namespace) -> int:
 async def _export(options: Namespace, services: Services, report: Report) -> None:
     buckets = [bucket async for bucket in all_buckets(services, options.bucket)]
     if missing := sorted(set(options.bucket) - {bucket.name for bucket in buckets}):
-        raise CommandFailed(f"--bucket {missing[0]}: this bucket does not exist")
+        hint = "; to export a snapshot, fork it first" if "@" in missing[0] else ""
+        raise CommandFailed(f"--bucket {missing[0]}: this bucket does not exist{hint}")
     target = _target(options, services, len(buckets))
     export = Export(services, target, report, options)
 
@@ -89,8 +90,25 @@ async def _export(options: Namespace, services: Services, report: Report) -> Non
                     report.add_note("older versions", bucket.name, "", left, number=older, versions=older)
     finally:
         await target.stop()
+    await _report_hidden(options, services, buckets, report)
     if services.objects.is_watched:
         await _report_unscanned(options, services, report)
+
+
+async def _report_hidden(
+    options: Namespace, services: Services, buckets: Sequence[BucketRecord], report: Report
+) -> None:
+    """Name the snapshots of the exported buckets, and the forks that are still being copied."""
+    if (reads := services.metadata.copy_reads) is None:
+        return
+    for bucket in buckets:
+        if count := len(await reads.snapshots(bucket)):
+            text = f"{count:,} {'is' if count == 1 else 'are'} not exported: to export one, fork it first"
+            report.add_note("snapshots", bucket.name, "", text, number=count, snapshots=count)
+    for copy in () if options.bucket else await reads.unfinished():
+        if copy.state == "copying" and copy.origin.kind == "fork":
+            text = "not exported, because it is still being copied"
+            report.add_note("unfinished forks", copy.origin.name, "", text)
 
 
 async def _report_unscanned(options: Namespace, services: Services, report: Report) -> None:

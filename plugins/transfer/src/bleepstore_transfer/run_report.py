@@ -92,8 +92,8 @@ class Report:
             [f"{moved / MIB:,.1f} MiB read"] if moved else []
         )
         done += [
-            counted(number, "older version")
-            if kind == "older versions"
+            counted(number, kind.removesuffix("s"))
+            if kind in ("older versions", "snapshots", "unfinished forks")
             else f"{number:,} {kind.replace('identities', 'identity') if number == 1 else kind}"
             for kind, number in self.counts.items()
         ]

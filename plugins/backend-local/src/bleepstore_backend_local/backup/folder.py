@@ -29,6 +29,8 @@ from bleepstore_backend_local.disks.folder_checks import OF_THE_FILE_SYSTEM
 from bleepstore_backend_local.disks.store_settings import GATEWAYS
 
 DATABASE, OBJECTS = "metadata.db", "objects"
+HIDDEN_BUCKETS = "(SELECT id FROM {}.buckets WHERE instr(name, '@'))"
+"""A subquery for snapshots, unfinished forks and dropped buckets. Insert the name of the database."""
 
 
 def places_of(settings: Settings) -> tuple[Path, Path | None]:
@@ -134,7 +136,7 @@ def check_objects(objects: Path, store: str) -> None:
 
 
 class Contents(NamedTuple):
-    """Number and total size of the objects in a database, including old versions."""
+    """Number and total size of the objects in a database, including old versions, but not snapshots."""
 
     objects: int
     bytes: int
@@ -145,9 +147,12 @@ class Contents(NamedTuple):
 
 def summary(database: Path) -> Contents:
     """Raises sqlite3.Error."""
-    versions = "SELECT size FROM current UNION ALL SELECT size FROM history WHERE NOT marker"
+    versions = (
+        "SELECT bucket_id, size FROM current UNION ALL SELECT bucket_id, size FROM history WHERE NOT marker"
+    )
     with contextlib.closing(connect(database, read_only=True)) as connection:
         query = f"SELECT count(*), coalesce(sum(size), 0) FROM ({versions})"  # noqa: S608 - constants
+        query += f" WHERE bucket_id NOT IN {HIDDEN_BUCKETS.format('main')}"
         return Contents(*connection.execute(query).fetchone())
 
 

@@ -16,6 +16,7 @@ from pathlib import Path
 from bleepstore.backups.found_damage import RecordedDamage, describe_holder
 from bleepstore.exchange import Services
 from bleepstore.metadata import Holder
+from bleepstore.metadata.bucket_copies import HIDDEN
 from bleepstore.sqlite.backup_files import check_backup_files
 from bleepstore.sqlite.copying import garbage_kept
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
@@ -201,3 +202,5 @@ def _lines(files: MissingFiles, holders: Sequence[Holder]) -> Iterator[str]:
             f"{counted(len(objects), 'object')} cannot be read: "
             "try another backup, or upload them again or delete them."
         )
+    if any(HIDDEN in holder.bucket.strip(HIDDEN) for holder in holders):
+        yield "BUCKET@NAME is a snapshot, which cannot be changed: `bleepstore snapshot remove` removes it."
