@@ -1850,6 +1850,12 @@ components:
         part_bytes: {type: integer, minimum: 0}
         max_objects: {type: [integer, "null"], minimum: 0, maximum: 4611686018427387904}
         max_bytes: {type: [integer, "null"], minimum: 0, maximum: 4611686018427387904}
+        snapshots: {type: integer, minimum: 0}
+        snapshot_objects:
+          type: integer
+          minimum: 0
+          description: In all snapshots of the bucket. `objects` and `bytes` do not include them.
+        snapshot_bytes: {type: integer, minimum: 0}
     Buckets:
       type: object
       required: [buckets, after]
@@ -1871,6 +1877,12 @@ components:
         part_bytes: {type: integer, minimum: 0}
         max_objects: {type: [integer, "null"], minimum: 0, maximum: 4611686018427387904}
         max_bytes: {type: [integer, "null"], minimum: 0, maximum: 4611686018427387904}
+        snapshots: {type: integer, minimum: 0}
+        snapshot_objects:
+          type: integer
+          minimum: 0
+          description: In all snapshots of the account. `objects` and `bytes` include them.
+        snapshot_bytes: {type: integer, minimum: 0}
     Accounts:
       type: object
       required: [accounts]

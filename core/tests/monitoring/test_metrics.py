@@ -1,5 +1,6 @@
 """``GET /_bleepstore/metrics``: counters of all processes, and which clients may read them."""
 
+import asyncio
 import json
 import os
 import re
@@ -21,6 +22,8 @@ from bleepstore.monitoring.disk_metrics import disk_families
 from bleepstore.secret import Secret
 from bleepstore.settings import BucketSettings, MetadataSettings, MetricsSettings, Settings
 from bleepstore.xml.configuration_set import METRICS, dump
+
+from tests.support.stored_snapshots import on_store
 
 pytestmark = pytest.mark.anyio
 
@@ -56,6 +59,23 @@ async def serving(data: Path, **metrics: Any) -> AsyncIterator[httpx.AsyncClient
 def value(page: str, sample: str) -> float:
     """The value of a metric. ``name`` includes the labels."""
     return float(next(line for line in page.splitlines() if line.startswith(f"{sample} ")).rpartition(" ")[2])
+
+
+async def test_snapshots_are_counted_for_their_bucket(tmp_path: Path) -> None:
+    async def fill(store: Any) -> None:
+        await store.put("photos", {"a": b"12345"})
+        for name in ("monday", "tuesday"):
+            await store.copy("photos", name)
+        await store.copy("photos", "trial", is_fork=True, rows=0)
+
+    await asyncio.to_thread(on_store, tmp_path, fill)
+    async with serving(tmp_path) as client:
+        page = (await client.get("/minio/v2/metrics/cluster")).text
+    assert [line for line in page.splitlines() if line.startswith("bleepstore_bucket_snapshot")] == [
+        'bleepstore_bucket_snapshots{bucket="photos"} 2.0',
+        'bleepstore_bucket_snapshot_objects{bucket="photos"} 2.0',
+        'bleepstore_bucket_snapshot_bytes{bucket="photos"} 10.0',
+    ]
 
 
 async def test_metrics_contain_requests_buckets_and_disks(tmp_path: Path) -> None:

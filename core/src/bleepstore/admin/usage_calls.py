@@ -11,6 +11,8 @@ from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
 from bleepstore.auth.policies.public_buckets import is_public
 from bleepstore.metadata import BucketRecord, Usage
 from bleepstore.metadata.commands import SetQuota
+from bleepstore.metadata.hidden_buckets import SnapshotUsage, snapshots_by_bucket, snapshots_by_owner
+from bleepstore.turns import in_turns
 
 log = logging.getLogger("bleepstore.admin")
 
@@ -26,22 +28,30 @@ async def list_buckets(call: Call) -> Json:
     metadata, limit = call.services.metadata, call.number("limit", PAGE, maximum=PAGE)
     page = await metadata.all_buckets(after=call.query.get("after", ""), limit=limit)
     buckets = [bucket for bucket in page.entries if isinstance(bucket, BucketRecord)]
-    used = await metadata.usages(buckets)
+    used, snapshots = (
+        await metadata.usages(buckets),
+        await snapshots_by_bucket(call.services.metadata, buckets),
+    )
     pairs = zip(buckets, used, strict=True)
-    descriptions = [await _bucket(call, bucket, usage) for bucket, usage in pairs]
+    descriptions = [
+        await _bucket(call, bucket, usage, snapshots[bucket.name]) async for bucket, usage in in_turns(pairs)
+    ]
     return {"buckets": descriptions, "after": buckets[-1].name if page.truncated else None}
 
 
 async def get_bucket(call: Call) -> Json:
     bucket = await call.bucket()
-    return await _bucket(call, bucket, await call.services.metadata.usage(bucket.owner, bucket.id))
+    used = await call.services.metadata.usage(bucket.owner, bucket.id)
+    snapshots = await snapshots_by_bucket(call.services.metadata, [bucket])
+    return await _bucket(call, bucket, used, snapshots[bucket.name])
 
 
 async def list_accounts(call: Call) -> Json:
     """ListAccounts: the first account and those of auth.users. Data of IAM users belongs to the first one."""
-    metadata = call.services.metadata
+    metadata, snapshots = call.services.metadata, await snapshots_by_owner(call.services.metadata)
     accounts = [
-        _account(key, account, await metadata.usage(account.id)) for key, account in configured_accounts(call)
+        _account(key, account, await metadata.usage(account.id), snapshots[account.id])
+        for key, account in configured_accounts(call)
     ]
     return {"accounts": accounts}
 
@@ -59,7 +69,8 @@ async def set_account_quota(call: Call) -> Json:
     if found is None:
         raise AdminError("NoSuchAccount")
     await _set_quota(call, f"account {found[0]}", owner=found[1].id)
-    return _account(*found, await call.services.metadata.usage(found[1].id))
+    owner, snapshots = found[1].id, await snapshots_by_owner(call.services.metadata)
+    return _account(*found, await call.services.metadata.usage(owner), snapshots[owner])
 
 
 async def _set_quota(call: Call, of: str, **holder: Any) -> None:
@@ -81,22 +92,27 @@ def configured_accounts(call: Call) -> Iterator[tuple[str, Account]]:
             yield key, credentials[0]
 
 
-async def _bucket(call: Call, bucket: BucketRecord, used: Usage) -> Json:
+async def _bucket(call: Call, bucket: BucketRecord, used: Usage, snapshots: SnapshotUsage) -> Json:
     return {
         "name": bucket.name,
         "owner": bucket.owner,
         "created": iso(bucket.created),
         "public": await is_public(call.services, bucket),
-        **_usage(used),
+        **_usage(used, snapshots),
     }
 
 
-def _account(access_key: str, account: Account, used: Usage) -> Json:
-    return {"access_key": access_key, "id": account.id, "name": account.display_name, **_usage(used)}
+def _account(access_key: str, account: Account, used: Usage, snapshots: SnapshotUsage) -> Json:
+    return {
+        "access_key": access_key,
+        "id": account.id,
+        "name": account.display_name,
+        **_usage(used, snapshots),
+    }
 
 
-def _usage(used: Usage) -> Json:
-    return {name: getattr(used, name) for name in USAGE}
+def _usage(used: Usage, snapshots: SnapshotUsage) -> Json:
+    return {name: getattr(used, name) for name in USAGE} | vars(snapshots)
 
 
 CALLS = (

@@ -8,6 +8,7 @@ from __future__ import annotations
 import logging
 
 from bleepstore.exchange import Services
+from bleepstore.metadata.hidden_buckets import snapshots_by_owner
 from bleepstore.upkeep.store_listing import all_buckets
 
 SHOWN = 10
@@ -22,14 +23,16 @@ async def report_full_quotas(services: Services) -> None:
     if not full:
         return
     names = {bucket.id: bucket.name async for bucket in all_buckets(services)}
-    counted, holders = True, []
+    counted, holders, snapshots = True, [], await snapshots_by_owner(services.metadata)
     for used in full[:SHOWN]:
         counted = counted and await services.metadata.usage(used.owner, used.bucket) == used
         account = services.accounts.by_id(used.owner)
         holder = f"account {used.owner if account is None else account.display_name}"
         if used.bucket:
             holder = f"bucket {names.get(used.bucket, used.bucket)}"
-        holders.append(f"{holder} ({used.counted_bytes:,} of {used.max_bytes:,} bytes)")
+        size = 0 if used.bucket else snapshots[used.owner].snapshot_bytes
+        in_snapshots = f", {size:,} in snapshots" if size else ""
+        holders.append(f"{holder} ({used.counted_bytes:,} of {used.max_bytes:,} bytes{in_snapshots})")
     if len(full) > SHOWN:
         holders.append(f"{len(full) - SHOWN} more")
     log.warning(

@@ -12,7 +12,8 @@ from contextlib import suppress
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataEngine, Reason, Refused
 from bleepstore.metadata.bucket_copies import COPY_OF, HIDDEN, CopyRows
-from bleepstore.upkeep.store_listing import all_buckets, hidden_buckets
+from bleepstore.metadata.hidden_buckets import hidden_buckets
+from bleepstore.upkeep.store_listing import all_buckets
 
 ROWS = 100
 """Rows of one command. The writes of clients wait for it."""
@@ -39,8 +40,9 @@ class RekeyedCopies:
             return []
         await self._services.metadata.current()
         selected = set()
-        for listing in (hidden_buckets, all_buckets):  # a finished fork moves from the first to the second
-            async for bucket in listing(self._services):
+        # A finished fork moves from the first listing to the second.
+        for listing in (hidden_buckets(self._services.metadata), all_buckets(self._services)):
+            async for bucket in listing:
                 if COPY_OF not in bucket.documents:
                     continue
                 names = {bucket.name.partition(HIDDEN)[0]}

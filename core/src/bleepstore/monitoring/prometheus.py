@@ -17,6 +17,7 @@ from typing import TypeAlias
 from bleepstore import __version__
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataEngine, MetadataUnavailable, Usage
+from bleepstore.metadata.hidden_buckets import snapshots_by_bucket
 from bleepstore.metrics import MetricFamily
 from bleepstore.monitoring import filter_counts
 from bleepstore.monitoring.counters import (
@@ -49,6 +50,11 @@ BUCKET_GAUGES = {
     "max_objects": "Quota of a bucket in objects.",
     "max_bytes": "Quota of a bucket in bytes.",
 }
+SNAPSHOT_GAUGES = {
+    "snapshots": "Snapshots of a bucket.",
+    "snapshot_objects": "Objects in all snapshots of a bucket.",
+    "snapshot_bytes": "Bytes of the objects in all snapshots of a bucket, also if they share their data.",
+}
 HISTOGRAM = "bleepstore_request_duration_seconds"
 _Samples: TypeAlias = "Sequence[tuple[Sequence[str], float]]"
 
@@ -69,6 +75,7 @@ async def metrics_page(services: Services, accept: str) -> tuple[bytes, str]:
         *_filtered_requests(filtered),
         DAMAGED_READS.family(services),
         *_usage(buckets),
+        *await _snapshots(services, [bucket for bucket, _ in buckets]),
         *await _measures("metadata", services.metadata),
         *storage,
         *disks,
@@ -164,6 +171,19 @@ def _usage(buckets: Sequence[tuple[BucketRecord, Usage]]) -> Iterator[MetricFami
     for field, text in BUCKET_GAUGES.items():
         samples = [([bucket.name], getattr(used, field)) for bucket, used in buckets]
         yield _gauge(f"bucket_{field}", text, ["bucket"], [one for one in samples if one[1] is not None])
+
+
+async def _snapshots(services: Services, buckets: Sequence[BucketRecord]) -> Sequence[MetricFamily]:
+    """Only buckets with snapshots have samples."""
+    try:
+        totals = await snapshots_by_bucket(services.metadata, buckets)
+    except (MetadataBusy, MetadataUnavailable):
+        return ()
+    names = [bucket.name for bucket in buckets if bucket.name in totals]
+    return [
+        _gauge(f"bucket_{field}", text, ["bucket"], [([one], getattr(totals[one], field)) for one in names])
+        for field, text in SNAPSHOT_GAUGES.items()
+    ]
 
 
 def _requests(totals: Totals) -> Iterator[MetricFamily]:

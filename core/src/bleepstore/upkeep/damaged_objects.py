@@ -1,6 +1,7 @@
 """Keeps the objects in which a read or a scrub has found damage on the list of problems.
 
-A problem ends when its object is replaced or deleted, or when a later scrub reads the file without an error.
+A problem ends when its object is replaced or deleted, when its snapshot is removed, or when a later scrub
+reads the file without an error.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from typing import Literal, NamedTuple
 
 from bleepstore.exchange import Exchange, Services
 from bleepstore.metadata import Holder, ObjectRecord
+from bleepstore.metadata.bucket_copies import HIDDEN, stored_name
 from bleepstore.problems import MAX_RECORDS, MORE, Problem
 from bleepstore.sqlite.integrity import DamagedInline, damaged_metadata
 from bleepstore.storage import Damaged, StorageFault
@@ -23,6 +25,11 @@ GATEWAY_REMEDY = "Upload the object again, or delete it; with versioning, delete
 REMEDY = (
     f"{GATEWAY_REMEDY} Or get its file from a backup with `bleepstore restore DIR BACKUP --missing`. "
     "`bleepstore scrub` finds all other damaged objects."
+)
+SNAPSHOT_REMEDY = (
+    "Get its file from a backup with `bleepstore restore DIR BACKUP --missing`. A snapshot cannot be "
+    "changed: without a backup, remove it with `bleepstore snapshot remove {bucket} {name}`. To keep its "
+    "other objects, fork it first."
 )
 _BLOB = re.compile(r"\b[0-9a-f]{32}\b")
 
@@ -71,8 +78,9 @@ def record_damaged_replica(services: Services, detail: str) -> None:
 
 
 async def record_holders(services: Services, holders: Sequence[Holder], detail: str) -> None:
-    """Record all objects and parts that a damaged blob belongs to."""
-    objects = {(holder.bucket, holder.key, holder.version, holder.upload): holder for holder in holders}
+    """Record all objects and parts that a damaged blob belongs to, except those of dropped buckets."""
+    kept = (holder for holder in holders if not holder.bucket.startswith(HIDDEN))
+    objects = {(holder.bucket, holder.key, holder.version, holder.upload): holder for holder in kept}
     for holder in islice(objects.values(), MAX_RECORDS + 1):
         found = _Found(holder.blob, holder.bucket, holder.key, holder.version or "null", holder.upload, "")
         if holder.upload is None:
@@ -129,12 +137,12 @@ async def resolve_replaced(services: Services, problems: Sequence[Problem]) -> N
 
 async def _check(services: Services, found: _Found) -> Literal["damaged", "replaced", "whole"]:
     """The state of an object, as far as its row tells."""
-    metadata = services.metadata
+    metadata, bucket = services.metadata, stored_name(found.bucket)
     if found.upload is not None:
-        _, upload = await metadata.upload(found.bucket, found.key, found.upload)
+        _, upload = await metadata.upload(bucket, found.key, found.upload)
         return "damaged" if upload is not None and upload.completed is None else "replaced"
     try:
-        _, record = await metadata.object(found.bucket, found.key, found.version, data=True)
+        _, record = await metadata.object(bucket, found.key, found.version, data=True)
     except Damaged:
         return "damaged"
     if found.content is None or (record is not None and record.inline and record.blob == found.blob):
@@ -147,13 +155,20 @@ def _content(record: ObjectRecord) -> str:
     return f"{record.blob}/{record.segments}/{record.etag}"
 
 
+def _remedy(services: Services, found: _Found) -> str:
+    bucket, _, snapshot = found.bucket.partition(HIDDEN)
+    if snapshot:
+        return SNAPSHOT_REMEDY.format(bucket=bucket, name=snapshot)
+    return GATEWAY_REMEDY if services.storage.capabilities.shared else REMEDY
+
+
 def _record(services: Services, found: _Found, detail: str) -> None:
     problem = Problem(
         kind=KIND,
         subject=found.subject,
         severity="critical",
         text=f"{found.subject} cannot be read: {detail}{f' (blob {found.blob})' if found.blob else ''}.",
-        remedy=GATEWAY_REMEDY if services.storage.capabilities.shared else REMEDY,
+        remedy=_remedy(services, found),
         since=services.clock(),
         state=json.dumps(found),
     )

@@ -49,7 +49,7 @@ from bleepstore.upkeep.damaged_objects import (
     resolve_scrubbed,
     resolve_unnamed,
 )
-from bleepstore.upkeep.store_listing import all_buckets
+from bleepstore.upkeep.store_listing import open_and_hidden_buckets
 
 SLICE = 200_000
 """Slices are combined up to this number of names, which takes about 40 MB of memory."""
@@ -180,7 +180,7 @@ class Scrub:
 
     async def check_counts(self) -> None:
         """Count the objects of each bucket, and correct the recorded numbers if they are wrong."""
-        async for bucket in all_buckets(self._services):
+        async for bucket in open_and_hidden_buckets(self._services):
             if await self._metadata.is_counted(bucket):
                 continue
             if self._metadata.read_only:

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Collection
 
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, ObjectEntry, VersionEntry
-from bleepstore.metadata.bucket_copies import HIDDEN
+from bleepstore.metadata.hidden_buckets import hidden_buckets
 from bleepstore.metadata.version_ids import VERSIONING, place_id
 
 PAGE = 1000
@@ -26,22 +26,9 @@ async def all_buckets(services: Services, only: Collection[str] = ()) -> AsyncIt
             return
 
 
-async def hidden_buckets(services: Services, *, after: str = "") -> AsyncIterator[BucketRecord]:
-    """Yield the snapshots and the unfinished forks in the order of their names. Dropped ones are omitted."""
-    while (reads := services.metadata.copy_reads) is not None:
-        page = await reads.hidden_buckets(after=after, limit=PAGE)
-        for bucket in page.entries:
-            assert isinstance(bucket, BucketRecord)
-            after = bucket.name
-            if not bucket.name.startswith(HIDDEN):
-                yield bucket
-        if not page.truncated:
-            return
-
-
 async def open_and_hidden_buckets(services: Services) -> AsyncIterator[BucketRecord]:
-    """Yield :func:`all_buckets` and :func:`hidden_buckets` together, in the order of their names."""
-    hidden = hidden_buckets(services)
+    """Yield :func:`all_buckets` and the hidden ones together, in the order of their names."""
+    hidden = hidden_buckets(services.metadata)
     waiting = await anext(hidden, None)
     async for bucket in all_buckets(services):
         while waiting is not None and waiting.name < bucket.name:

@@ -7,11 +7,11 @@ from collections.abc import Iterator
 
 from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer, table
-from bleepstore.cli.admin.usage_command import HEAD, cells
+from bleepstore.cli.admin.usage_command import HEAD, cells, objects
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.config.setting_values import Place, convert
 from bleepstore.settings import ByteSize
-from bleepstore.terminal import CommandFailed
+from bleepstore.terminal import CommandFailed, counted, format_bytes
 
 NONE = "none"
 
@@ -65,3 +65,6 @@ def _find(server: BlockingClient, options: Namespace) -> Json:
 
 def _show(holder: Json) -> Iterator[Shown]:
     yield table(("NAME", *HEAD), [(holder["name"], *cells(holder))], right=(1, 2, 3))
+    if "access_key" in holder and holder.get("snapshots"):  # older servers omit it
+        used = f"{objects(holder['snapshot_objects'])} and {format_bytes(holder['snapshot_bytes'])}"
+        yield f"This includes {used} in {counted(holder['snapshots'], 'snapshot')}."

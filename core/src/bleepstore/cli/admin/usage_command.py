@@ -36,6 +36,18 @@ def _show(reply: Json) -> Iterator[Shown]:
         for bucket in reply["buckets"]
     ]
     yield table(("BUCKET", "OWNER", *HEAD), rows, right=(2, 3, 4))
+    if sources := [bucket for bucket in reply["buckets"] if bucket.get("snapshots")]:  # older servers omit it
+        rows = [
+            (bucket["name"], names.get(bucket["owner"], bucket["owner"]), *_snapshot_cells(bucket))
+            for bucket in sources
+        ]
+        yield ""
+        yield table(("SNAPSHOTS OF", "OWNER", "NUMBER", "OBJECTS", "SIZE"), rows, right=(2, 3, 4))
+        yield "Each snapshot counts in full for its account, although it shares its data."
+
+
+def _snapshot_cells(bucket: Json) -> tuple[str, ...]:
+    return str(bucket["snapshots"]), f"{bucket['snapshot_objects']:,}", format_bytes(bucket["snapshot_bytes"])
 
 
 def cells(holder: Json) -> Iterator[Shown]:
