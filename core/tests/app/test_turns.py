@@ -185,6 +185,9 @@ async def test_details_of_many_users_do_not_block_the_event_loop(app: App) -> No
     await send(app, "POST", "/", call + b"1", SigV4Auth)
     async with measured_rounds() as rounds:
         found = await send(app, "POST", "/", call + b"100", SigV4Auth)
+    for at in range(0, USERS, 100):  # the later tests share the server
+        deleted = {user.document(user.name): None for user in users[at : at + 100]}
+        await apply(app, PutIamDocuments, documents=deleted, unchanged={})
     assert found.count(b"<UserName>") == 100
     assert rounds.longest < LONGEST
 
