@@ -9,6 +9,7 @@ from bleepstore.exchange import Reply
 from bleepstore.http.address import Addressing
 from bleepstore.http.entrance import new_exchange, read_head
 from bleepstore.http.forwarded import TrustedProxies
+from bleepstore.s3.endpoints import SnapshotApi
 from bleepstore.s3.pipeline import Pipeline
 from bleepstore.s3.router import OperationTable, row
 from built_in_operations import ROWS
@@ -72,7 +73,8 @@ async def test_operation_of_a_plugin_gets_its_foreign_requests(house):
     assert await status(house, "DELETE", headers=fork.headers, rows=[fork]) == 501
 
 
-async def test_wrapper_of_a_plugin_answers_or_removes_a_foreign_header(house):
+@pytest.mark.parametrize(("snapshot", "passed_on"), [(None, 501), ("missing", 404), ("found", 202)])
+async def test_wrapper_of_a_plugin_answers_or_removes_a_foreign_header(house, snapshot, passed_on):
     async def wrapper(x, proceed):
         if x.method == "DELETE":
             return await accept(x)
@@ -80,5 +82,15 @@ async def test_wrapper_of_a_plugin_answers_or_removes_a_foreign_header(house):
             x.headers = {}
         return await proceed(x)
 
-    for method, expected in (("DELETE", 202), ("HEAD", 200), ("GET", 501)):
+    async def authorize(x, names):
+        if snapshot == "missing":
+            raise S3Error("NoSuchSnapshot")
+        return accept
+
+    async def no_headers(x):
+        return {}
+
+    if snapshot:
+        house.services.shared[SnapshotApi] = SnapshotApi(authorize, no_headers)
+    for method, expected in (("DELETE", 202), ("HEAD", 200), ("GET", passed_on)):
         assert await status(house, method, headers=[VERSION], wrappers=[wrapper]) == expected

@@ -15,9 +15,12 @@ Authority: https://www.tigrisdata.com/docs/buckets/snapshots-and-forks
 from __future__ import annotations
 
 import re
+from collections.abc import Set
+from functools import partial
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Handler, Reply
+from bleepstore.s3.authorization import authorize, load
 from bleepstore.s3.endpoints import SnapshotApi
 from bleepstore.s3.minio_names import MINIO, MINIO_PARAMETERS, NEW_VERSION, REPLICATION_STATUS, SNOWBALL
 from bleepstore.s3.registry import Registry
@@ -55,20 +58,54 @@ def _has_foreign_parameter(x: Exchange) -> bool:
     return not _PARAMETERS.isdisjoint(x.query) or ("versionId" in x.query and x.operation.name in NEW_VERSION)
 
 
-async def snapshot_handler(x: Exchange) -> Handler | None:
+async def snapshot_handler(x: Exchange, *, has_wrappers: bool) -> Handler | None:
     """Let the feature ``snapshots`` load and authorize a request. ``None``: it does not answer this one.
 
-    A request that also names a version or an extension of MinIO is never for it. Raises S3Error.
+    A request that also names a version or an extension of MinIO is never for it. Wrappers may know these
+    headers themselves, so they also get a refused request if its plain operation is allowed. Raises S3Error.
     """
-    api, names = x.services.shared.get(SnapshotApi), set(filter(_is_tigris_header, x.headers))
-    if _FORCE_DELETE in x.headers and x.operation.name == "DeleteBucket":
-        names.add(_FORCE_DELETE)
+    api, names = x.services.shared.get(SnapshotApi), _snapshot_headers(x)
     if api is None or not names or any(name.startswith(MINIO) for name in x.headers):
         return None
     listings = (spec.name for spec in x.services.shared[Registry].listings())
     if not x.query.keys().isdisjoint((*_PARAMETERS, "versionId", *listings)):
         return None
-    return await api.authorize(x, names)
+    answer: Handler | S3Error | None
+    try:
+        answer = await api.authorize(x, names)
+    except S3Error as refusal:
+        if not has_wrappers:
+            raise
+        try:
+            await _authorize_plain(x)
+        except S3Error:
+            raise refusal from None
+        answer = refusal
+    return None if answer is None else partial(_answer_unless_removed, answer, names)
+
+
+def _snapshot_headers(x: Exchange) -> set[str]:
+    names = set(filter(_is_tigris_header, x.headers))
+    if _FORCE_DELETE in x.headers and x.operation.name == "DeleteBucket":
+        names.add(_FORCE_DELETE)
+    return names
+
+
+async def _authorize_plain(x: Exchange) -> None:
+    x.bucket = x.object = None
+    await load(x)
+    await authorize(x)
+
+
+async def _answer_unless_removed(answer: Handler | S3Error, names: Set[str], x: Exchange) -> Reply:
+    """If a wrapper has removed the headers, the request is for the plain operation."""
+    if _snapshot_headers(x) != names:
+        await _authorize_plain(x)
+        assert x.operation.handler is not None
+        return await answer_foreign(x.operation.handler, x)
+    if isinstance(answer, S3Error):
+        raise answer
+    return await answer(x)
 
 
 async def answer_foreign(handler: Handler, x: Exchange) -> Reply:

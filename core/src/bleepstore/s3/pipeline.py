@@ -160,7 +160,7 @@ class Pipeline:
 
     async def _run_operation(self, x: Exchange, operation: Operation) -> Reply:
         is_foreign = may_be_foreign(x)
-        if is_foreign and (handler := await snapshot_handler(x)):
+        if is_foreign and (handler := await snapshot_handler(x, has_wrappers=bool(self._wrappers))):
             return await wrapped(handler, self._wrappers)(x)
         await self._load(x)
         if x.object is None and "+" in x.raw_path:
