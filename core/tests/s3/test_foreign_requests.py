@@ -84,7 +84,7 @@ async def test_wrapper_of_a_plugin_answers_or_removes_a_foreign_header(house, sn
 
     async def authorize(x, names):
         if snapshot == "missing":
-            raise S3Error("NoSuchSnapshot")
+            raise S3Error("NoSuchKey")
         return accept
 
     async def no_headers(x):
