@@ -652,6 +652,9 @@ paths:
                   versioning:
                     description: Only with s3:DeleteObject among the actions. null if it was never enabled.
                     enum: [Enabled, Suspended, null]
+                  snapshots:
+                    description: The snapshots that prevent a deletion of the bucket, if it has some. Only with s3:DeleteBucket among the actions.
+                    type: integer
         default:
           $ref: "#/components/responses/Error"
   /_bleepstore/v1/buckets/{bucket}/move-quota:

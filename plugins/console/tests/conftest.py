@@ -86,8 +86,9 @@ def console(sign_in: Callable[..., httpx.Client]) -> httpx.Client:
 
 @pytest.fixture
 def sign_in_with(server: ServerProcess, sign_in: Callable[..., httpx.Client]) -> Callable[..., httpx.Client]:
-    """``sign_in_with({action: resource})``: the session of a new user with only these rights of S3.
+    """``sign_in_with({action: resource})``: the session of a new user with only these rights.
 
+    An action without a prefix is one of S3.
     ``folders``: a pattern of the prefixes that the user may list.
     """
     keys = {"aws_access_key_id": FIRST.access_key, "aws_secret_access_key": FIRST.secret_key}
@@ -97,7 +98,11 @@ def sign_in_with(server: ServerProcess, sign_in: Callable[..., httpx.Client]) ->
         name = f"user-{uuid.uuid4().hex[:12]}"
         iam.create_user(UserName=name)
         statements: list[dict[str, Any]] = [
-            {"Effect": "Allow", "Action": f"s3:{action}", "Resource": f"arn:aws:s3:::{resource}"}
+            {
+                "Effect": "Allow",
+                "Action": action if ":" in action else f"s3:{action}",
+                "Resource": f"arn:aws:s3:::{resource}",
+            }
             for action, resource in rights.items()
         ]
         for one in statements:

@@ -77,6 +77,8 @@ def test_gateway_offers_nothing_that_needs_versions(tmp_path, sign_in):
             assert "lifecycle" in tabs(client)
             assert not tabs(client) & NEED_VERSIONS
             assert "keep_deleted" not in client.get("/").text
+            assert "photos/snapshots" not in client.get("/buckets/photos").text
+            assert "does not take snapshots" in client.get("/buckets/photos/snapshots").text
             form = client.get("/jobs/new?path=photos", follow_redirects=True).text
             assert ("Add tags" in form, "Change the encryption key" in form) == (True, False)
 
@@ -109,6 +111,8 @@ def test_earlier_release_has_all_settings_forms_and_checks_only_saved_policies(t
         with console_of(server.start().url) as client:
             sign_in_with_bucket(client)
             assert tabs(client) >= NEED_VERSIONS
+            assert "photos/snapshots" not in client.get("/buckets/photos").text
+            assert "does not take snapshots" in client.get("/buckets/photos/snapshots").text
             for tab in ("replication", "encryption", "website", "inventory", "access-log"):
                 assert 'name="do"' in client.get(f"/buckets/photos/settings/{tab}").text, tab
             question = {"who": "anonymous", "action": "s3:GetObject", "resource": "photos/cat"}

@@ -56,6 +56,11 @@ PROPERTY_CHANGES = tuple(
     for action in actions
 )
 """Of existing objects. Policies often allow them only for certain tags, ACLs or periods."""
+SNAPSHOT_RIGHTS = tuple(
+    Permission(action=f"bleepstore:{verb}Snapshot", right=AclRight.OWNER, on=Scope.BUCKET)
+    for verb in ("Create", "Delete", "Read")
+)
+"""Only the account that owns a bucket can have these."""
 OF_FOLDERS = frozenset(
     f"s3:{action}"
     for action in ("CreateBucket", "DeleteBucket", "PutObject", "DeleteObject", "DeleteObjectVersion")
@@ -98,11 +103,19 @@ async def list_bucket_rights(call: Call) -> Json:
         and account.id != call.services.accounts.first.id
     ):
         allowed = [action for action in allowed if action != "s3:CreateBucket"]
-    refused = [one.action for one in (*CHANGES, *PROPERTY_CHANGES) if one.action not in allowed]
+    if call.services.objects.keeps_versions and account is not None and account.acts_as(bucket.owner):
+        allowed += [
+            one.action async for one in in_turns(SNAPSHOT_RIGHTS) if await call.may(one, bucket, None)
+        ]
+    checked = (*CHANGES, *SNAPSHOT_RIGHTS, *PROPERTY_CHANGES)
+    refused = [one.action for one in checked if one.action not in allowed]
     reply: dict[str, Any] = {"actions": allowed, "refused": refused}
     if "s3:DeleteObject" in allowed:  # the reply to a deletion shows this state anyway
         state = await call.services.metadata.bucket_document(bucket.id, VERSIONING)
         reply["versioning"] = None if state is None else state.decode()
+    copies = call.services.metadata.copy_reads
+    if "s3:DeleteBucket" in allowed and copies and (snapshots := await copies.snapshots(bucket)):
+        reply["snapshots"] = len(snapshots)  # a caller must know this before it empties the bucket
     return reply
 
 

@@ -154,12 +154,18 @@ class S3Calls(ABC):
         await self._call("DELETE", f"/{bucket}")
 
     async def list_objects(
-        self, bucket: str, prefix: str = "", delimiter: str = "", after: str = "", limit: int = PAGE
+        self,
+        bucket: str,
+        prefix: str = "",
+        delimiter: str = "",
+        after: str = "",
+        limit: int = PAGE,
+        headers: Mapping[str, str] | None = None,
     ) -> Page:
         """A page of objects, in the order of their keys.
 
         ``delimiter``: list keys that have it after the prefix as folders. ``after``: a key or a folder; the
-        page begins after it.
+        page begins after it. ``headers``: since API 2.6.
         """
         # The first version of ListObjects, because its marker is a name, which people can read in a URL.
         query = {
@@ -169,7 +175,8 @@ class S3Calls(ABC):
             "delimiter": delimiter,
             "marker": after,
         }
-        root = await self.document("GET", f"/{bucket}", {name: text for name, text in query.items() if text})
+        given = {name: text for name, text in query.items() if text}
+        root = await self.document("GET", f"/{bucket}", given, headers=headers)
         decode = _decoder(root)
         objects = [_object(entry, decode) for entry in map(_texts, root.iterfind("{*}Contents"))]
         folders = _folders(root, decode)

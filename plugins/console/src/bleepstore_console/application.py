@@ -31,6 +31,7 @@ from bleepstore_console.server import (
 )
 from bleepstore_console.signing_in import sign_in
 from bleepstore_console.signing_in.sessions import FailedSignIns, Sessions
+from bleepstore_console.snapshots import forks, snapshot_folder, snapshot_list
 from bleepstore_console.thumbnails import requests as thumbnails
 from bleepstore_console.uploads import resumable_uploads, upload
 from bleepstore_console.users import groups, user_keys, users
@@ -62,6 +63,9 @@ SCREENS = (
     versions,
     deleted_page,
     past_folder,
+    snapshot_list,
+    snapshot_folder,
+    forks,
     share,
     activity,
     overview,

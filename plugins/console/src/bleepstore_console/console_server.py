@@ -13,7 +13,7 @@ from starlette.requests import Request
 USER_AGENT = "BleepStore-Console"
 """By this name the admin API knows the requests of consoles."""
 
-NEED_VERSIONS = frozenset(("versioning", "object_lock", "replication", "undo"))
+NEED_VERSIONS = frozenset(("versioning", "object_lock", "replication", "snapshots", "undo"))
 """The features that a gateway does not have."""
 
 

@@ -8,6 +8,9 @@ from bleepstore.client import Client, ClientError
 
 ALL = frozenset(
     (
+        "bleepstore:CreateSnapshot",
+        "bleepstore:DeleteSnapshot",
+        "bleepstore:ReadSnapshot",
         "s3:CreateBucket",
         "s3:DeleteBucket",
         "s3:DeleteBucketWebsite",

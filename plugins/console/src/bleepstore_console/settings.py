@@ -94,7 +94,7 @@ def _digest(stored: str) -> str:
 async def delete(visitor: Visitor) -> Response:
     form = await visitor.fields(SMALL_FORM)
     try:
-        await deletion.delete(visitor.client, visitor.bucket, form)
+        await deletion.delete(visitor, form)
     except ClientError as error:
         return await show(visitor, problem=error, requested=DELETE)
     visitor.tell(f"Deleted the bucket {visitor.bucket}.")
@@ -131,6 +131,7 @@ async def show(
         tabs=list(readable),
         section=section,
         may_delete=may_delete,
+        snapshots=await deletion.count_snapshots(visitor) if is_deletion else 0,
         problem=problem,
         is_conflict=problem is not None and problem.code == CHANGED,
         rights=allowed,

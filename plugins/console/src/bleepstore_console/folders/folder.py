@@ -29,6 +29,7 @@ from bleepstore_console.objects.object_mover import MAX_KEY
 from bleepstore_console.objects.object_panel import object_panel
 from bleepstore_console.rendering import address, folders_and_objects
 from bleepstore_console.rights import may_upload, rights
+from bleepstore_console.snapshot_calls import origin_of
 from bleepstore_console.thumbnails.requests import has_thumbnail
 from bleepstore_console.visitor import Visitor, screen
 
@@ -69,6 +70,7 @@ async def show(visitor: Visitor) -> Response:
         keeps_versions=await has_history(visitor.client, bucket, prefix, versions),
         deletion_path=deletion_path(versions),
         rights=allowed,
+        forked_from=None if prefix else await origin_of(visitor),
         search=Search(bucket, folder=prefix),
         found=None,
         after=None,

@@ -6,6 +6,7 @@ from datetime import datetime, timedelta
 from typing import Any
 
 from bleepstore.client import ClientError
+from bleepstore.terminal import counted
 from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.folders.folder import parents
@@ -71,7 +72,6 @@ async def plan(visitor: Visitor) -> Response:
         parents=parents(prefix),
         time=time,
         planned=planned,
-        is_possible=planned["missing_objects"] <= 0 and planned["missing_bytes"] <= 0,
     )
 
 
@@ -79,13 +79,24 @@ async def undo(visitor: Visitor) -> Response:
     """Make the folder what it was. Raises ClientError if the server stopped before the end."""
     bucket, form = visitor.bucket, await visitor.form()
     prefix, time = form.get("prefix", ""), read_time(form.get("time", ""))
-    done = await _undo(visitor, bucket, prefix, time, dry_run=False)
+    return finish_undo(visitor, prefix, await _undo(visitor, bucket, prefix, time, dry_run=False))
+
+
+def finish_undo(visitor: Visitor, prefix: str, done: dict[str, Any], note: str = "") -> Response:
+    """Report the counts of an undo with a further sentence, and open the folder.
+
+    Raises ClientError if the server stopped before the end.
+    """
     if done["stopped"]:
         changed = done["restored"] + done["deleted"]
-        message = f"{changed:,} objects were changed, and others were not: {done['stopped']}"
-        raise ClientError(409, "Stopped", message)
-    visitor.tell(f"The folder is as it was: {done['restored']:,} restored, {done['deleted']:,} deleted.")
-    return RedirectResponse(address(f"/buckets/{bucket}", prefix=prefix), 303)
+        message = f"{note} {changed:,} objects were changed, and others were not: {done['stopped']}"
+        raise ClientError(409, "Stopped", message.lstrip())
+    counts = f"{done['restored']:,} restored, {done['deleted']:,} deleted"
+    report = f"The folder is as it was: {counts}."
+    if done["denied"]:
+        report = f"{counts}. You may not change {counted(done['denied'], 'other object')}."
+    visitor.tell(f"{report} {note}".rstrip())
+    return RedirectResponse(address(f"/buckets/{visitor.bucket}", prefix=prefix), 303)
 
 
 async def _undo(

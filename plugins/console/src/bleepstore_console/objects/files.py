@@ -10,6 +10,7 @@ from starlette.responses import Response, StreamingResponse
 from starlette.types import Receive, Scope, Send
 
 from bleepstore_console.objects.content_types import GZIP, PDF, TEXT, charset, essence, kind_of
+from bleepstore_console.snapshot_calls import snapshot_header
 from bleepstore_console.visitor import Visitor, screen
 
 PASSED_ON = ("content-length", "content-range", "content-encoding", "accept-ranges", "etag", "last-modified")
@@ -35,12 +36,14 @@ class ObjectResponse(StreamingResponse):
 async def content(visitor: Visitor) -> Response:
     """The bytes of an object. A browser gets them only with a type that it shows without running anything.
 
-    ``as``: one of these types, if the object's own is missing or wrong.
+    ``as``: one of these types, if the object's own is missing or wrong. ``snapshot``: read from this one.
     """
     bucket, key = visitor.bucket, visitor.query.get("key", "")
     if not key:  # the server would answer with a list of the bucket
         raise ClientError(400, "InvalidArgument", "The address of this page has no object.")
     headers = {name: visitor.request.headers[name] for name in ASKED if name in visitor.request.headers}
+    if "snapshot" in visitor.query:
+        headers |= snapshot_header(visitor, visitor.query["snapshot"])
     version = {"versionId": visitor.query["version"]} if visitor.query.get("version") else {}
     reply = await visitor.client.request(visitor.request.method, f"/{bucket}/{key}", version, headers)
     # Starlette writes latin-1, and the content encoding is any text of a client.

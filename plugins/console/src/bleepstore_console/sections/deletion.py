@@ -4,22 +4,38 @@ from __future__ import annotations
 
 from time import monotonic
 
-from bleepstore.client import Client
+from bleepstore.client import Client, ClientError
+from bleepstore.terminal import counted
 from starlette.datastructures import FormData
 
+from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.rights import rights_reply
 from bleepstore_console.sections.form_values import invalid, text
+from bleepstore_console.visitor import Visitor
 
 DELETION_TIMEOUT = 20.0
 """Seconds after which a request ends, so that browsers and proxies do not give up. The visitor continues."""
 
 
-async def delete(client: Client, bucket: str, form: FormData) -> None:
+async def delete(visitor: Visitor, form: FormData) -> None:
     """Raises ClientError if the bucket still exists."""
+    client, bucket = visitor.client, visitor.bucket
     if text(form, "name") != bucket:
         raise invalid(f"The bucket was not deleted: to delete it, enter its name, {bucket}.")
+    if snapshots := await count_snapshots(visitor):
+        message = f"Nothing was deleted, because the bucket has {counted(snapshots, 'snapshot')}."
+        raise ClientError(409, "BucketNotEmpty", message)
     if text(form, "content") == "on":
         await _delete_content(client, bucket)
     await client.delete_bucket(bucket)
+
+
+async def count_snapshots(visitor: Visitor) -> int:
+    """The snapshots that prevent a deletion. The visitor does not need the right to list them."""
+    if visitor.server.is_bleepstore:
+        with suppress_error(403, 404):
+            return int((await rights_reply(visitor.client, visitor.bucket, "")).get("snapshots", 0))
+    return 0
 
 
 async def _delete_content(client: Client, bucket: str) -> None:

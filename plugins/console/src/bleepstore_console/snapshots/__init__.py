@@ -1,0 +1,1 @@
+"""The snapshots and forks of a bucket."""
