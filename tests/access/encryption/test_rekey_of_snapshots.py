@@ -6,7 +6,7 @@ import pytest
 from bleepstore.keys.outdated_versions import OutdatedVersions, Position
 from bleepstore.keys.rekey_command import Rekey
 from bleepstore.metadata import Encryption
-from bleepstore.metadata.commands import PutBucketDocument
+from bleepstore.metadata.commands import PutBucketDocument, RestoreVersion
 from bleepstore.objects.encryption.bucket_defaults import EncryptionRule
 from bleepstore.sqlite.damaged_keys import key_tests
 
@@ -62,6 +62,24 @@ def test_rekey_finishes_and_rewrites_copies_that_run_or_begin_during_it(tmp_path
         assert await with_old_key(store) == []
         for name in ("photos@monday", "photos@running", "photos@tuesday", "trial", "late@last"):
             assert await store.read(name) == OBJECTS
+
+    on_store(tmp_path, work)
+
+
+def test_rekey_rewrites_an_object_that_is_restored_from_a_snapshot_during_it(tmp_path):
+    async def work(store):
+        await fill(store)
+
+        class Disturbed(Rekey):
+            async def bucket(self, bucket, prefix):
+                if bucket.name == "photos@monday":
+                    live, row = await store.metadata.object("photos", "b")
+                    values = {"key": "b", "seq": row.seq, "latest": row.seq, "snapshot": bucket.id}
+                    await store.apply(RestoreVersion, bucket=live.id, **values)
+                await super().bucket(bucket, prefix)
+
+        await Disturbed(store.services, None).run([], "")
+        assert await with_old_key(store) == []
 
     on_store(tmp_path, work)
 

@@ -19,7 +19,7 @@ from bleepstore.keys.backup_key import has_target
 from bleepstore.keys.key_rotate import OLD_BACKUPS, keyring_of
 from bleepstore.keys.rekeyed_copies import RekeyedCopies, encrypting_bucket
 from bleepstore.metadata import BucketRecord, MetadataBusy, ObjectRecord, Reason, Refused, VersionEntry
-from bleepstore.metadata.bucket_copies import COPY_OF
+from bleepstore.metadata.bucket_copies import COPY_OF, HIDDEN
 from bleepstore.metadata.encryption import SSE_C
 from bleepstore.metadata.version_ids import NULL_VERSION, place_id
 from bleepstore.objects.store import CHANGED
@@ -118,13 +118,27 @@ class Rekey:
                 await self.bucket(bucket, prefix)
         done, may_have_spread = set[int](), True
         while may_have_spread:  # a new copy may have got an old key from a copy of the last round
-            rewritten, was_removed = self.counts["rewritten"], False
+            rewritten, was_removed, sources = self.counts["rewritten"], False, set[str]()
             for target in [id for id in await copies.ids() if id not in done]:
+                before = self.counts["rewritten"]
                 if copy := await copies.finished(target):
                     await self.bucket(copy, prefix)
+                if copy and HIDDEN in copy.name and self.counts["rewritten"] > before:
+                    sources.add(copy.name.partition(HIDDEN)[0])
                 was_removed |= await copies.finished(target) is None
                 done.add(target)
+            for name in () if self._dry_run else sorted(sources):
+                await self._again(name, prefix)
             may_have_spread = was_removed or self.counts["rewritten"] > rewritten
+
+    async def _again(self, name: str, prefix: str) -> None:
+        """Rewrite the versions that an undo has restored from a snapshot before that was rewritten."""
+        if bucket := await self._services.metadata.bucket(name):
+            again = Rekey(self._services, None)
+            await again.bucket(bucket, prefix)
+            self.counts["rewritten"] += again.counts["rewritten"]
+            self.counts["failed"] = max(self.counts["failed"], again.counts["failed"])
+            self._bytes += again._bytes
 
     async def _state_growth(self, copies: RekeyedCopies, prefix: str) -> None:
         """Print the size of the versions in snapshots and forks that get their own data."""
