@@ -14,6 +14,14 @@ from bleepstore_console.folders.ordering import PAGE
 from bleepstore_console.rendering import address
 from bleepstore_console.visitor import Visitor, screen
 
+_LEFT = {
+    "denied": "You may not change {}.",
+    "newer": "Clients changed {} in the meantime.",
+    "lost": "The earlier version of {} no longer exists.",
+    "undated": "It is not known whether {} existed then.",
+}
+"""The counts of objects that an undo has left as they are."""
+
 
 def read_time(text: str) -> datetime:
     """A time of a form, in the time zone of the server. Without one it is an hour ago."""
@@ -92,9 +100,8 @@ def finish_undo(visitor: Visitor, prefix: str, done: dict[str, Any], note: str =
         message = f"{note} {changed:,} objects were changed, and others were not: {done['stopped']}"
         raise ClientError(409, "Stopped", message.lstrip())
     counts = f"{done['restored']:,} restored, {done['deleted']:,} deleted"
-    report = f"The folder is as it was: {counts}."
-    if done["denied"]:
-        report = f"{counts}. You may not change {counted(done['denied'], 'other object')}."
+    left = [text.format(counted(done[name], "other object")) for name, text in _LEFT.items() if done[name]]
+    report = " ".join((f"{counts}.", *left)) if left else f"The folder is as it was: {counts}."
     visitor.tell(f"{report} {note}".rstrip())
     return RedirectResponse(address(f"/buckets/{visitor.bucket}", prefix=prefix), 303)
 
