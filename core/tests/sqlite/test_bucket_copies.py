@@ -148,6 +148,14 @@ async def test_running_copy_counts_in_full_for_the_quota_of_the_account(store, b
     assert len(await store.engine.copy_reads.snapshots(bucket)) == 1
 
 
+@pytest.mark.parametrize(("quota", "reserved"), [(9, 4), (15, 5)])
+async def test_latest_versions_are_counted_only_near_the_quota(store, bucket, quota, reserved):
+    await store.apply(c.PutBucketDocument, bucket=bucket.id, name="versioning", body=b"Enabled")
+    await store.put(bucket, "a")
+    await store.apply(c.SetQuota, owner=OWNER, bucket=0, max_objects=quota, max_bytes=None)
+    assert (await store.engine.copy_reads.copy(await begin(store, bucket))).remaining == reserved
+
+
 async def test_source_has_a_limited_number_of_running_copies(store, bucket):
     for number in range(MAX_RUNNING):
         await begin(store, bucket, f"s{number}")

@@ -64,8 +64,8 @@ class Model:
         self.script, self.results = [], []
         self.expected = {}
         """The objects of each snapshot and unfinished fork, by its id."""
-        self.with_quota = set()
-        """The copies that began while the account had a quota."""
+        self.without_versions = set()
+        """The copies of buckets that had no versioning."""
         self.files = set()
         """The blobs that a storage backend would have now."""
 
@@ -111,10 +111,8 @@ class Model:
         match command:
             case BeginCopy():
                 self.expected[result] = self.objects(command.source, acl=not command.is_fork)
-                if self.column(
-                    "SELECT 1 FROM usage WHERE bucket_id = 0 AND coalesce(max_objects, max_bytes)"
-                ):
-                    self.with_quota.add(result)
+                if self.state.facts(command.source).versioning is None:
+                    self.without_versions.add(result)
             case CopyRows() if result and command.target in self.expected:
                 self.check_copy(command.target)
                 if not self.state.is_hidden(command.target):
@@ -146,7 +144,7 @@ class Model:
             self.check_copy(target)
         for target, reserved in self.db.execute("SELECT target, objects FROM bucket_copies").fetchall():
             missing = self.missing_objects(target)
-            assert reserved == missing if target in self.with_quota else reserved >= missing
+            assert reserved == missing if target in self.without_versions else reserved >= missing
         query = "SELECT key FROM copied_keys LEFT JOIN bucket_copies USING (target)"
         assert self.column(f"{query} WHERE cursor IS NULL OR key <= cursor") == []
         assert self.column(VERSIONS) == []

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from bleepstore.metadata import Reason, Refused
+from bleepstore.metadata import Reason, Refused, Usage
 from bleepstore.metadata import commands as c
 from bleepstore.metadata.bucket_copies import (
     COPY_OF,
@@ -122,8 +122,8 @@ def _checked_source(transaction: Transaction, command: BeginCopy) -> tuple[str, 
 def _reserve(transaction: Transaction, source: int) -> tuple[int, int]:
     """The objects and bytes that a copy adds at most. Raises Refused QUOTA_EXCEEDED.
 
-    The counters of the source also have its older versions. Only if the account has a quota is it worth the
-    time to count the latest ones.
+    The counters of the source also have its older versions. Other writes wait while the latest ones are
+    counted, so that happens only if the account is near its quota.
     """
     usage = transaction.usage
     account = next((used for used in usage.limited(source) if not used.bucket), None)
@@ -131,13 +131,21 @@ def _reserve(transaction: Transaction, source: int) -> tuple[int, int]:
     if account is None:
         return used.objects, used.bytes
     has_overhead = account.max_bytes is not None
-    if transaction.facts(source).versioning is None and not used.parts:
-        objects, size = used.objects, used.bytes + (usage.overhead_of(source) if has_overhead else 0)
-    else:
+    objects, size = used.objects, used.bytes + (usage.overhead_of(source) if has_overhead else 0)
+    is_exact = transaction.facts(source).versioning is None and not used.parts
+    if not (is_exact or _fits(account, 2 * objects, 2 * size)):
         values = {"source": source, "overhead": has_overhead}
         objects, size = transaction.connection.execute(_COUNT, values).fetchone()
     account.check(objects, size)
     return objects, size
+
+
+def _fits(account: Usage, objects: int, size: int) -> bool:
+    try:
+        account.check(objects, size)
+    except Refused:
+        return False
+    return True
 
 
 def is_running(transaction: Transaction, target: int) -> bool:
