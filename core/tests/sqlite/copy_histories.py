@@ -93,6 +93,12 @@ class Commands:
         row = self.any_of("SELECT source FROM bucket_copies ORDER BY target") if self.often(0.7) else None
         return row[0] if row else self.id_of("SELECT id FROM buckets WHERE NOT instr(name, '@') ORDER BY id")
 
+    def snapshot(self, bucket: int, share: float) -> int | None:
+        """In this share of the calls, a snapshot of the bucket, if it has one."""
+        query = "SELECT s.id FROM buckets b JOIN buckets s ON s.name GLOB b.name || '@?*' WHERE b.id = ?"
+        row = self.any_of(f"{query} ORDER BY 1", bucket) if self.often(share) else None
+        return row and row[0]
+
     def version(self, bucket: int, *, latest: bool = False) -> Version:
         query = _VERSIONS.partition(" UNION")[0] if latest or self.often(0.6) else _VERSIONS
         return Version(*self.any_of(query, bucket) or ())
@@ -201,8 +207,7 @@ def _copy_object(new: Commands) -> dict[str, Any]:
 @makes(c.RestoreVersion, 4)
 def _restore_version(new: Commands) -> dict[str, Any]:
     place = new.place()
-    query = "SELECT s.id FROM buckets b JOIN buckets s ON s.name GLOB b.name || '@?*' WHERE b.id = ?"
-    (snapshot,) = (new.any_of(f"{query} ORDER BY 1", place["bucket"]) if new.often(0.7) else None) or (None,)
+    snapshot, place["kept_in"] = new.snapshot(place["bucket"], 0.7), new.snapshot(place["bucket"], 0.3)
     version = new.version(snapshot or place["bucket"])
     query = f"SELECT coalesce(max(seq), 0) FROM ({_VERSIONS}) WHERE key = ?2"
     (latest,) = new.any_of(query, place["bucket"], version.key)
@@ -221,7 +226,7 @@ def _delete_object(new: Commands) -> dict[str, Any]:
     place, version = new.existing()
     if new.often(0.5):
         return {**place, "version": version.version}
-    return {**place, "replica": new.replica(place["at"])}
+    return {**place, "replica": new.replica(place["at"]), "kept_in": new.snapshot(place["bucket"], 0.3)}
 
 
 @makes(c.PutObjectDocument, 3)

@@ -23,7 +23,8 @@ from tests.support.waiting import wait_for
 
 pytestmark = [pytest.mark.system, pytest.mark.full]
 
-ROWS = ("buckets", "current", "blobs", "segments", "parts", "bucket_copies", "copied_keys")
+ROWS = {"buckets", "current", "blobs", "segments", "parts", "bucket_copies", "copied_keys"}
+"""The tables that are compared, if the release of the first node has them."""
 
 
 def begin_when_agreed(node, kind, name):
@@ -40,11 +41,11 @@ def begin_when_agreed(node, kind, name):
 
 
 def wait_until_alike(nodes):
-    def rows(node):
-        tables = node.tables()
-        return [tables.get(name) for name in ROWS if name in nodes[0].tables()]
+    def are_alike():
+        first, *others = (node.tables() for node in nodes)
+        return all(first[name] == other[name] for name in first.keys() & ROWS for other in others)
 
-    wait_for(lambda: all(rows(node) == rows(nodes[0]) for node in nodes[1:]), "equal rows", PATIENCE)
+    wait_for(are_alike, "equal rows", PATIENCE)
 
 
 @pytest.mark.parametrize("lost", ["leader of the log", "node with the tasks"])
