@@ -241,7 +241,7 @@ WITHOUT_RESET = {
     "it comes from the settings and the plugins": (
         "AlertTest BackupTask Cleanup ControlRows DueWork LocalBackend NewSinks OperationTable "
         "Pipeline RehearsalHooks RemoteTarget RuleReader Services "
-        "SharedMemory Targets TokenWatch"
+        "SharedMemory SnapshotApi Targets TokenWatch"
     ),
     "it depends on iam_seq, or on ids of buckets, which are not used again": (
         "DailySchedule OrphanedRules ReplicationCounts Witnesses _UsedDocuments"
