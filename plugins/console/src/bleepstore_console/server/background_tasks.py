@@ -13,6 +13,7 @@ PURPOSES = {
     "access-log": "Write access logs into buckets",
     "analytics": "Write storage class analyses",
     "console": "Serve this console",
+    "copies": "Finish copying and deleting snapshots and forks",
     "disk-stamps": "Notice disks that were rolled back",
     "disks": "Move files between disks",
     "events": "Deliver notifications",
