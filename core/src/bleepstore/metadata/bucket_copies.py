@@ -138,6 +138,8 @@ class Difference(NamedTuple):
     objects: int
     size: int
     overhead: int
+    has_older_null: bool = False
+    """Whether the key has an older version ``null``. The change deletes it unless versioning is enabled."""
 
     @property
     def needs_space(self) -> bool:

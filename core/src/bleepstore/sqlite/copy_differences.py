@@ -71,11 +71,11 @@ def _difference(row: tuple[Any, ...], *, keeps_versions: bool) -> Difference:
     key, latest, exists, seq, size, overhead, is_null, *replaced = row
     latest_size, latest_overhead, older_marker, older_size, older_overhead = replaced
     change = ChangedKey(key.decode(), latest, exists == 1, seq, None, size, overhead, is_known=True)
-    objects = int(seq > 0)
+    objects, has_older_null = int(seq > 0), older_marker == 0
     if keeps_versions:
-        return Difference(change, objects, size, overhead)
+        return Difference(change, objects, size, overhead, has_older_null)
     if is_null:
         return Difference(change, objects - 1, size - latest_size, overhead - latest_overhead)
     return Difference(
-        change, objects - (older_marker == 0), size - (older_size or 0), overhead - older_overhead
+        change, objects - has_older_null, size - (older_size or 0), overhead - older_overhead, has_older_null
     )

@@ -14,8 +14,10 @@ import httpx
 import pytest
 from bleepstore.admin.api import PREFIX
 from bleepstore.app import create_app
+from bleepstore.metadata import MetadataBusy, MetadataUnavailable
 from bleepstore.secret import Secret
 from bleepstore.settings import AuthSettings, PluginsSettings, Settings, UserSettings
+from bleepstore_features.undo.snapshot_undo import SnapshotUndo
 from botocore.auth import S3SigV4Auth, SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
@@ -93,8 +95,10 @@ async def client(tmp_path: Any) -> AsyncIterator[Client]:
 
 @asynccontextmanager
 async def serving(directory: Any, *disabled: str) -> AsyncIterator[Client]:
-    other = UserSettings(access_key="other", secret_key=Secret("other-secret"))
-    auth = AuthSettings(access_key="admin", secret_key=Secret("admin-secret"), users=(other,))
+    users = tuple(
+        UserSettings(access_key=key, secret_key=Secret(f"{key}-secret")) for key in ("other", "third")
+    )
+    auth = AuthSettings(access_key="admin", secret_key=Secret("admin-secret"), users=users)
     settings = Settings(auth=auth, buckets=("lake",), plugins=PluginsSettings(disabled=disabled))
     app = create_app(settings, data=directory)
     await app.start()
@@ -347,3 +351,58 @@ async def test_restore_needs_versioning_if_the_feature_snapshots_is_disabled(tmp
         assert (refused.status_code, "or enable versioning" in refused.json()["message"]) == (501, True)
         await client.s3("PUT", "/plain", ENABLED, versioning="")
         assert (await client.restore()).json()["restored"] == 1
+
+
+async def test_restore_is_refused_if_it_would_delete_an_older_null_version(client: Client) -> None:
+    await changed_since_snapshot(client)
+    await client.s3("PUT", "/plain", ENABLED, versioning="")
+    await client.s3("PUT", "/plain/b", "newest")
+    await client.s3("PUT", "/plain", ENABLED.replace("Enabled", "Suspended"), versioning="")
+    for dry_run in (True, False):
+        refused = await client.restore(dry_run=dry_run)
+        assert (refused.status_code, "Enable versioning" in refused.json()["message"]) == (409, True)
+    assert (await client.snapshots(), await client.s3("GET", "/plain/a")) == (["monday"], "new")
+    await client.s3("PUT", "/plain", ENABLED, versioning="")
+    assert (await client.restore()).json()["deleted"] == 1
+    assert await client.s3("GET", "/plain/b", versionId="null") == "new"
+
+
+@pytest.mark.parametrize("error", [MetadataBusy, MetadataUnavailable])
+async def test_restore_reports_its_snapshot_and_counts_if_the_metadata_store_fails(
+    client: Client, monkeypatch: pytest.MonkeyPatch, error: type[Exception]
+) -> None:
+    change = SnapshotUndo._change
+
+    async def fail_for_b(undo: SnapshotUndo, changed: Any) -> None:
+        if changed.key == "b":
+            raise error
+        await change(undo, changed)
+
+    await changed_since_snapshot(client)
+    monkeypatch.setattr(SnapshotUndo, "_change", fail_for_b)
+    done = (await client.restore()).json()
+    assert (done["restored"], done["deleted"], "metadata store" in done["stopped"]) == (1, 0, True)
+    assert await client.snapshots() == ["monday", done["kept_as"]]
+
+
+async def test_restore_changes_objects_of_another_account_only_if_it_can_be_undone(client: Client) -> None:
+    await client.send("PUT", "/plain", keys=OTHER)
+    await client.send("PUT", "/plain/a", "old", OTHER)
+    await client.send("POST", f"{PREFIX}/buckets/plain/snapshots", '{"name": "monday"}', OTHER)
+    statement = {
+        "Effect": "Allow",
+        "Principal": "*",
+        "Action": "s3:PutObject",
+        "Resource": "arn:aws:s3:::plain/*",
+    }
+    await client.s3("PUT", "/plain", json.dumps({"Statement": [statement]}), policy="")
+    for key in "ab":
+        await client.send("PUT", f"/plain/{key}", "new", Credentials("third", "third-secret"))
+    for dry_run in (True, False):
+        done = (await client.restore(keys=OTHER, dry_run=dry_run)).json()
+        assert (done["denied"], done["restored"], done["deleted"]) == (2, 0, 0)
+    rule = "<Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule>"
+    await client.s3("PUT", "/plain", f"<OwnershipControls>{rule}</OwnershipControls>", ownershipControls="")
+    done = (await client.restore(keys=OTHER)).json()
+    assert (done["denied"], done["restored"], done["deleted"]) == (0, 1, 1)
+    assert (await client.restore(done["kept_as"], keys=OTHER)).json()["restored"] == 2

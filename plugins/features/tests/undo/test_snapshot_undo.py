@@ -12,7 +12,7 @@ from bleepstore.metadata.object_annotations import Annotation, PutAnnotation
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.sqlite import copy_differences
 from bleepstore.testing.metadata.kit_store import OWNER, refused
-from bleepstore_features.undo.snapshot_undo import SnapshotUndo
+from bleepstore_features.undo.snapshot_undo import NeedsVersioning, SnapshotUndo
 from bleepstore_features.undo.undo import Changes, Stopped
 
 from tests.support.runs.chance import rounds
@@ -173,6 +173,17 @@ async def test_writes_after_the_first_snapshot_of_the_undo_stay(scene, store, bu
     assert await scene.contents() == written | {"untouched": (await scene.contents(monday))["untouched"]}
 
 
+async def test_undo_stops_before_a_null_version_that_became_an_older_one_after_the_plan(scene):
+    monday = await scene.snapshot()
+    await scene.put("a", etag="same")
+    undo, _, _ = await scene.begin(monday)
+    await scene.set_versioning(ENABLED)
+    await scene.put("a", etag="same")
+    await scene.set_versioning(SUSPENDED)
+    with pytest.raises(NeedsVersioning):
+        await undo.run()
+
+
 async def test_unfinished_or_foreign_snapshot_is_not_compared(scene, store, bucket):
     await scene.put("a")
     other, monday = await store.make_bucket("other"), await scene.snapshot()
@@ -300,6 +311,9 @@ async def test_undo_after_random_writes_gives_the_snapshot_and_the_planned_usage
             await store.delete(bucket, key)
     for snapshot in chance.sample(snapshots, len(snapshots)):
         page = await scene.reads.differences(bucket.id, snapshot.bucket.id, prefix="", after="")
+        if any(difference.has_older_null for difference in page.keys):
+            await scene.set_versioning(ENABLED)
+            page = await scene.reads.differences(bucket.id, snapshot.bucket.id, prefix="", after="")
         before = await store.engine.usage(OWNER, bucket.id)
         await scene.undo(snapshot)
         assert await scene.contents() == await scene.contents(snapshot)

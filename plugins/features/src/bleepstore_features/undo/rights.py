@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.admin_calls import AdminError
+from bleepstore.auth.policies.controls import ENFORCED, ownership
 from bleepstore.auth.policies.decision import implied_request, is_allowed, refusal
 from bleepstore.auth.policies.exact_copies import copy_refusal
 from bleepstore.auth.refusal_reasons import access_denied, refusal_message
@@ -38,13 +39,24 @@ async def require(x: Exchange, permission: Permission, bucket: BucketRecord, cau
 
 
 class UndoRights:
-    """``snapshot``: the hidden bucket from which objects are restored, instead of older versions."""
+    """``snapshot``: the hidden bucket from which objects are restored, instead of older versions.
 
-    def __init__(self, x: Exchange, bucket: BucketRecord, snapshot: BucketRecord | None = None) -> None:
+    Without ``has_versions``, only another undo brings a replaced object back, so the caller must own it.
+    """
+
+    def __init__(
+        self,
+        x: Exchange,
+        bucket: BucketRecord,
+        snapshot: BucketRecord | None = None,
+        *,
+        has_versions: bool = True,
+    ) -> None:
         self._copy = implied_request(x, "CopyObject")
         self._deletion = implied_request(x, "DeleteObject")
         self._bucket = bucket
         self._snapshot = snapshot
+        self._has_versions = has_versions
 
     async def may(self, change: ChangedKey) -> bool:
         """Whether the caller may make a change now. Raises S3Error if its access key is no longer valid."""
@@ -59,6 +71,10 @@ class UndoRights:
             Access(identity=identity, permission=READ_SNAPSHOT, bucket=bucket, exchange=x)
         ):
             return False
+        if change.exists and not self._has_versions:
+            _, present = await metadata.object(bucket.name, change.key, None)
+            if present is not None and not await _would_own(x, bucket, present):
+                return False
         if not change.seq:
             return await is_allowed(
                 Access(identity=identity, permission=DELETE, bucket=bucket, key=change.key, exchange=x)
@@ -67,13 +83,24 @@ class UndoRights:
         _, source = await metadata.object(holder.name, change.key, version)
         if source is None:
             return True  # it has just been deleted permanently, and nothing will be restored
-        if identity.account is None or not identity.account.acts_as(source.properties.owner):
-            return False  # a copy by this caller would not belong to that account
+        if not await _would_own(x, bucket, source):
+            return False
         if self._snapshot is not None and not await _may_read_without_acl(x, bucket, source):
             return False
         reads = metadata.annotation_reads if ANNOTATED in holder.documents else None
         annotated = reads is not None and bool(await reads.page(source, limit=1))
         return await copy_refusal(x, bucket, source, version, change.key, annotated=annotated) is None
+
+
+async def _would_own(x: Exchange, bucket: BucketRecord, record: ObjectRecord) -> bool:
+    """Whether a copy by the caller could belong to the owner of the object.
+
+    With BucketOwnerEnforced, both belong to the owner of the bucket.
+    """
+    account = x.identity.account
+    if account is None:
+        return False
+    return account.acts_as(record.properties.owner) or await ownership(x.services, bucket) == ENFORCED
 
 
 async def _may_read_without_acl(x: Exchange, bucket: BucketRecord, source: ObjectRecord) -> bool:

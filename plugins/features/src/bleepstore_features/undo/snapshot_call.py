@@ -13,7 +13,7 @@ from bleepstore.metadata.version_ids import VERSIONING
 
 from bleepstore_features.undo.admin_calls import check_quota, checked_arguments, event_origin, precise
 from bleepstore_features.undo.rights import CREATE_SNAPSHOT, READ_SNAPSHOT, UndoRights, require
-from bleepstore_features.undo.snapshot_undo import SnapshotUndo
+from bleepstore_features.undo.snapshot_undo import NeedsVersioning, SnapshotUndo
 from bleepstore_features.undo.undo import Changes, Stopped
 
 log = logging.getLogger("bleepstore.admin")
@@ -28,11 +28,13 @@ async def restore_snapshot(call: Call) -> Json:
     bucket, services = await call.bucket(), call.services
     await require(call.exchange, READ_SNAPSHOT, bucket, "Undo reads the snapshot.")
     snapshot = await _ready_snapshot(call, bucket)
-    rights = UndoRights(call.exchange, bucket, snapshot.bucket)
-    work = SnapshotUndo(services, bucket, snapshot, prefix, rights.may, event_origin(call, bucket))
     has_versions = await services.metadata.bucket_document(bucket.id, VERSIONING) == b"Enabled"
+    rights = UndoRights(call.exchange, bucket, snapshot.bucket, has_versions=has_versions)
+    work = SnapshotUndo(services, bucket, snapshot, prefix, rights.may, event_origin(call, bucket))
     try:
         planned = await work.plan()
+    except NeedsVersioning as reason:
+        raise AdminError("InvalidBucketState", f"{reason} Nothing was changed.") from None
     except Stopped as reason:
         raise AdminError("NoSuchSnapshot", str(reason)) from None
     before = precise(services.clock() - 1) if has_versions else None

@@ -15,13 +15,18 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, ChangedKey, Reason, Refused, Usage
 from bleepstore.metadata.bucket_copies import BeginCopy, BucketCopy, Difference, DropBucket
 from bleepstore.metadata.commands import DeleteObject, RestoreVersion
+from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.turns import in_turns
 from bleepstore.upkeep.bucket_copying import copy_rows, drop_rows
 
-from bleepstore_features.undo.undo import Stopped, Undo
+from bleepstore_features.undo.undo import Changes, Stopped, Undo
 
 NAME = "before-undo-%Y%m%d-%H%M%S"
 """The name of the snapshot that an undo takes first, with the time in UTC."""
+
+
+class NeedsVersioning(Stopped):
+    """A change would permanently delete an older version, which no snapshot has."""
 
 
 class SnapshotUndo(Undo):
@@ -41,6 +46,13 @@ class SnapshotUndo(Undo):
         self._reads = services.metadata.copy_reads
         self._snapshot = snapshot
         self._kept_in = bucket.id
+        self._has_versions = False
+
+    async def plan(self) -> Changes:
+        """Also raises NeedsVersioning, and Stopped if the snapshot is removed."""
+        metadata = self._services.metadata
+        self._has_versions = await metadata.bucket_document(self._bucket.id, VERSIONING) == b"Enabled"
+        return await super().plan()
 
     async def take_snapshot(self) -> str:
         """Take the snapshot that keeps the present objects, and return its name.
@@ -65,7 +77,7 @@ class SnapshotUndo(Undo):
         taken = await self._reads.copy(target)
         if taken is None or taken.state != "ready":
             raise Stopped(f"The snapshot {name} was removed while the undo was taking it.")
-        self._kept_in = target
+        self._kept_in, self._has_versions = target, False
         return taken.origin.name
 
     async def remove_snapshot(self) -> None:
@@ -95,6 +107,11 @@ class SnapshotUndo(Undo):
             if self._begun_at is None:
                 self._begun_at = page.seq
             async for difference in in_turns(page.keys):
+                if difference.has_older_null and not self._has_versions:
+                    raise NeedsVersioning(
+                        f"Versioning is suspended, so a change of {difference.change.key!r} would "
+                        "delete its older version null permanently. Enable versioning for the bucket."
+                    )
                 yield difference
             after = page.after
 

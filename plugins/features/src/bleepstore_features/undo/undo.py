@@ -14,7 +14,16 @@ from dataclasses import dataclass
 from typing import Any
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, ChangedKey, MetadataFull, Reason, Refused, Usage
+from bleepstore.metadata import (
+    BucketRecord,
+    ChangedKey,
+    MetadataBusy,
+    MetadataFull,
+    MetadataUnavailable,
+    Reason,
+    Refused,
+    Usage,
+)
 from bleepstore.metadata.bucket_copies import Difference
 from bleepstore.metadata.commands import DeleteObject, RestoreVersion
 from bleepstore.metadata.lifecycle_rules import Rules, next_midnight
@@ -155,10 +164,16 @@ class Undo:
     async def run(self) -> None:
         """Change the objects, and count in ``done``. Call :meth:`plan` before.
 
-        Raises Stopped, and the errors of the metadata engine.
+        Raises Stopped, also if the metadata engine is busy or unavailable, and its other errors.
         """
-        for is_due in await self._passes():
-            await self._run_pass(is_due)
+        try:
+            for is_due in await self._passes():
+                await self._run_pass(is_due)
+        except MetadataBusy as error:
+            raise Stopped("The metadata store is busy.") from error
+        except MetadataUnavailable as error:
+            message = "The metadata store is unavailable. More objects may have changed than were counted."
+            raise Stopped(message) from error
 
     async def _passes(self) -> Sequence[Callable[[Difference], bool]]:
         """For each pass over the keys, a function that selects its changes."""
