@@ -12,6 +12,7 @@ from bleepstore.http.forwarded import TrustedProxies
 from bleepstore.s3.endpoints import SnapshotApi
 from bleepstore.s3.pipeline import Pipeline
 from bleepstore.s3.router import OperationTable, row
+from bleepstore.testing import emptying, event_recording, initial_state
 from built_in_operations import ROWS
 
 pytestmark = pytest.mark.anyio
@@ -24,6 +25,10 @@ VERSION = "x-tigris-snapshot-version"
         ("GET", "/bucket?events=s3:ObjectCreated:*&prefix=&suffix=", "x_other"),
         ("GET", "/?events=s3:ObjectCreated:*", "x_other"),
         ("DELETE", "/bucket?events", "x_other"),
+        ("DELETE", "/bucket?X-Tigris-Snapshot-Version=1", "x_other"),
+        ("GET", "/bucket?list-type=2&x-tigris-snapshot-version=1", "x_other"),
+        ("GET", "/bucket/missing?X-TIGRIS-SNAPSHOT-VERSION=1", "x_other"),
+        ("PUT", "/new?X-Tigris-Fork-Source-Bucket=bucket", "x_other"),
         ("DELETE", "/bucket", "X_Tigris_Snapshot_Version"),
         ("GET", "/bucket?list-type=2", "X_Tigris_Snapshot_Version"),
         ("GET", "/bucket/missing", "X_Tigris_Snapshot_Version"),
@@ -43,6 +48,7 @@ async def test_request_for_a_foreign_feature_gets_501_and_changes_nothing(house,
 async def test_other_unknown_names_are_ignored(house):
     answer = await house.send("GET", "/bucket?event=1&prefix=events", x_tigris_regions="fra", x_snapshot="1")
     assert answer.status == 200
+    assert (await house.send("GET", "/bucket?X-Tigris-Regions=fra&prefix=x-tigris-snapshot")).status == 200
 
 
 async def status(house, method, query=b"", headers=(), *, rows=(), wrappers=()):
@@ -94,3 +100,25 @@ async def test_wrapper_of_a_plugin_answers_or_removes_a_foreign_header(house, sn
         house.services.shared[SnapshotApi] = SnapshotApi(authorize, no_headers)
     for method, expected in (("DELETE", 202), ("HEAD", 200), ("GET", passed_on)):
         assert await status(house, method, headers=[VERSION], wrappers=[wrapper]) == expected
+
+
+async def test_wrappers_of_the_test_server_pass_on_requests_about_snapshots(house):
+    wrappers = [emptying._delete, event_recording._answer, initial_state._Resets().answer]
+    assert await status(house, "DELETE", b"with-objects", [VERSION], wrappers=wrappers) == 501
+
+    async def list_buckets(x, proceed):
+        x.operation = replace(x.operation, name="ListBuckets")
+        return await proceed(x)
+
+    for name in (event_recording.RECORDED_EVENTS, initial_state._INITIAL_STATE):
+        assert await status(house, "GET", name.encode(), [VERSION], wrappers=[list_buckets, *wrappers]) == 501
+
+
+async def test_deletion_of_a_snapshot_empties_no_bucket_and_takes_no_name_from_the_query(house, monkeypatch):
+    async def authorize(x, names):
+        return accept
+
+    monkeypatch.delattr(emptying, "drop_copies")
+    house.services.shared[SnapshotApi] = SnapshotApi(authorize, accept)
+    assert await status(house, "DELETE", b"with-objects", [VERSION], wrappers=[emptying._delete]) == 202
+    assert await status(house, "DELETE", b"x-tigris-fork=1", [VERSION]) == 501

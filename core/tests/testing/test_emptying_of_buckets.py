@@ -27,7 +27,8 @@ def delete(monkeypatch):
             steps.append("delete")
 
         operation = SimpleNamespace(name="DeleteBucket")
-        x = SimpleNamespace(operation=operation, query={WITH_OBJECTS: ""}, services=None, loaded_bucket=None)
+        request = {"method": "DELETE", "query": {WITH_OBJECTS: ""}, "headers": {}}
+        x = SimpleNamespace(operation=operation, **request, services=None, loaded_bucket=None)
         asyncio.run(emptying._delete(x, handler))
         return steps
 

@@ -6,7 +6,8 @@ than the client asked for:
 - ``events`` listens for MinIO's notifications. minio-py takes a listing for the end of the stream, and asks
   again without end.
 - With ``X-Tigris-Snapshot-Version``, DeleteBucket deletes a snapshot, and reads return the past. The feature
-  ``snapshots`` answers most of these requests (:class:`~bleepstore.s3.endpoints.SnapshotApi`).
+  ``snapshots`` answers most of these requests (:class:`~bleepstore.s3.endpoints.SnapshotApi`). Such a name in
+  the query is refused.
 - :mod:`bleepstore.s3.minio_extensions` has the other names of MinIO, and is imported by the first of them.
 
 Authority: https://www.tigrisdata.com/docs/buckets/snapshots-and-forks
@@ -47,7 +48,7 @@ def may_be_foreign(x: Exchange) -> bool:
     ):
         return False
     row, built_in = x.operation, x.services.shared[Registry].built_in_operations()
-    if any(item.partition("=")[0] in _PARAMETERS for item in row.query):
+    if any(item.partition("=")[0] in _PARAMETERS or _is_tigris_header(item.lower()) for item in row.query):
         return False
     if any(name.startswith(MINIO) or name == SNOWBALL or _is_tigris_header(name) for name in row.headers):
         return False
@@ -55,7 +56,16 @@ def may_be_foreign(x: Exchange) -> bool:
 
 
 def _has_foreign_parameter(x: Exchange) -> bool:
-    return not _PARAMETERS.isdisjoint(x.query) or ("versionId" in x.query and x.operation.name in NEW_VERSION)
+    return (
+        not _PARAMETERS.isdisjoint(x.query)
+        or ("versionId" in x.query and x.operation.name in NEW_VERSION)
+        or _TIGRIS in "".join(x.query).lower()
+    )
+
+
+def _tigris_parameter(x: Exchange) -> str | None:
+    """A name for snapshots or forks in the query, in any case."""
+    return next((name for name in x.query if _is_tigris_header(name.lower())), None)
 
 
 async def snapshot_handler(x: Exchange, *, has_wrappers: bool) -> Handler | None:
@@ -68,7 +78,7 @@ async def snapshot_handler(x: Exchange, *, has_wrappers: bool) -> Handler | None
     if api is None or not names or any(name.startswith(MINIO) for name in x.headers):
         return None
     listings = (spec.name for spec in x.services.shared[Registry].listings())
-    if not x.query.keys().isdisjoint((*_PARAMETERS, "versionId", *listings)):
+    if not x.query.keys().isdisjoint((*_PARAMETERS, "versionId", *listings)) or _tigris_parameter(x):
         return None
     answer: Handler | S3Error | None
     try:
@@ -118,11 +128,14 @@ async def answer_foreign(handler: Handler, x: Exchange) -> Reply:
     if _EVENTS in x.query:
         message = "Listening for events (?events) is not implemented. Use bucket notifications instead."
         raise S3Error("NotImplemented", message)
-    _refuse_tigris_headers(x)
+    _refuse_tigris_names(x)
     return await answer(handler, x)
 
 
-def _refuse_tigris_headers(x: Exchange) -> None:
+def _refuse_tigris_names(x: Exchange) -> None:
+    if name := _tigris_parameter(x):
+        message = f"The parameter {name[:256]} is not implemented. Send it as a signed header."
+        raise S3Error("NotImplemented", message)
     if name := next(filter(_is_tigris_header, x.headers), None):
         raise S3Error("NotImplemented", Header=name[:256])
 
@@ -135,7 +148,7 @@ def refuse_foreign_read(x: Exchange, error: S3Error) -> None:
     if error.code == "NoSuchKey" and may_be_foreign(x):
         from bleepstore.s3.minio_extensions import refuse_reading
 
-        _refuse_tigris_headers(x)
+        _refuse_tigris_names(x)
         refuse_reading(x)
 
 

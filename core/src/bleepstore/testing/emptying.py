@@ -1,7 +1,7 @@
 """A plugin of the test server: ``DELETE /BUCKET?with-objects`` deletes a bucket together with its content.
 
 This includes older versions, delete markers, versions with an object lock, and snapshots. Only the test
-server loads this plugin.
+server loads this plugin. It passes on a request that may be about a snapshot or a fork.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from bleepstore.metadata.bucket_copies import COPY_OF, DropBucket
 from bleepstore.metadata.commands import DeleteObject, LockVersion
 from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.plugin import API_VERSION, Context, hookimpl
+from bleepstore.s3.foreign_requests import may_be_foreign
 from bleepstore.testing.server import WITH_OBJECTS
 from bleepstore.upkeep.bucket_copying import copy_rows, drop_rows
 
@@ -39,7 +40,7 @@ class EmptyingPlugin:
 
 
 async def _delete(x: Exchange, handler: Handler) -> Reply:
-    if x.operation.name != "DeleteBucket" or WITH_OBJECTS not in x.query:
+    if x.operation.name != "DeleteBucket" or WITH_OBJECTS not in x.query or may_be_foreign(x):
         return await handler(x)
     attempts = ATTEMPTS
     while True:

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, ExchangeWrapper, Handler, Reply, Services
 from bleepstore.plugin import API_VERSION, BackgroundTask, Context, hookimpl
+from bleepstore.s3.foreign_requests import may_be_foreign
 from bleepstore.testing.server import RECORDED_EVENTS
 
 if TYPE_CHECKING:
@@ -63,7 +64,7 @@ async def _answer(x: Exchange, handler: Handler) -> Reply:
         reply = await handler(x)
         await recorder.note_rules(x.loaded_bucket.name)
         return reply
-    if RECORDED_EVENTS not in x.query or x.operation.name != "ListBuckets":
+    if RECORDED_EVENTS not in x.query or x.operation.name != "ListBuckets" or may_be_foreign(x):
         return await handler(x)
     if x.identity.access_key != x.services.settings.auth.access_key:
         raise S3Error("AccessDenied", "Only the key of the first account can read recorded events.")

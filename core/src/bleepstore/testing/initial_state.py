@@ -22,6 +22,7 @@ from bleepstore.monitoring.failing_work import FailingWork
 from bleepstore.plugin import API_VERSION, Context, hookimpl
 from bleepstore.rehearsal.faults.active_faults import ActiveFaults
 from bleepstore.rehearsal.request_log import RequestLog
+from bleepstore.s3.foreign_requests import may_be_foreign
 from bleepstore.testing.server import _INITIAL_STATE
 from bleepstore.upkeep.cleanup import remove_garbage
 from bleepstore.upkeep.event_delivery import NewSinks
@@ -51,7 +52,7 @@ class _Resets:
     """The position of the log of requests at the last reset."""
 
     async def answer(self, x: Exchange, handler: Handler) -> Reply:
-        if _INITIAL_STATE not in x.query or x.operation.name != "ListBuckets":
+        if _INITIAL_STATE not in x.query or x.operation.name != "ListBuckets" or may_be_foreign(x):
             return await handler(x)
         services = x.services
         if x.identity.access_key != services.settings.auth.access_key:
