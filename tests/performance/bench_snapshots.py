@@ -34,7 +34,7 @@ from bleepstore.secret import Secret
 from bleepstore.sqlite.apply.machine import State
 from figures import Figure, Run
 from keyspace import FLAT
-from processes import Peak, cpu_seconds, resident
+from processes import PAGE, Peak, cpu_seconds, resident
 from servers import BleepStore
 
 MIB = 1024 * 1024
@@ -162,19 +162,25 @@ def measure_small_forks(bench: Bench, store: Store) -> None:
         bench.figure(Figure(f"small fork: {count:,} objects of {size}", WITH, median(times), "s"))
 
 
+def own_memory(pid: int) -> int:
+    """Resident memory of a process without its children, in bytes."""
+    return PAGE * int(Path(f"/proc/{pid}/statm").read_text().split()[1])
+
+
 def measure_large_copies(bench: Bench, store: Store) -> None:
     """It runs before any load, so the server has one process."""
     pids, objects = store.server.pids(), f"{store.objects:,} objects"
     store.seconds_of("POST", BUCKET, "forks", name="empty")  # the first call imports its code
     os.sync()
     memory, size, used = resident(pids), store.used_bytes(), cpu_seconds(pids)
-    with Peak(lambda: resident(pids)) as peak:
+    with Peak(lambda: resident(pids)) as peak, Peak(partial(own_memory, pids[0])) as own:
         seconds = store.seconds_of("POST", store.bucket, "forks", name="large")
     values = {
         f"large fork: {objects} of 200 bytes": (seconds, "s"),
         "processor time of this fork": (cpu_seconds(pids) - used, "s"),
         "memory before it": (memory / 1e6, "MB"),
-        "highest memory during it": (max(peak.highest, resident(pids)) / 1e6, "MB"),
+        "highest memory of the process that copies": (own.highest / 1e6, "MB"),
+        "highest memory of all processes": (max(peak.highest, resident(pids)) / 1e6, "MB"),
         "growth of the database for each object": ((store.used_bytes() - size) / store.objects, "bytes"),
         f"snapshot of {objects}": (store.seconds_of("POST", store.bucket, "snapshots", name="idle"), "s"),
         "removal of this snapshot": (store.seconds_of("DELETE", store.bucket, "snapshots", "idle"), "s"),
@@ -256,6 +262,7 @@ def write_report(bench: Bench) -> None:
 
 A time lasts from the admin call until the last row is copied or released. Small forks show the median of
 {options.forks}. The objects in parts share the files of one upload. Memory is resident memory.
+The copy keeps one process busy, so the server may start a second worker for other requests.
 
 {report.table(bench.figures, [WITH], plain_cell, generator=False)}
 
