@@ -46,6 +46,7 @@ class Bucket:
     """Metadata of one bucket without objects; what was asked of it is noted."""
 
     replicated = strong = is_cut_off = False
+    copy_reads = None
 
     def __init__(self, log: list[str]) -> None:
         self._log = log

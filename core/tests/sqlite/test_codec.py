@@ -190,7 +190,7 @@ def test_command_without_origin_is_encoded_as_by_older_versions() -> None:
 def test_origin_and_replica_are_the_last_fields_and_raise_the_level(kind: type[Any], level: int) -> None:
     """Older versions of a cluster do not read these fields, so they must never get them."""
     last = ("origin",) if kind is commands.CopyObject else ("origin", "replica")
-    added_later = ("annotations_of", "expected")
+    added_later = ("annotations_of", "expected", "kept_in")
     names = tuple(name for name in codec.FIELDS[kind] if name not in added_later)
     assert names[-len(last) :] == last
     required = {field.name: None for field in fields(kind) if field.default is field.default_factory}

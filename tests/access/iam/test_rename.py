@@ -199,7 +199,7 @@ def test_mv_renames_nothing_if_another_server_refuses_the_admin_call(s3, empty, 
 
 
 def test_mv_between_nested_prefixes_renames_nothing_twice(s3, empty, mv, monkeypatch):
-    monkeypatch.setattr(S3Calls.list_objects, "__defaults__", ("", "", "", 1))  # pages with one object
+    monkeypatch.setattr(S3Calls.list_objects, "__defaults__", ("", "", "", 1, None))  # pages with one object
     fill(s3, empty, "a/a", "a/z")
     assert [mv("a/", "a/b/", "--overwrite")[0], mv("a/", "a/b/")[0], mv("a/", "a/b/")[0]] == [2, 0, 1]
     assert contents(s3, empty) == {"a/b/a": "a/a", "a/b/z": "a/z"}
