@@ -194,6 +194,7 @@ async def test_read_of_damaged_copy_uses_another_copy_and_replaces_it(cluster, p
         file.seek(place)
         file.write(bytes([data[place] ^ 1]))
     assert await read(cluster["a"], blob) == data
+    await async_wait_for((cluster["a"].root / "quarantine" / blob.name).exists)  # the path is vacated first
     await async_wait_for(lambda: path.exists() and path.read_bytes()[: len(data)] == data)
     assert [path.name for path in (cluster["a"].root / "quarantine").iterdir()] == [blob.name]
 
