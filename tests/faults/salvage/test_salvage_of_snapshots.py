@@ -6,9 +6,11 @@ import shutil
 import pytest
 from bleepstore.keys.rekey_command import Rekey
 from bleepstore.metadata import Encryption
+from bleepstore.s3.replica_protocol import REPLICA
 
 from tests.faults.salvage.database_damage import all_rows, change, leaves_of, root_page, zero_page
 from tests.support.commands import run, run_command
+from tests.support.server import ServerProcess
 from tests.support.stored_snapshots import LARGE, on_store
 
 OLD = {"a": b"small", "b": b"b" * LARGE, "gone": b"g" * LARGE}
@@ -195,3 +197,34 @@ def test_lock_of_a_lost_version_is_not_attached_to_its_copy(salvage):
     salvage.run()
     assert salvage.buckets_with("a version with an object lock is missing") == ["photos"]
     assert salvage.rows["locks"] == []
+
+
+def put_replica(server, bucket, key, version, etag):
+    """A replica in one part, with a checksum of the type COMPOSITE and the ETag of its source."""
+    s3, at = server.client(), {"Bucket": bucket, "Key": key}
+    s3.meta.events.register(
+        "before-sign.s3.CompleteMultipartUpload",
+        lambda request, **_: request.headers.add_header(REPLICA, f"{version} 1000 {etag}"),
+    )
+    at["UploadId"] = s3.create_multipart_upload(**at, ChecksumAlgorithm="SHA256")["UploadId"]
+    reply = s3.upload_part(**at, PartNumber=1, Body=OLD["b"], ChecksumAlgorithm="SHA256")
+    part = {"PartNumber": 1, "ETag": reply["ETag"], "ChecksumSHA256": reply["ChecksumSHA256"]}
+    s3.complete_multipart_upload(**at, MultipartUpload={"Parts": [part]})
+
+
+@pytest.mark.full
+def test_snapshot_keeps_the_copies_of_replicas_with_foreign_etags(tmp_path):
+    server, foreign = ServerProcess(tmp_path), f"{'f' * 32}-1"
+    try:
+        bucket = server.start().bucket(versions=True)
+        for key, version in {"kept": "a" * 32, "deleted": "b" * 32}.items():
+            put_replica(server, bucket, key, version, foreign)
+        on_store(server.data, lambda store: store.copy(bucket, "monday"))
+        server.s3.delete_object(Bucket=bucket, Key="deleted", VersionId="b" * 32)
+        server.stop()
+    finally:
+        server.kill()
+    (salvage := Salvage(tmp_path)).run()
+    assert salvage.snapshot(bucket) == {"kept": OLD["b"], "deleted": OLD["b"]}
+    assert salvage.buckets_with("its ETag was wrong") == [f"{bucket}@monday"]
+    assert [row["key"] for row in salvage.rows["current"] if row["etag"] == foreign] == [b"kept"] * 2

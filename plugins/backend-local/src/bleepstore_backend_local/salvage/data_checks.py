@@ -14,9 +14,9 @@ from dataclasses import replace
 from itertools import accumulate, groupby
 from operator import itemgetter
 
-from bleepstore.metadata import Attributes
+from bleepstore.metadata import Attributes, Checksum
 from bleepstore.metadata.encryption import SSE_C, blob_key, stored_size
-from bleepstore.objects.checksums import ALGORITHMS, FULL_OBJECT, Checksummer, checksummer
+from bleepstore.objects.checksums import ALGORITHMS, FULL_OBJECT, Checksummer, checksummer, composite
 from bleepstore.sqlite.rows import dump_attributes, load_attributes
 from bleepstore.sqlite.salvaging.findings import CHANGED, DAMAGE, LOST
 from bleepstore.sqlite.salvaging.row_import import Import
@@ -119,7 +119,7 @@ class DataChecks:
         is_checksum_right = stored is not None and checksum is not None and checksum.base64() == stored.value
         etag = _etag_of_parts(md5s) if row["parts"] else md5s[0]
         if etag != row["etag"] and not self._has_foreign_etag(row):
-            if row["segments"] is not None and not is_checksum_right:
+            if row["segments"] is not None and not (is_checksum_right or self._has_composite(parts, stored)):
                 raise Unproven("its bytes do not match its ETag")
             self._change(
                 table, row, "etag", etag, DAMAGE, "its ETag was wrong, and is computed from its bytes"
@@ -130,6 +130,15 @@ class DataChecks:
             without = dump_attributes(replace(attributes, checksum=None))
             self._change(table, row, "attributes", without, CHANGED, "its checksum was wrong, and is removed")
         return etag == row["etag"] and (checksum is None or is_checksum_right)
+
+    def _has_composite(self, parts: Sequence[Sequence[Row]], stored: Checksum | None) -> bool:
+        """Whether the bytes of the parts match a checksum of the type COMPOSITE. They are read again."""
+        if stored is None or stored.type == FULL_OBJECT or stored.algorithm not in ALGORITHMS:
+            return False
+        checksums = [checksummer(stored.algorithm) for _ in parts]
+        for part, checksum in zip(parts, checksums, strict=True):
+            self._md5(part, checksum)
+        return composite(stored.algorithm, [checksum.base64() for checksum in checksums]) == stored.value
 
     def _change(self, table: str, row: Row, column: str, value: object, kind: str, text: str) -> None:
         self._db.execute(f"UPDATE {table} SET {column} = ? WHERE {OF_VERSION}", (value, *place(row)))
