@@ -232,7 +232,8 @@ import sys
 import pytest
 
 @pytest.mark.parametrize("number", range(2))
-def test_server(s3_server, s3_bucket, worker_id, number):
+def test_server(s3_server, s3_bucket, s3_fork, worker_id, number):
+    assert s3_fork(s3_bucket) != s3_bucket
     print(f"{worker_id} {s3_server.endpoint}")
 
 def test_client(monkeypatch, request):
