@@ -17,6 +17,10 @@ pytestmark = [pytest.mark.system, pytest.mark.full]
 class TestOverSeaweedFS(AwsKit):
     fingerprints = False  # a copied part has the ETag of its whole source
 
+    def may_refuse(self, key: str) -> bool:
+        """SeaweedFS stores no bytes under a name that ends in a slash, and the backend finds that out."""
+        return key.endswith("/") or super().may_refuse(key)
+
     def spoils(self, key: str) -> bool:
         """Keys are paths: several slashes are one, and a segment has at most 255 bytes."""
         segments = names.name_of("kit", key, 10_000).replace("\\", "/").split("/")

@@ -3,8 +3,6 @@
 # ruff: noqa: D102 - the name of a test is its sentence
 from __future__ import annotations
 
-import contextlib
-
 import pytest
 from hypothesis import assume, given
 from hypothesis import settings as examples
@@ -12,7 +10,7 @@ from hypothesis import strategies as st
 
 from bleepstore.storage import Unsupported
 from bleepstore.storage.native import RESERVED, NativeBackend
-from bleepstore.testing.native_storage.cloud import BUCKET, CloudKit, is_folder_of
+from bleepstore.testing.native_storage.cloud import BUCKET, CloudKit, is_folder_of, unless_refused
 from bleepstore.testing.storage import new_name, patient
 
 MAX_KEY_BYTES = LONGEST = 1024  # with its old name
@@ -98,11 +96,13 @@ class NameTests(CloudKit):
     async def test_key_that_is_the_folder_of_another_never_replaces_it(
         self, native: NativeBackend, keys: tuple[str, str]
     ) -> None:
-        first = await self.put_target(native, self.target(keys[0]), b"first")
-        with contextlib.nullcontext() if self.nests_keys else pytest.raises(Unsupported):
-            second = await self.put_target(native, self.target(keys[1]), b"second")
-            assert await self.read(native, second) == b"second"
-        assert await self.read(native, first) == b"first"
+        one, other = (unless_refused(possible=not self.may_refuse(key)) for key in keys)
+        with one:
+            first = await self.put_target(native, self.target(keys[0]), b"first")
+            with other if self.nests_keys else pytest.raises(Unsupported):
+                second = await self.put_target(native, self.target(keys[1]), b"second")
+                assert await self.read(native, second) == b"second"
+            assert await self.read(native, first) == b"first"
 
     @patient
     @given(one=_keys, other=_keys)
