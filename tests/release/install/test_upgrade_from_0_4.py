@@ -28,7 +28,8 @@ from tests.support.waiting import wait_for
 pytestmark = [pytest.mark.system, pytest.mark.timeout(1800), pytest.mark.full]
 
 RELEASE = "bc53116"
-NEW_DISTRIBUTIONS = ("bleepstore-features", "bleepstore-transfer")
+MANUAL = (ROOT / "docs/operate/upgrading.md").read_text(encoding="utf-8")
+NEW_DISTRIBUTIONS = re.findall(r"`pip uninstall ([^`]+)`", MANUAL)[0].split()
 RULE = {"ID": "old", "Status": "Enabled", "Filter": {"Prefix": "old/"}, "Expiration": {"Days": 1}}
 UNLISTED_FILES = """
 import importlib.metadata, pathlib, sysconfig
