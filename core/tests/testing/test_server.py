@@ -229,11 +229,17 @@ def test_server_and_its_data_go_when_the_tests_are_killed(tmp_path):
 TESTS = """
 import sys
 
+import boto3
 import pytest
 
 @pytest.mark.parametrize("number", range(2))
 def test_server(s3_server, s3_bucket, s3_fork, worker_id, number):
-    assert s3_fork(s3_bucket) != s3_bucket
+    s3 = boto3.client("s3", "us-east-1", endpoint_url=s3_server.endpoint,
+        aws_access_key_id=s3_server.access_key, aws_secret_access_key=s3_server.secret_key)
+    s3.put_object(Bucket=s3_bucket, Key=worker_id)
+    fork = s3_fork(s3_bucket)
+    s3.delete_object(Bucket=s3_bucket, Key=worker_id)
+    assert [entry["Key"] for entry in s3.list_objects_v2(Bucket=fork)["Contents"]] == [worker_id]
     print(f"{worker_id} {s3_server.endpoint}")
 
 def test_client(monkeypatch, request):

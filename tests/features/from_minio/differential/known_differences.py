@@ -87,7 +87,9 @@ def _has_wider_deny(case: Difference) -> bool:
 KNOWN: dict[str, Callable[[Difference], bool]] = {
     "`NotAction`, and a deny about versions or for buckets such as `*-logs`": _has_wider_deny,
     "GetObjectAttributes for a version, with a deny of `s3:GetObject`": lambda case: (
-        case.request.operation == "attributes" and case.sends("versionId") and case.has('Object"', "Deny")
+        case.request.operation == "attributes"
+        and case.sends("versionId")
+        and case.has(r's3:(Get|\*)Object"', "Deny")
     ),
     'an allow of `"Action": "*"` with resources of S3': lambda case: case.has(r'"Action": \["\*"\]', "Allow"),
     "an upload with a legal hold": lambda case: case.ours == DENIED and case.sends("object-lock-legal-hold"),
