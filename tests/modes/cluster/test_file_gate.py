@@ -9,7 +9,6 @@ import pytest
 
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.commands import run
-from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE, wait_for
@@ -69,8 +68,8 @@ def test_nodes_with_several_workers_pass_after_all_were_restarted(tmp_path):
                 run("health", node.url, "--files", "--wait", PATIENCE)
 
 
-@pytest.mark.parametrize("release", [None, LAST_RELEASE])
-def test_single_server_and_last_release_pass_the_probe(tmp_path, release):
+@pytest.mark.parametrize("release", [None, "bc53116"])
+def test_single_server_and_release_0_4_pass_the_probe(tmp_path, release):
     code = environment_of(release, tmp_path / "code") if release else {}
     server = ServerProcess(tmp_path, code=code).start()
     try:

@@ -112,7 +112,7 @@ def test_write_times_are_recorded_when_the_last_node_is_upgraded(tmp_path: Path)
 
 
 @pytest.mark.full
-def test_markers_with_a_deletion_id_are_alike_on_a_node_of_the_last_release(tmp_path: Path) -> None:
+def test_markers_with_a_deletion_id_are_alike_on_a_node_of_release_0_4(tmp_path: Path) -> None:
     with running(tmp_path / "nodes", None, codes=[environment_of("bc53116", tmp_path / "code")]) as nodes:
         old, new = client(nodes[0]), client(nodes[1])
         new.create_bucket(Bucket="photos")

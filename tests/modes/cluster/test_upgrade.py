@@ -15,7 +15,7 @@ from tests.support.releases.release_code import environment_of, runs_release
 
 pytestmark = pytest.mark.system
 WITHOUT_ENCRYPTION = "e4efe20"
-RELEASES = (WITHOUT_ENCRYPTION, "d012972", LAST_RELEASE)
+RELEASES = (WITHOUT_ENCRYPTION, "d012972", "bc53116", LAST_RELEASE)
 """The earlier releases with clusters."""
 LARGE = b"large" * 20_000
 """A file, and no part of the log."""
