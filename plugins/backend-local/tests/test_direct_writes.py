@@ -13,6 +13,7 @@ from bleepstore.plugin import Context
 from bleepstore.settings import MetadataSettings, Settings
 from bleepstore.storage import BackendFailed, OutOfSpace
 from bleepstore.testing.storage import MIB, random_bytes
+from bleepstore_backend_local.backup import file_systems
 from bleepstore_backend_local.blobs import direct_writes, write_buffers
 from bleepstore_backend_local.blobs.direct_writes import MIN_PIECE, PAGE
 from bleepstore_backend_local.blobs.format import BlockSums
@@ -61,7 +62,7 @@ def writes(storage, root, monkeypatch):
     with (root / "probe").open("wb") as file:
         if not direct_writes.bypass_cache(file.fileno()):
             pytest.skip("the temporary folder does not support direct writes")
-    storage.direct_size = 2 * MIB
+    storage.direct_size, storage.direct_on_btrfs = 2 * MIB, True
     return Writes(monkeypatch)
 
 
@@ -182,3 +183,25 @@ def test_setting_reaches_the_backend_unless_durability_is_relaxed(durability, si
     configured = Settings(metadata=MetadataSettings(durability=durability))
     context = Context(settings=configured, section=LocalSettings(), log=logging.getLogger(), clock=lambda: 0)
     assert build(context).direct_size == (size if direct_writes.O_DIRECT else 0)
+
+
+@pytest.mark.parametrize(("is_set", "direct"), [(False, 0), (True, WHOLE_PAGES)])
+async def test_btrfs_gets_direct_writes_only_if_they_are_set(
+    storage, root, writes, tmp_path, monkeypatch, is_set, direct
+):
+    monkeypatch.setattr(file_systems, "MOUNTS", mounts := tmp_path / "mountinfo")
+    mounts.write_text(f"2 1 0:40 / {root.resolve()} rw - btrfs /dev/sdb rw,compress=zstd:3\n")
+    storage.direct_on_btrfs = is_set
+    await store(storage, PIECES)
+    await store(storage, PIECES, is_known=is_set)
+    assert (writes.direct, await metric(storage)) == (2 * direct, is_set)
+
+
+@pytest.mark.parametrize(
+    ("sources", "size", "is_set"),
+    [({}, 5 * MIB, False), ({"storage.local.direct_write_size": "a.yaml:3"}, 5 * MIB, True), ({}, MIB, True)],
+)
+def test_setting_applies_to_btrfs_even_with_the_default_value(sources, size, is_set):
+    section = LocalSettings(direct_write_size=size)
+    context = Context(settings=Settings(sources=sources), section=section, log=logging.getLogger(), clock=int)
+    assert build(context).direct_on_btrfs == is_set

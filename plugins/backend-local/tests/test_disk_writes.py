@@ -16,6 +16,7 @@ from time import monotonic
 
 import pytest
 from bleepstore.storage import BackendFailed, OutOfSpace, Target, Unavailable
+from bleepstore_backend_local.backup import file_systems
 from bleepstore_backend_local.blobs import direct_writes, staging
 from bleepstore_backend_local.disks import disk_file, free_space
 from bleepstore_backend_local.disks.choosing import choose_target, least_for_database
@@ -136,7 +137,7 @@ def direct(storage, root):
     with (root / "probe").open("wb") as file:
         if not direct_writes.bypass_cache(file.fileno()):
             pytest.skip("the temporary folder does not support direct writes")
-    storage.direct_size = MIB // 2
+    storage.direct_size, storage.direct_on_btrfs = MIB // 2, True
 
 
 def stage(storage, size=None, **options):
@@ -261,6 +262,20 @@ async def test_failed_direct_write_continues_on_next_disk(storage, direct, disks
     calls = disks.fail_directly(errno.ENOSPC, "second", after=after)
     assert await read(await send(await stage(storage, size), way, UNEVEN)) == DATA
     assert (calls["second"], calls["third"] > 0, disks.files()) == (after + 1, True, {"third": 1})
+
+
+@pytest.mark.parametrize(
+    ("btrfs", "is_set", "is_direct"),
+    [("second", False, False), ("second", True, True), ("first", False, True)],
+)
+async def test_each_disk_avoids_direct_writes_only_if_it_has_btrfs(
+    storage, direct, disks, monkeypatch, btrfs, is_set, is_direct
+):
+    monkeypatch.setattr(file_systems, "type_of", lambda path: "btrfs" if disks.name_of(path) == btrfs else "")
+    storage.direct_on_btrfs = is_set
+    calls = disks.fail_directly(errno.ENOSPC, after=0)
+    await send(await stage(storage))
+    assert (calls["second"] > 0, disks.files()) == (is_direct, {"second": 1})
 
 
 @pytest.mark.sample(3)

@@ -341,7 +341,7 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     def _can_write_directly(self) -> int:
         """Try it with the lock file, unless the file system has refused a write of this process."""
-        if not self.direct_size or self._refused_direct_writes:
+        if not self.direct_size or self._refused_direct_writes or self._prefers_page_cache:
             return 0
         try:
             with open_lock(self._root / LOCK) as file:

@@ -48,7 +48,8 @@ class LocalSettings:
     )
     direct_write_size: ByteSize = setting(
         ByteSize(5 * 1024 * 1024),
-        "Uploads and parts of at least this size are written past the page cache. 0 turns this off.",
+        "Uploads and parts of at least this size are written past the page cache; on Btrfs only if this is "
+        "set. 0 turns this off.",
     )
 
     def __post_init__(self) -> None:
@@ -68,6 +69,10 @@ def build(context: Context) -> StorageBackend:
     backend.database = getattr(engine, "path", None)
     backend.takes_uploads = True
     backend.direct_size = section.direct_write_size if durable and hasattr(os, "O_DIRECT") else 0
+    backend.direct_on_btrfs = (
+        "storage.local.direct_write_size" in context.settings.sources
+        or section.direct_write_size != LocalSettings().direct_write_size
+    )
     context.shared[LocalBackend] = backend  # ``Services.storage`` may be a wrapper
     return backend
 

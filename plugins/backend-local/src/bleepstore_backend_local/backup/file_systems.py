@@ -48,6 +48,11 @@ def file_system_of(folder: Path) -> FileSystem:
     return FileSystem(device, mount_point, frozenset(disks), kind in TRANSIENT)
 
 
+def type_of(folder: Path) -> str:
+    """The type of the file system of a folder, such as ``ext4``. It is empty except on Linux."""
+    return _mount_of(Path(os.path.realpath(folder)))[0]
+
+
 def _mount_of(folder: Path) -> tuple[str, str]:
     """The type and the source of the last mount at the longest part of the path. Empty except on Linux."""
     mounts = {}

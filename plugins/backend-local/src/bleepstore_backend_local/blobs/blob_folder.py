@@ -59,6 +59,9 @@ class BlobFolder:
         """Whether a label of this process could not be written."""
         self.direct_size = 0
         """Blobs of at least this many bytes are written past the page cache. With 0, none is."""
+        self.direct_on_btrfs = False
+        """Whether that also applies on Btrfs, which does not compress direct writes."""
+        self._is_btrfs: bool | None = None
         self._refused_direct_writes = False
         self.buffers = WriteBuffers()
         self.remover = FileRemover()
@@ -90,9 +93,24 @@ class BlobFolder:
         """Whether a blob of this size bypasses the page cache. With ``None``, it may become large enough."""
         return self.direct_size > 0 and (size is None or size >= self.direct_size)
 
-    def direct_writer(self, file: int, size: int | None) -> DirectWriter:
-        """The writer for the new file of a blob for which :meth:`writes_directly` is true."""
+    def direct_writer(self, file: int, size: int | None) -> DirectWriter | None:
+        """The writer for the new file of a blob for which :meth:`writes_directly` is true.
+
+        ``None``: this disk uses the page cache. Call it in a thread, because the disk may hang.
+        """
+        if self._prefers_page_cache:
+            return None
         return DirectWriter(file, size, self.direct_size, self.buffers, self._note_refusal)
+
+    @property
+    def _prefers_page_cache(self) -> bool:
+        if self.direct_on_btrfs:
+            return False
+        if self._is_btrfs is None:
+            from bleepstore_backend_local.backup.file_systems import type_of
+
+            self._is_btrfs = type_of(self._root) == "btrfs"
+        return self._is_btrfs
 
     def _note_refusal(self) -> None:
         """Log the first refusal. Each file tries again, because the refusal may concern only one write."""

@@ -65,7 +65,7 @@ class FurtherDisk(BlobFolder):
         self.id = listed.id
         self.state: DiskState = listed.state
         self.journal = first.journal
-        self.direct_size = first.direct_size
+        self.direct_size, self.direct_on_btrfs = first.direct_size, first.direct_on_btrfs
         self._mark = Mark(store=store_id, disk=listed.id, root=str(absolute(first.root)))
         self._first = first
         self._mark_fault = ""
