@@ -100,7 +100,6 @@ def change(database, script):
 @pytest.mark.parametrize(
     ("name", "kind"),
     [
-        ("objects", "link to a folder"),
         pytest.param("objects/blobs", "link to a folder", marks=pytest.mark.ci),
         pytest.param("objects/blobs/7f", "link to a folder", marks=pytest.mark.ci),
         ("objects/blobs/other", "link to a folder"),
@@ -135,6 +134,47 @@ def test_odd_file_is_refused_with_its_path(blob, run, name, kind):
         code, output = run(command)
         assert (code, f"saved/{name}: " in output) == (2, True), (command, output)
     assert not Path("new").exists()
+
+
+@pytest.fixture
+def linked_blob(blob):
+    """The folder ``objects`` of the backup is on another disk."""
+    Path("saved/objects").rename("disk")
+    Path("saved/objects").symlink_to("../disk")
+    return blob
+
+
+@pytest.mark.parametrize(
+    ("command", "store"),
+    [pytest.param("restore", "new", marks=pytest.mark.ci), ("missing", "data"), ("salvage of it", "new")],
+)
+def test_restore_follows_own_link_at_objects(linked_blob, run, command, store):
+    content = ("data" / linked_blob).read_bytes()
+    ("data" / linked_blob).unlink()
+    code, output = run(command)
+    assert code == 0, output
+    assert (store / linked_blob).read_bytes() == content
+
+
+@pytest.mark.ci
+def test_link_at_objects_is_refused_by_backup_and_for_other_owners(linked_blob, run, monkeypatch):
+    code, output = run("backup")
+    assert (code, "saved/objects: is a symbolic link" in output) == (2, True), output
+    if os.geteuid() == 0:
+        os.lchown("saved/objects", 4711, 4711)
+    else:
+        monkeypatch.setattr(os, "geteuid", lambda: 4711)
+    code, output = run("restore")
+    assert (code, "and not of root or of you" in output) == (2, True), output
+
+
+def test_restore_refuses_links_below_a_linked_objects_and_names_a_missing_disk(linked_blob, run):
+    plant(Path("disk/blobs"), "link to a folder")
+    code, output = run("restore")
+    assert (code, "saved/objects/blobs: is a symbolic link" in output) == (2, True), output
+    shutil.rmtree("disk")
+    code, output = run("restore")
+    assert (code, "is a link to ../disk, which is not a folder" in output) == (2, True), output
 
 
 @pytest.mark.parametrize("kind", ["link to a file", "FIFO", "folder"])

@@ -45,10 +45,11 @@ _KINDS = {
 }
 
 
-def check_backup_files(folder: Path, *, with_blobs: bool = False) -> None:
+def check_backup_files(folder: Path, *, with_blobs: bool = False, to_restore: bool = False) -> None:
     """Raises MetadataFailed with the path of the first odd file, and OSError. Files may be missing.
 
     ``with_blobs``: also check the type of each blob's file. Otherwise the caller must do that.
+    ``to_restore``: the caller only reads the blobs, so ``objects`` may be a link of root or of this user.
     """
     for entry in _entries(folder):
         if entry.name in _SMALL_FILES or entry.name.startswith(f".{BACKUP_MARKER}-claim-"):
@@ -57,6 +58,10 @@ def check_backup_files(folder: Path, *, with_blobs: bool = False) -> None:
             with contextlib.suppress(FileNotFoundError):  # a running backup has renamed it
                 _check_database_file(entry)
         elif entry.name == "objects":
+            if to_restore and entry.is_symlink():
+                _check_link(entry)
+            else:
+                _require(entry, stat.S_IFDIR)
             _check_objects(entry, with_blobs=with_blobs)
         elif entry.name == "status":
             _check_small_files(entry)
@@ -85,8 +90,17 @@ def _stated_size(database: str) -> int:
     return (65536 if page_size == 1 else page_size) * int.from_bytes(header[28:32])
 
 
+def _check_link(link: os.DirEntry[str]) -> None:
+    owner = link.stat(follow_symlinks=False).st_uid
+    if owner not in (0, os.geteuid()):
+        raise _refusal(link, f"is a symbolic link of user {owner}, and not of root or of you")
+    if not link.is_dir():
+        target = Path(link.path).readlink()
+        raise MetadataFailed(f"{link.path}: is a link to {target}, which is not a folder: mount its disk")
+
+
 def _check_objects(objects: os.DirEntry[str], *, with_blobs: bool) -> None:
-    for entry in _content(objects):
+    for entry in _entries(objects.path):
         if entry.name == "disks.json":
             raise _refusal(entry, "names further disks, which a backup does not have")
         if entry.name in _IN_OBJECTS:

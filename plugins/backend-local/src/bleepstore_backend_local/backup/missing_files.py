@@ -122,7 +122,7 @@ class MissingFiles:
 async def restore_missing_from_folder(options: Namespace, folder: Path, new: NewStore) -> int:
     """Restore, print, and return the exit code. Raises CommandFailed, and the errors of ``failures``."""
     check_store(new.database)
-    check_backup_files(folder)
+    check_backup_files(folder, to_restore=True)
     if not is_present(folder / BACKUP_MARKER) or not id_of_objects(folder / OBJECTS):
         raise CommandFailed(f"{folder}: holds no backup with files (bleepstore restore DIR BACKUP --missing)")
     if id_of_objects(folder / OBJECTS) != store_id(new.database):

@@ -195,7 +195,7 @@ async def restore(folder: Path, new: NewStore, *, verify: bool = False, as_json:
     BackendFailed, StoreMismatch.
     """
     backup, objects, settings, code, changes = folder / DATABASE, new.objects, new.settings, DONE, ""
-    check_backup_files(folder)
+    check_backup_files(folder, to_restore=True)
     if not is_present(backup):
         if is_present(folder / "owner" / "store"):
             raise CommandFailed(f"{folder}: holds encrypted backups: name it as {file_uri(folder)}")

@@ -51,9 +51,9 @@ def opened(
     ``named``: further disks that the lists may lack.
     """
     if backup is not None:
-        check_backup_files(backup)
+        check_backup_files(backup, to_restore=True)
     if os.path.lexists(database.parent / BACKUP_MARKER):
-        check_backup_files(database.parent)
+        check_backup_files(database.parent, to_restore=True)
     store = _id_of(objects, named)
     roots = [objects, *(node / OBJECTS if (node / OBJECTS).is_dir() else node for node in nodes)]
     with contextlib.ExitStack() as stack:
