@@ -153,7 +153,7 @@ def _members(thing: griffe.Object) -> Iterator[tuple[str, griffe.Object]]:
             continue
         member = found.final_target if isinstance(found, griffe.Alias) else found
         if isinstance(member, griffe.Module):
-            if not thing.path.startswith("bleepstore.testing"):
+            if not thing.path.startswith("bleepstore.testing."):
                 continue
             yield name, member
         elif name != "pytestmark":

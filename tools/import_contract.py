@@ -1,6 +1,6 @@
 """A type of contract for import-linter: packages import only published modules of the core, or listed ones.
 
-The list can only shrink: an entry that no package imports breaks the contract, like an import without entry.
+An entry of the list that no package imports breaks the contract, like an import without an entry.
 The interface is that of "Custom contract types" at https://import-linter.readthedocs.io.
 """
 

@@ -1,8 +1,24 @@
-"""The list of the private modules that a distribution may import can only shrink."""
+"""Our plugins share one list of the private modules that they may import, and it has a maximum."""
+
+import tomllib
 
 import pytest
+from bleepstore.app.built_in_names import PACKAGES
+
+from tests.support.repository import ROOT
 
 pytestmark = pytest.mark.ci
+
+MAX_PRIVATE_MODULES = 94
+"""Lower it when the list gets shorter. To import a further module, remove another import first."""
+
+
+def test_all_our_plugins_share_one_list_of_private_modules_within_the_maximum():
+    contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"]
+    contracts = [contract for contract in contracts if contract["type"] == "published_imports"]
+    assert {name for contract in contracts for name in contract["importers"]} == PACKAGES - {"bleepstore"}
+    (listed,) = (contract["private_modules"] for contract in contracts if "private_modules" in contract)
+    assert len(listed) <= MAX_PRIVATE_MODULES
 
 
 @pytest.mark.system

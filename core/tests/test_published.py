@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 from bleepstore import plugin
 from bleepstore.old_names.renamed_modules import VERSION_1
-from bleepstore.testing.published import PUBLISHED
+from bleepstore.testing.published import PUBLISHED, may_import
 
 pytestmark = pytest.mark.ci
 
@@ -119,8 +119,23 @@ def test_root_of_the_package_has_only_published_modules():
     assert files - set(PUBLISHED) == {"__init__", "__main__"}
 
 
+@pytest.mark.parametrize("package", ["backups", "client", "metadata", "storage"])
+def test_module_of_a_published_package_is_listed_or_begins_with_an_underscore(package):
+    files = (file.relative_to(SOURCES).with_suffix("") for file in (SOURCES / package).rglob("*.py"))
+    modules = {".".join(file.parts).removesuffix(".__init__") for file in files}
+    assert {name for name in modules if "._" not in name} - set(PUBLISHED) == set()
+
+
+def test_plugins_may_import_exactly_the_published_modules_and_sqlite():
+    files = (file.relative_to(SOURCES).with_suffix("") for file in SOURCES.rglob("*.py"))
+    modules = {".".join(file.parts).removesuffix(".__init__") for file in files}
+    of_sqlite = {name for name in modules if name.partition(".")[0] == "sqlite" and "._" not in name}
+    assert set(filter(may_import, modules)) == {*PUBLISHED, *of_sqlite, "app"}
+
+
 def test_published_names_have_docstrings():
     paths = [SOURCES / name.replace(".", "/") for name in PUBLISHED]
+    paths = [path / "__init__" if path.parent == SOURCES and path.is_dir() else path for path in paths]
     files = [path if path.is_dir() else path.with_suffix(".py") for path in paths]
     rules = "--select=D100,D101,D102,D103,D104,D106"
     command = [sys.executable, "-m", "ruff", "check", "--isolated", "--no-cache", rules, *files]

@@ -6,6 +6,7 @@ from importlib import import_module
 from typing import Any
 
 import pytest
+from bleepstore.metadata.commands import Command
 
 from tests.support.repository import ROOT
 
@@ -15,6 +16,8 @@ CLASSES = {
     for module, content in MODULES.items()
     for name, member in content["members"].items()
     if "dataclass" in member.get("labels", ())
+    and module not in ("client", "metadata", "storage", "testing")  # these classes have a second name
+    and not module.startswith("metadata.commands.")
 }
 RECEIVED = "objects.store.Received"
 CLASSES[RECEIVED] = type("Received", (CLASSES[RECEIVED],), {"commit": None})  # the only abstract one
@@ -24,6 +27,8 @@ UNHASHABLE = {
     *("access.Authentication", "client.move_checks.QuotaCheck", "client.transport.Request"),
     *(f"exchange.{name}" for name in ("Access", "Address", "CopySource", "Reply")),
     *(name for name in CLASSES if name.startswith("metadata.commands.") and not name.endswith(".Condition")),
+    *(name for name, cls in CLASSES.items() if issubclass(cls, Command)),
+    "metadata.hidden_buckets.SnapshotUsage",
     *(f"metadata.records.{name}" for name in ("Attributes", "Checksum", "Committed", "Deleted")),
     *("metadata.records.ObjectRecord", "metadata.records.Usage", RECEIVED),
     *("testing.memory.Memory", "testing.memory_upstream.Upload"),

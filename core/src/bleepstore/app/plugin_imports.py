@@ -29,7 +29,7 @@ def core_imports(package: str) -> Iterator[tuple[str, str]]:
             origin = f"{'.' * node.level}{node.module}." if isinstance(node, ast.ImportFrom) else ""
             for alias in node.names:
                 project, _, name = f"{origin}{alias.name}".partition(".")
-                if project == PROJECT and name and not name.startswith("_"):
+                if project == PROJECT and name:
                     yield f"{file.name}:{node.lineno}", name
 
 

@@ -83,6 +83,8 @@ class ChildCommands:
 
 
 class Child:
+    """A running command, with pipes to its input and from its output."""
+
     def __init__(self, process: subprocess.Popen[bytes]) -> None:
         assert process.stdin is not None
         assert process.stdout is not None
@@ -96,6 +98,7 @@ class Child:
         return self._process.returncode
 
     async def send(self, data: bytes) -> None:
+        """Write to its standard input, unless it has exited."""
         with contextlib.suppress(BrokenPipeError):  # its output says why it has exited
             while data := data[self._input.write(data) or 0 :]:  # noqa: ASYNC110 - the pipe is full
                 await asyncio.sleep(POLL_INTERVAL)
@@ -109,6 +112,7 @@ class Child:
         return [line.decode(errors="replace") for line in lines]
 
     async def close(self) -> None:
+        """Kill the process, and wait a moment for its end."""
         self._process.kill()
         self._input.close()
         self._output.close()

@@ -15,6 +15,7 @@ from bleepstore.terminal import CommandFailed
 
 
 def add_point_options(parser: ArgumentParser) -> None:
+    """Add the options that choose one of the backups at a URL."""
     which = parser.add_mutually_exclusive_group()
     text = f"with a URL: the last backup at or before this time: {PAST_TIMES} (default: the newest)"
     which.add_argument("--at", metavar="TIME", type=_checked_time, help=text)

@@ -41,6 +41,7 @@ def served_path(settings: Settings) -> Path | None:
 
 
 def check_serves_none(backup: str, settings: Settings) -> None:
+    """Raises CommandFailed if the settings serve a folder. Call it for a backup of another kind of store."""
     if settings.storage.backend == FILES:
         raise CommandFailed(
             f"{backup}: is not the backup of a store that serves a folder: restore it into a new "
@@ -49,6 +50,7 @@ def check_serves_none(backup: str, settings: Settings) -> None:
 
 
 def check_fits(backup: str, recorded: ServedFolder | None, settings: Settings, database: Path) -> None:
+    """Raises CommandFailed if the settings do not fit the backup of a store that serves a folder."""
     if (backend := settings.storage.backend) != FILES and "storage.backend" in settings.sources:
         raise CommandFailed(
             f"{backup}: is the backup of a store that serves a folder: restore it without storage.backend: "

@@ -10,6 +10,7 @@ from bleepstore.settings import Settings
 
 
 def backup_warnings(settings: Settings) -> list[str]:
+    """Warnings about settings for backups that have no effect, or that share a key."""
     return [*_unused_settings(settings, configured_target(settings)[0]), *shared_key_warnings(settings)]
 
 

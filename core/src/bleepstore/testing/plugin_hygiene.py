@@ -17,23 +17,28 @@ import logging
 import re
 import subprocess
 import sys
+import warnings
 from collections.abc import Iterable
 from typing import Any, ClassVar
 
 import pytest
 from importlib_metadata import EntryPoint, entry_points, packages_distributions, requires
 
-from bleepstore.app.discovery import Plugins, discover, is_core
+from bleepstore.app.built_in_names import is_built_in
+from bleepstore.app.discovery import Plugins, discover
 from bleepstore.app.plugin_imports import core_imports
 from bleepstore.metadata import MetadataEngine
 from bleepstore.old_names.renamed_modules import VERSION_1
 from bleepstore.plugin import PROJECT, Context, MetadataSpec, StorageSpec
 from bleepstore.settings import Settings
 from bleepstore.storage import StorageBackend
-from bleepstore.testing.published import IMPORTABLE, may_import
+from bleepstore.testing.published import IMPORTABLE, may_import, module_of
 
 PUBLISHED = {*IMPORTABLE, *VERSION_1}
-"""The modules of the core that plugins may import, including old names of renamed modules."""
+"""The first parts of the modules that plugins may import, including old names of renamed modules."""
+
+_LAST_WITH_WARNING = (2, 6)
+"""The kits up to this version of the API passed many private modules, so such plugins only get a warning."""
 
 _IMPORT = """
 import importlib, sys
@@ -100,16 +105,21 @@ class PluginHygiene:
         """The attribute ``name`` is optional, because the name of the entry point counts."""
         assert getattr(plugins.manager.get_plugin(self.name), "name", self.name) == self.name
 
+    @pytest.mark.filterwarnings("always:not published")  # also in a project whose warnings are errors
     def test_plugin_imports_published_modules_only(self, point: EntryPoint) -> None:
         """All other modules of the core can change without notice."""
-        package = point.module.partition(".")[0]
-        if not is_core(point):  # an import contract lists the private modules that features and transfer use
-            private = [
-                f"{where} {PROJECT}.{name.partition('.')[0]}"
-                for where, name in core_imports(package)
-                if not may_import(name)
-            ]
-            assert not private, f"not published: {', '.join(private)}"
+        if is_built_in(point.module):  # it requires the core in its own version
+            return
+        private = [
+            f"{where} {PROJECT}.{_private_part(name)}"
+            for where, name in core_imports(point.module.partition(".")[0])
+            if not may_import(name)
+        ]
+        message = f"not published: {', '.join(dict.fromkeys(private))}"
+        if private and _is_earlier(point):
+            warnings.warn(f"{message}; a later release can break these imports", stacklevel=1)
+        else:
+            assert not private, message
 
     def test_importing_the_plugin_imports_no_sdk(self, point: EntryPoint) -> None:
         """A plugin that is installed but not selected must cost almost nothing."""
@@ -135,6 +145,25 @@ class PluginHygiene:
         """A context for ``build`` without a running server."""
         log = logging.getLogger(f"{PROJECT}.{self.name}")
         return Context(settings=Settings(), section=section, log=log, clock=lambda: 0)
+
+
+def _private_part(name: str) -> str:
+    """The package if plugins may import none of its modules, or else the private module or name."""
+    package, module = name.partition(".")[0], module_of(name)
+    if package not in IMPORTABLE:
+        return package
+    return name if may_import(module) else module
+
+
+def _is_earlier(point: EntryPoint) -> bool:
+    was_imported = point.module in sys.modules
+    try:
+        return bool(point.load().requires_api <= _LAST_WITH_WARNING)
+    except Exception:  # another test reports a plugin that cannot be loaded
+        return False
+    finally:
+        if not was_imported:
+            sys.modules.pop(point.module, None)
 
 
 def _project(requirement: str) -> str:

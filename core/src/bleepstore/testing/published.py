@@ -5,38 +5,76 @@ The kit for plugins, the import contract, the snapshot of the API and ``specs/pl
 
 from __future__ import annotations
 
-from bleepstore.old_names.renamed_modules import VERSION_1
+from functools import cache
+from pathlib import Path
 
-PUBLISHED = (
-    *("plugin", "hookspecs", "settings", "secret", "access", "exchange", "errors", "events", "terminal"),
-    *("notifications", "kms", "metadata.encryption", "shares", "backoff", "turns", "pacer", "problems"),
-    *("serving", "dialects"),
-    *("storage.backend", "storage.native", "storage.threads", "storage.staging", "storage.reading"),
-    *("storage.cloud_backend", "storage.piece_memory", "certificate_expiry", "admin_calls", "metrics"),
-    *("backups.due_rules", "backups.found_damage", "backups.needed_files", "backups.recorded_runs"),
-    "backups.folder_records",
-    *("storage.disk_files", "storage.watched", "storage.file_names", "storage.guessed_types"),
-    *("storage.names", "metadata.records", "metadata.errors", "metadata.engine", "metadata.commands"),
-    *("signed_apis", "objects.store", "objects.body", "imports", "event_messages", "watching"),
-    *("client.signed_client", "client.s3", "client.transport", "client.asgi_transport"),
-    *("client.http_transport", "client.hosts", "client.rights", "client.jobs", "client.job_requests"),
-    *("client.replication", "client.move_checks"),
-    *("testing.storage", "testing.scrubbed_storage", "testing.native_storage", "testing.metadata"),
-    *("testing.plugin_hygiene", "testing.memory", "testing.memory_native", "testing.memory_upstream"),
-    *("testing.notifications", "testing.key_providers", "testing.server", "pytest_plugin"),
-    *("testing.rehearsing", "testing.faults", "testing.recorded_requests", "testing.s3_mock"),
-)
-"""Modules below ``bleepstore`` whose API has the version ``API_VERSION``."""
+from bleepstore.old_names.renamed_modules import RENAMED, VERSION_1
+
+_BY_PACKAGE = {
+    "": """
+        access admin_calls backoff backups certificate_expiry client dialects errors event_messages events
+        exchange hookspecs imports kms metadata metrics notifications pacer plugin problems pytest_plugin
+        secret serving settings shares signed_apis storage terminal testing turns watching
+    """,
+    "backups.": """
+        child_command due_rules folder_records found_damage needed_files point_options record_texts
+        recorded_runs target_settings
+    """,
+    "client.": """
+        asgi_transport blocking csv_layout event_stream hosts http_transport job_requests jobs move_checks
+        own_folders pages queries replication rights s3 signed_client text_encodings transport
+    """,
+    "metadata.": """
+        bucket_copies codec columns commands default_retention document_names encryption engine errors
+        event_commands event_reads hidden_buckets iam_cache job_commands job_records lifecycle_rules
+        object_annotations records rehearsal_commands rename_commands replication replication_commands
+        replication_rules restore_commands restore_records search single_properties usage_reads version_copy
+        version_ids version_reads watch_commands word_search write_times
+    """,
+    "metadata.commands.": """
+        bucket_commands command_base encryption_commands intent_commands object_commands quota_commands
+        store_commands upload_commands
+    """,
+    "objects.": "body store",
+    "storage.": """
+        backend cloud_backend disk_files disks file_names folder_urls forwarding guessed_types measures names
+        native piece_memory processor_count reading staging threads watched
+    """,
+    "testing.": """
+        faults key_providers memory memory_native memory_upstream metadata native_storage notifications
+        plugin_hygiene recorded_requests rehearsing s3_mock scrubbed_storage server storage
+    """,
+}
+PUBLISHED = tuple(package + name for package, names in _BY_PACKAGE.items() for name in names.split())
+"""Modules below ``bleepstore`` whose API has the version ``API_VERSION``. A package is only its own file."""
 PUBLISHED_FUNCTIONS = ("app.create_app",)
 """Published functions of packages that are otherwise private."""
 IMPORTABLE = frozenset({name.partition(".")[0] for name in PUBLISHED} | {"sqlite"})
-"""The modules and packages that plugins may import. ``sqlite`` follows the feature level, not the API."""
+"""The first parts of the modules that plugins may import. ``sqlite`` follows the feature level."""
 
 
 def may_import(name: str) -> bool:
     """Whether a plugin may import a name below ``bleepstore``, such as ``storage.native.NativeBackend``."""
-    return (
-        name.partition(".")[0] in IMPORTABLE.union(VERSION_1)
-        or name in PUBLISHED_FUNCTIONS
-        or any(name == function.rpartition(".")[0] for function in PUBLISHED_FUNCTIONS)
-    )
+    parts, module = name.split("."), module_of(name)
+    if any(part.startswith("_") for part in parts):
+        return name == "__version__"
+    if parts[0] in ("*", "sqlite", *VERSION_1):
+        return True
+    if any(name in (function, function.rpartition(".")[0]) for function in PUBLISHED_FUNCTIONS):
+        return True
+    present_name = RENAMED.get(f"bleepstore.{module}", module).removeprefix("bleepstore.")
+    return present_name in PUBLISHED and module in (name, name.rpartition(".")[0])
+
+
+def module_of(name: str) -> str:
+    """The innermost module of the core in a dotted name, which may be an old name. It is empty for none."""
+    while name and name not in _modules() and f"bleepstore.{name}" not in RENAMED:
+        name = name.rpartition(".")[0]
+    return name
+
+
+@cache
+def _modules() -> frozenset[str]:
+    root = Path(__file__).parents[1]
+    files = (file.relative_to(root).with_suffix("") for file in root.rglob("*.py"))
+    return frozenset(".".join(file.parts).removesuffix(".__init__") for file in files)
