@@ -4,6 +4,7 @@ PORT ?= 9000
 DIR ?= bleepstore-data
 VENV := .venv
 ISOLATED_VENV := .venv-isolated
+NEWEST_VENV := .venv-newest
 ISOLATED_TARGETS := test-slow test
 BIN := $(VENV)/bin
 PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3; do \
@@ -28,7 +29,7 @@ SHELL := $(CURDIR)/tests/support/runs/timed_shell.sh
 .SHELLFLAGS = target=$@
 endif
 
-.PHONY: help serve test test-ci test-full test-slow test-isolated test-system test-asgi check format schemas wheels release-check clean
+.PHONY: help serve test test-ci test-full test-slow test-isolated test-newest test-system test-asgi check format schemas wheels release-check clean
 
 help:
 	@echo "make serve [PORT=9000] [DIR=bleepstore-data]   run the server"
@@ -42,6 +43,7 @@ help:
 	@echo "make test-ci                                   run the tests of the level ci"
 	@echo "make test-slow                                 run the tests that are not quick and need only Python"
 	@echo "make test-isolated                             run these and the quick ones without the packages for development"
+	@echo "make test-newest                               test the newest version of each dependency that has an upper limit"
 	@echo "make test-system                               run the tests that need other programs, without the clients"
 	@echo "make test-asgi                                 run the tests of HTTP and S3 again, through ASGI"
 	@echo "make test-clients [ONLY=http|tls]              run the tests with many S3 clients"
@@ -157,6 +159,18 @@ test-isolated:
 	@status=0; for target in $(ISOLATED_TARGETS); do \
 		$(MAKE) --no-print-directory $$target VENV=$(ISOLATED_VENV) || status=1; done; exit $$status
 
+# The second installation ignores the limits and constraints.txt. The suites are those that depend on uvicorn.
+NEWEST_PYTHON := $(NEWEST_VENV)/bin/python
+LIMITED := $$($(NEWEST_PYTHON) -m tests.release.install.upper_limits)
+NEWEST_SUITES := core/tests/app core/tests/http core/tests/server tests/protocol/connections plugins/metadata-raft/tests
+test-newest: BIN := $(NEWEST_VENV)/bin
+test-newest:
+	@$(MAKE) --no-print-directory $(NEWEST_VENV)/.tests VENV=$(NEWEST_VENV)
+	$(call install,$(NEWEST_PYTHON),--upgrade $(LIMITED))
+	@$(NEWEST_PYTHON) -m pip show $(LIMITED) | grep -E '^(Name|Version):'
+	@$(NEWEST_PYTHON) $(PYTEST) $(PARALLEL) --levels=quick $(OPTIONS)
+	@$(NEWEST_PYTHON) $(PYTEST) $(PARALLEL) --levels=ci,full -m "not system" $(NEWEST_SUITES) $(OPTIONS)
+
 test-system: $(VENV)/.development $(CI_TOOLS) $(CLIENTS)/go/.installed $(SPHINX)/.installed
 	@$(BIN)/python $(PYTEST) $(PARALLEL) -m "system and not repeated" --ignore=tests/protocol/clients $(OPTIONS)
 
@@ -193,4 +207,4 @@ release-check: $(VENV)/.development wheels
 	DISTRIBUTIONS=dist $(BIN)/python $(PYTEST) tests/release/install/test_release.py
 
 clean:
-	rm -rf $(VENV) $(ISOLATED_VENV) dist build .pytest_cache .mypy_cache .ruff_cache .hypothesis
+	rm -rf $(VENV) $(ISOLATED_VENV) $(NEWEST_VENV) dist build .pytest_cache .mypy_cache .ruff_cache .hypothesis

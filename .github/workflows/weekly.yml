@@ -1,4 +1,4 @@
-# All tests, with all rounds and new seeds. The log has the seed that repeats a failure.
+# The checks that take too long for a pull request, or that depend on new releases of other projects.
 name: Weekly tests
 
 on:
@@ -10,6 +10,7 @@ permissions:
   contents: read
 
 jobs:
+  # All tests, with all rounds and new seeds. The log has the seed that repeats a failure.
   full:
     runs-on: ubuntu-latest
     timeout-minutes: 240
@@ -25,3 +26,18 @@ jobs:
         with:
           init-shell: none
       - run: make test-full PYTHON=python
+
+  # If this passes with a version above its limit, the limit can be raised.
+  newest:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.x" # a new version of a dependency may need a new Python
+          check-latest: true
+      - run: make test-newest PYTHON=python
