@@ -1,14 +1,19 @@
 """The steps of snapshots and forks, and the task that continues them."""
 
 import asyncio
+import re
+from functools import partial
 
 import pytest
-from bleepstore.metadata import MetadataFull, Reason
+from bleepstore.metadata import MetadataFull, Reason, Refused
 from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket
+from bleepstore.metadata.commands import PutBucketDocument, SetQuota
+from bleepstore.metadata.object_annotations import Annotation, PutAnnotation
 from bleepstore.pacer import SHARE, Pacer
+from bleepstore.sqlite import copy_quota
 from bleepstore.testing.metadata.kit_store import refused
 from bleepstore.upkeep import bucket_copying, plugin
-from bleepstore.upkeep.bucket_copying import GIVEN_UP, copy_rows, drop_rows, finish_all
+from bleepstore.upkeep.bucket_copying import GIVEN_UP, begin_copy, copy_rows, drop_rows, finish_all
 
 from core.tests.upkeep.test_tasks import tasks_of
 from tests.support.waiting import async_wait_for
@@ -163,3 +168,51 @@ async def test_task_finds_work_from_before_and_after_its_start(services, store, 
     await async_wait_for(lambda: has_state(None))
     task.cancel()
     await asyncio.wait((task,))
+
+
+@pytest.fixture
+async def versioned(store, bucket, monkeypatch):
+    """Three objects with an older version each. One has an annotation."""
+    monkeypatch.setattr(copy_quota, "PAGE", 2)
+    await store.apply(PutBucketDocument, bucket=bucket.id, name="versioning", body=b"Enabled")
+    for key in "abcabc":
+        await store.put(bucket, key)
+    note = Annotation(name="note", size=4, etag="e", modified=1, blob=store.new_blob())
+    place = {"bucket": bucket.id, "key": "c", "seq": (await store.object(bucket, "c")).seq}
+    await store.apply(PutAnnotation, **place, annotation=note, data=b"text")
+    return bucket
+
+
+async def try_copies(services, bucket, count, *, is_fork=True):
+    """Begin this many copies at once, and return the reason of each refusal or ``None``."""
+    common = {"source": bucket.id, "is_fork": is_fork}
+    copies = [BeginCopy(**services.stamp(), **common, name=f"copy-{number}") for number in range(count)]
+    begun = (begin_copy(services, bucket.owner, command) for command in copies)
+    results = await asyncio.gather(*begun, return_exceptions=True)
+    return [None if isinstance(result, int) else result.reason for result in results]
+
+
+@pytest.mark.parametrize("is_fork", [True, False])
+@pytest.mark.parametrize(("quota", "fitting"), [(8, 0), (9, 1), (12, 2)])
+async def test_copies_that_the_quota_refuses_send_no_command(
+    services, store, versioned, commands, is_fork, quota, fitting
+):
+    await store.apply(SetQuota, owner=versioned.owner, bucket=0, max_objects=quota, max_bytes=None)
+    commands.clear()
+    reasons = await try_copies(services, versioned, 60, is_fork=is_fork)
+    assert reasons == [None] * fitting + [Reason.QUOTA_EXCEEDED] * (60 - fitting)
+    assert len(commands) == fitting
+
+
+async def test_reader_and_writer_need_the_same_bytes_for_a_copy(services, store, versioned, commands):
+    quota = partial(store.apply, SetQuota, owner=versioned.owner, bucket=0, max_objects=None)
+    await quota(max_bytes=1)
+    with pytest.raises(Refused) as of_writer:
+        await begin(store, versioned.id, "trial", is_fork=True)
+    used, needed = map(int, re.findall(r"(?:has|needs) (\d+)", of_writer.value.detail))
+    await quota(max_bytes=used + needed - 1)
+    commands.clear()
+    assert (await try_copies(services, versioned, 1), commands) == ([Reason.QUOTA_EXCEEDED], [])
+    await quota(max_bytes=used + needed)
+    assert await try_copies(services, versioned, 1) == [None]
+    assert await try_copies(services, versioned, 1) == [Reason.BUCKET_EXISTS]

@@ -182,6 +182,13 @@ class CopyReads(ABC):
     async def hidden_buckets(self, *, after: str, limit: int) -> Listing[BucketRecord]:
         """The buckets that other listings omit, by name."""
 
+    async def check_quota(self, command: BeginCopy) -> None:
+        """Raise Refused QUOTA_EXCEEDED if the quota would refuse the command now. Since API 2.7.
+
+        An engine whose writes wait while BeginCopy counts the objects should count them here first.
+        """
+        return
+
     @abstractmethod
     async def differences(self, bucket: int, snapshot: int, *, prefix: str, after: str) -> Differences | None:
         """The keys after ``after`` whose object is not the same as in a snapshot of the bucket.

@@ -7,9 +7,18 @@ from collections.abc import Sequence
 from typing import Any
 
 from bleepstore.metadata import BucketRecord, Listing
-from bleepstore.metadata.bucket_copies import COPY_OF, HIDDEN, BucketCopy, CopyOf, CopyReads, Differences
+from bleepstore.metadata.bucket_copies import (
+    COPY_OF,
+    HIDDEN,
+    BeginCopy,
+    BucketCopy,
+    CopyOf,
+    CopyReads,
+    Differences,
+)
 from bleepstore.metadata.commands import COPY_LEVEL
 from bleepstore.sqlite.copy_differences import differences
+from bleepstore.sqlite.copy_quota import check_quota
 from bleepstore.sqlite.copy_tables import IS_SNAPSHOT_OF
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.rows import BUCKET_COLUMNS, bucket_record
@@ -59,6 +68,9 @@ class SqliteCopyReads(CopyReads):
             (after, HIDDEN, limit + 1),
         )
         return Listing(entries=[bucket_record(row) for row in rows[:limit]], truncated=len(rows) > limit)
+
+    async def check_quota(self, command: BeginCopy) -> None:
+        await check_quota(self._reader, command)
 
     async def differences(self, bucket: int, snapshot: int, *, prefix: str, after: str) -> Differences | None:
         return await self._reader.long(lambda db: differences(db, bucket, snapshot, prefix, after))

@@ -10,11 +10,12 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
+from collections import defaultdict
 from time import monotonic
 
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataFull, Reason, Refused
-from bleepstore.metadata.bucket_copies import BucketCopy, CopyRows, DropBucket, DropRows
+from bleepstore.metadata.bucket_copies import BeginCopy, BucketCopy, CopyRows, DropBucket, DropRows
 from bleepstore.pacer import Pacer
 from bleepstore.problems import Problem
 
@@ -28,6 +29,24 @@ ROUND_PAUSE = 0.02
 GIVEN_UP = "copy-given-up"
 
 log = logging.getLogger("bleepstore.upkeep")
+
+
+class _Beginnings(defaultdict[str, asyncio.Lock]):
+    """A lock for each account, which it holds while it begins a copy."""
+
+
+async def begin_copy(services: Services, owner: str, command: BeginCopy) -> int:
+    """Apply the command, unless the quota of the account ``owner`` refuses it. Raises Refused.
+
+    The writer would count the objects while all other writes wait. An account begins one copy at a time in
+    each process, because otherwise many could pass the check for the same free space.
+    """
+    reads = services.metadata.copy_reads
+    assert reads is not None
+    async with services.shared.setdefault(_Beginnings, _Beginnings(asyncio.Lock))[owner]:
+        await reads.check_quota(command)
+        target: int = await services.metadata.apply(command)
+    return target
 
 
 async def copy_rows(services: Services, target: int, seconds: float = math.inf) -> bool:

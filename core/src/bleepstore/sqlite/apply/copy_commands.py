@@ -37,10 +37,12 @@ _FOR_HIDDEN_BUCKETS = (
     SettleRestores,
 )
 """The server's own work. Some of it was chosen before a fork was dropped."""
-_COUNT = f"""SELECT count(*), coalesce(sum(size + :overhead * ({overhead.OF_VERSION})), 0)
+LATEST = f"""SELECT count(*), coalesce(sum(size + :overhead * ({overhead.OF_VERSION})), 0)
         + :overhead * (SELECT coalesce(sum({overhead.OF_ANNOTATION}), 0) FROM annotations
-        WHERE (bucket_id, key, seq) IN (SELECT bucket_id, key, seq FROM current WHERE bucket_id = :source))
-    FROM current WHERE bucket_id = :source"""
+        WHERE (bucket_id, key, seq) IN (SELECT bucket_id, key, seq FROM current WHERE {{0}}))
+    FROM current WHERE {{0}}"""
+"""The objects and bytes that a copy of some latest versions adds. ``{0}`` is the condition for them."""
+_COUNT = LATEST.format("bucket_id = :source")
 
 
 def prepare(transaction: Transaction, command: c.Command) -> None:
@@ -123,7 +125,8 @@ def _reserve(transaction: Transaction, source: int) -> tuple[int, int]:
     """The objects and bytes that a copy adds at most. Raises Refused QUOTA_EXCEEDED.
 
     The counters of the source also have its older versions. Other writes wait while the latest ones are
-    counted, so that happens only if the account is near its quota.
+    counted, so that happens only if the account is near its quota. ``sqlite/copy_quota.py`` makes the same
+    decision in a reader first.
     """
     usage = transaction.usage
     account = next((used for used in usage.limited(source) if not used.bucket), None)
@@ -133,16 +136,17 @@ def _reserve(transaction: Transaction, source: int) -> tuple[int, int]:
     has_overhead = account.max_bytes is not None
     objects, size = used.objects, used.bytes + (usage.overhead_of(source) if has_overhead else 0)
     is_exact = transaction.facts(source).versioning is None and not used.parts
-    if not (is_exact or _fits(account, 2 * objects, 2 * size)):
+    if not (is_exact or has_ample_room(account, objects, size)):
         values = {"source": source, "overhead": has_overhead}
         objects, size = transaction.connection.execute(_COUNT, values).fetchone()
     account.check(objects, size)
     return objects, size
 
 
-def _fits(account: Usage, objects: int, size: int) -> bool:
+def has_ample_room(account: Usage, objects: int, size: int) -> bool:
+    """Whether a copy may reserve the counters of its source, although it could need less."""
     try:
-        account.check(objects, size)
+        account.check(2 * objects, 2 * size)
     except Refused:
         return False
     return True

@@ -12,7 +12,7 @@ from bleepstore.exchange import Exchange, Services
 from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataFull, Reason, Refused
 from bleepstore.metadata.bucket_copies import BeginCopy, BucketCopy, CopyReads, DropBucket
 from bleepstore.s3.error_replies import s3_error
-from bleepstore.upkeep.bucket_copying import copy_rows, drop_rows
+from bleepstore.upkeep.bucket_copying import begin_copy, copy_rows, drop_rows
 
 NAME_RULE = (
     "The name of a snapshot has 1 to 63 letters, digits, dots, dashes and underscores, and begins with a "
@@ -74,7 +74,7 @@ async def add_snapshot(
     """Take a snapshot, and copy its rows for about ``seconds``. Raises S3Error SnapshotAlreadyExists."""
     command = BeginCopy(**x.services.stamp(), source=bucket.id, is_fork=False, name=name, label=label)
     try:
-        target = await _begin(x, command)
+        target = await _begin(x, bucket.owner, command)
     except Refused as refused:
         message = f"{bucket.name} already has a snapshot {name}. Remove it, or choose another name."
         raise AdminError("SnapshotAlreadyExists", message) from refused
@@ -87,7 +87,7 @@ async def add_fork(
     """Fork a bucket or a snapshot, and copy its rows for about ``seconds``. Raises S3Error."""
     command = BeginCopy(**x.services.stamp(), source=source.id, is_fork=True, name=name, documents=documents)
     try:
-        target = await _begin(x, command)
+        target = await _begin(x, source.owner, command)
     except Refused as refused:
         if refused.detail != source.owner:
             raise S3Error("BucketAlreadyExists", BucketName=name) from refused
@@ -96,17 +96,16 @@ async def add_fork(
     return await _continue(x.services, target, seconds)
 
 
-async def _begin(x: Exchange, command: BeginCopy) -> int:
+async def _begin(x: Exchange, owner: str, command: BeginCopy) -> int:
     """Raises Refused if the name is taken, and S3Error for other refusals."""
     try:
-        target: int = await x.services.metadata.apply(command)
+        return await begin_copy(x.services, owner, command)
     except Refused as refused:
         if refused.reason is Reason.BUCKET_EXISTS:
             raise
         raise s3_error(refused, x) from refused
     except MetadataBusy as busy:  # its text says if a node of the cluster has an older release
         raise S3Error("ServiceUnavailable", f"The copy was not begun: {busy}.") from busy
-    return target
 
 
 async def _continue(services: Services, target: int, seconds: float) -> BucketCopy:
