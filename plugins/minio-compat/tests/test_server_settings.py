@@ -299,3 +299,9 @@ def test_number_sign_in_quotes_of_env_file_has_no_warning() -> None:
     loaded, _ = configuration(None, given.directory, defaults=given.defaults, environ=given.environ)
     assert given.files is not None
     assert given.files.warnings(loaded.warnings) == ()
+
+
+def test_empty_folder_minio_becomes_no_bucket(tmp_path):
+    for name in ("minio", "uploads"):
+        (tmp_path / name).mkdir()
+    assert BucketFolders(tmp_path).buckets == ["uploads"]

@@ -1,6 +1,7 @@
 """A user with all rights but one deny tries every path that reads or writes objects for that user.
 
-The deny is in a policy of the user, the bucket, the access key or the session.
+The deny is in a policy of the user, the bucket, the access key or the session. See also
+``test_snapshots_on_every_path.py``.
 
 A new operation, job operation, admin call or bucket configuration must join PATHS or WITHOUT_OBJECTS.
 """

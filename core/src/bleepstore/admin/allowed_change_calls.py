@@ -5,7 +5,13 @@ from __future__ import annotations
 from typing import Any
 
 from bleepstore.access import AclRight, Decision, Permission, Scope
-from bleepstore.admin.bucket_rights import LIST_BUCKET
+from bleepstore.admin.bucket_rights import (
+    CREATE_SNAPSHOT,
+    DELETE_SNAPSHOT,
+    LIST_BUCKET,
+    READ_SNAPSHOT,
+    snapshot_refusal,
+)
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json
 from bleepstore.auth.policies.decision import decide
 from bleepstore.auth.policy_terms import ARN
@@ -56,11 +62,7 @@ PROPERTY_CHANGES = tuple(
     for action in actions
 )
 """Of existing objects. Policies often allow them only for certain tags, ACLs or periods."""
-SNAPSHOT_RIGHTS = tuple(
-    Permission(action=f"bleepstore:{verb}Snapshot", right=AclRight.OWNER, on=Scope.BUCKET)
-    for verb in ("Create", "Delete", "Read")
-)
-"""Only the account that owns a bucket can have these."""
+SNAPSHOT_RIGHTS = (CREATE_SNAPSHOT, DELETE_SNAPSHOT, READ_SNAPSHOT)
 OF_FOLDERS = frozenset(
     f"s3:{action}"
     for action in ("CreateBucket", "DeleteBucket", "PutObject", "DeleteObject", "DeleteObjectVersion")
@@ -103,9 +105,11 @@ async def list_bucket_rights(call: Call) -> Json:
         and account.id != call.services.accounts.first.id
     ):
         allowed = [action for action in allowed if action != "s3:CreateBucket"]
-    if call.services.objects.keeps_versions and account is not None and account.acts_as(bucket.owner):
+    if call.services.objects.keeps_versions:
         allowed += [
-            one.action async for one in in_turns(SNAPSHOT_RIGHTS) if await call.may(one, bucket, None)
+            one.action
+            async for one in in_turns(SNAPSHOT_RIGHTS)
+            if await snapshot_refusal(call.exchange, bucket, one) is None
         ]
     checked = (*CHANGES, *SNAPSHOT_RIGHTS, *PROPERTY_CHANGES)
     refused = [one.action for one in checked if one.action not in allowed]

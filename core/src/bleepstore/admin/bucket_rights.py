@@ -1,17 +1,26 @@
-"""Authorizes calls that need rights of S3 for a bucket, and not those of an administrator."""
+"""Authorizes calls that need rights of S3 for a bucket, and not those of an administrator.
+
+It also has the rights for snapshots. Their actions are not of the service ``s3``, so ``s3:*`` does not
+include them: a snapshot has objects that were deleted, and may be the only way back.
+"""
 
 from __future__ import annotations
 
 from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.admin_calls import AdminError
+from bleepstore.auth.policies.actions import SNAPSHOT_REMOVAL
 from bleepstore.auth.policies.decision import is_allowed, refusal
 from bleepstore.auth.refusal_reasons import refusal_message
+from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange
 from bleepstore.metadata import BucketRecord
 
 LIST_BUCKET = Permission(action="s3:ListBucket", right=AclRight.READ, on=Scope.BUCKET)
 """The permission of ListObjects. ``prefix`` in the query is the condition key ``s3:prefix``."""
 LIST_VERSIONS = Permission(action="s3:ListBucketVersions", right=AclRight.READ, on=Scope.BUCKET)
+CREATE_SNAPSHOT = Permission(action="bleepstore:CreateSnapshot", right=AclRight.OWNER, on=Scope.BUCKET)
+DELETE_SNAPSHOT = Permission(action=SNAPSHOT_REMOVAL, right=AclRight.OWNER, on=Scope.BUCKET)
+READ_SNAPSHOT = Permission(action="bleepstore:ReadSnapshot", right=AclRight.OWNER, on=Scope.BUCKET)
 UNSIGNED = "Sign the request by Signature Version 4, for the service s3."
 _REQUESTER_PAYS = "requester-pays"
 
@@ -53,4 +62,35 @@ async def authorize(
     x.refusal = refusal(access)
     error = AdminError("AccessDenied", refusal_message(x.identity, x.refusal))
     error.add_note(x.refusal)
+    raise error
+
+
+async def snapshot_refusal(x: Exchange, bucket: BucketRecord, permission: Permission | None) -> str | None:
+    """Why the caller may not use the snapshots or forks of a bucket with a permission; ``None`` if it may.
+
+    No authorizer can allow this to another account. Without a permission, only the account is checked.
+    """
+    account = x.identity.account
+    if account is None or not account.acts_as(bucket.owner):
+        return "only the account that owns a bucket can use its snapshots and forks"
+    if permission is None:
+        return None
+    access = Access(identity=x.identity, permission=permission, bucket=bucket, exchange=x)
+    return None if await is_allowed(access) else refusal(access)
+
+
+async def authorize_snapshots(
+    x: Exchange, bucket: BucketRecord, permission: Permission | None, cause: str = ""
+) -> None:
+    """Raises S3Error AccessDenied for a :func:`snapshot_refusal`. ``cause``: why the right is needed."""
+    if x.identity.user is not None:
+        assert x.services.users is not None
+        x.services.users.note_use(x.identity.access_key, x.operation.service, x.now)
+    if (reason := await snapshot_refusal(x, bucket, permission)) is None:
+        return
+    x.refusal, message = reason, refusal_message(x.identity, reason)
+    if cause and permission is not None:
+        message = f"{cause} That needs {permission.action}. {message or ''}".strip()
+    error = S3Error("AccessDenied", message)
+    error.add_note(reason)
     raise error

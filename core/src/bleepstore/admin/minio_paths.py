@@ -2,18 +2,32 @@
 
 from __future__ import annotations
 
-from bleepstore.exchange import Exchange
+from bleepstore.exchange import Exchange, Services
 from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable
 
+MINIO_BUCKET = "minio"
 MINIO_PATHS = ("/minio/health/", "/minio/admin/", "/minio/v2/metrics/")
 
 
 async def has_minio_bucket(x: Exchange) -> bool:
     """Whether the paths are keys, because a bucket has the name ``minio``."""
     try:
-        return await x.services.metadata.bucket("minio") is not None
+        return await x.services.metadata.bucket(MINIO_BUCKET) is not None
     except (MetadataBusy, MetadataFull, MetadataUnavailable):
         return False  # the health check reports the failure
+
+
+def name_refusal(services: Services, name: str, *, is_first_account: bool) -> str | None:
+    """Why no new bucket may get a name; ``None`` if one may.
+
+    ``is_first_account``: the first account itself creates the bucket, and not a user or a session.
+    """
+    if name != MINIO_BUCKET:
+        return None
+    reason = "a bucket named minio would replace /minio/health/live and the other paths of MinIO"
+    if services.dialect is not None and services.dialect.name == "minio":
+        return f"{reason}, so a store with the dialect minio cannot get one"
+    return None if is_first_account else f"{reason}, so only the first account's own key can create it"
 
 
 async def is_from_admin_client(x: Exchange) -> bool:

@@ -14,6 +14,7 @@ from functools import partial
 from typing import Any
 
 from bleepstore import xml
+from bleepstore.admin.minio_paths import name_refusal
 from bleepstore.app.stored_policies import bind_stored_policies
 from bleepstore.auth.policies.actions import POLICY
 from bleepstore.auth.policies.named_buckets import NamedBucket, is_named
@@ -79,6 +80,11 @@ async def provision(services: Services) -> None:
         named = NamedBucket.parse(configured.name)
         documents = {POLICY: configured.initial_policy.encode()} if configured.initial_policy else None
         owner = named.account(services.accounts)
+        is_first = owner is None or owner.id == services.accounts.first.id
+        refusal = name_refusal(services, named.name, is_first_account=is_first)
+        if refusal is not None and await services.metadata.bucket(named.name) is None:
+            log.warning("buckets: %s is not created: %s; choose another name", configured.name, refusal)
+            continue
         try:
             bucket = await find_bucket(services, named.name, make=True, documents=documents, owner=owner)
             if bucket is not None:

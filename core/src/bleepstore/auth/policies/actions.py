@@ -14,6 +14,10 @@ POLICY_USERS = "policy-users."
 POLICY_ACTIONS = frozenset({"s3:GetBucketPolicy", "s3:PutBucketPolicy", "s3:DeleteBucketPolicy"})
 """Actions of the bucket owner only. A policy can neither allow them to others nor deny them to the owner, who
 could otherwise not repair a wrong policy."""
+OWN_SERVICE = "bleepstore:"
+"""The prefix of the actions that S3 does not have. A bucket policy can only deny them, with ``*`` or
+``NotAction``. Otherwise ``s3:PutBucketPolicy`` would include them."""
+SNAPSHOT_REMOVAL = "bleepstore:DeleteSnapshot"
 _NAMES = """
 AbortMultipartUpload BypassGovernanceRetention CreateBucketMetadataTableConfiguration CreateSession
 DeleteBucket DeleteBucketMetadataTableConfiguration DeleteBucketPolicy DeleteBucketWebsite DeleteObject

@@ -14,7 +14,7 @@ from functools import cache
 from typing import Protocol
 
 from bleepstore.access import Decision, User
-from bleepstore.auth.policies.actions import OF_VERSIONS
+from bleepstore.auth.policies.actions import OF_VERSIONS, SNAPSHOT_REMOVAL
 from bleepstore.exchange import Access, Exchange
 
 _ALLOW, _DENY, _ABSTAIN = Decision.ALLOW, Decision.DENY, Decision.ABSTAIN
@@ -52,10 +52,16 @@ async def decide(access: Access) -> Decision:
     Sets ``access.rule`` to the rule that decided. It is a text for people: use only the result in code.
     """
     decision, identity = await vote(access), access.identity
+    if identity.user is None and not identity.limits:
+        return decision
     if identity.user is not None and decision is not _DENY:
         decision = await _with_user(access, identity.user, decision)
     if identity.limits and decision is not _DENY:
         decision = await _user_policy().within_limits(access, decision)
+    if decision is _ALLOW and access.permission.action == SNAPSHOT_REMOVAL:
+        from bleepstore.auth.policies.snapshot_removal import decide_removal  # as in `_user_policy`
+
+        return await decide_removal(access, implied_request(access.exchange, "DeleteBucket"), vote)
     return decision
 
 

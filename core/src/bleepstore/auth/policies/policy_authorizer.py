@@ -2,7 +2,7 @@
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/how-s3-evaluates-access-control.html
 The policy of a bucket can deny any request for the bucket and its objects. It can allow requests for the
-bucket, and for the objects in it that the owner of the bucket owns.
+bucket, and for the objects in it that the owner of the bucket owns, but only with actions of S3.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from bleepstore.access import Accounts, Decision
-from bleepstore.auth.policies.actions import OF_VERSIONS, POLICY, POLICY_ACTIONS, POLICY_USERS
+from bleepstore.auth.policies.actions import OF_VERSIONS, OWN_SERVICE, POLICY, POLICY_ACTIONS, POLICY_USERS
 from bleepstore.auth.policies.controls import ENFORCED, ownership, public_access
 from bleepstore.auth.policies.policy_cache import PolicyCache
 from bleepstore.auth.policies.required_actions import required_actions
@@ -89,6 +89,8 @@ class PolicyAuthorizer(Authorizer):
 
     async def _obstacle(self, access: Access, bucket: BucketRecord, policy: Policy) -> str | None:
         """Why the policy cannot allow this: the owner of the bucket blocks it, or does not own the object."""
+        if access.permission.action.startswith(OWN_SERVICE):
+            return f"a bucket policy can only deny {access.permission.action}"
         found, upload, account = access.object, access.upload, access.identity.account
         services = access.exchange.services
         is_owner = account is not None and account.acts_as(bucket.owner)

@@ -92,13 +92,21 @@ async def within_limits(access: Access, decision: Decision, resource: str | None
     return decision
 
 
-def required_policies(identity: Identity, dialect: Dialect | None = None) -> Iterator[Policy]:
-    """Each must allow a request: the key, the session, the boundary, and the user with its groups."""
-    user, groups = identity.user, list(identity.limits)
+def required_policies(
+    identity: Identity, dialect: Dialect | None = None, caller_name: str | None = None
+) -> Iterator[Policy]:
+    """Each must allow a request: the key, the session, the boundary, and the user with its groups.
+
+    ``caller_name``: the result of ``Dialect.caller_name``, if there is a request.
+    """
+    user = identity.user
+    name = identity.access_key if user is None else user.name
+    for texts in identity.limits:
+        yield _policy(texts, caller_name or name, dialect)
     if user is not None:
-        groups += [user.policies] if user.boundary is None else [(user.boundary,), user.policies]
-    for texts in groups:
-        yield _policy(texts, identity.access_key if user is None else user.name, dialect)
+        if user.boundary is not None:
+            yield _policy((user.boundary,), name, dialect)
+        yield _policy(user.policies, name, dialect)
 
 
 def _without_bucket(access: Access, resource: str | None) -> tuple[list[str], list[str], str]:

@@ -26,7 +26,12 @@ from bleepstore.objects.name_rules import check_bucket_name
 from bleepstore.s3.authorization import authorize_bucket
 from bleepstore.s3.bucket.bucket_tagging import BUCKET_TAGGING
 from bleepstore.s3.bucket.configuration import put_bucket_document
-from bleepstore.s3.bucket.creation_rights import SET_ACL, authorize_creation, authorize_settings
+from bleepstore.s3.bucket.creation_rights import (
+    SET_ACL,
+    authorize_creation,
+    authorize_name,
+    authorize_settings,
+)
 from bleepstore.s3.bucket.namespace import check_namespace
 from bleepstore.s3.bucket.object_lock import documents_at_creation
 from bleepstore.s3.bucket.ownership import check_available
@@ -91,6 +96,7 @@ async def _create(x: Exchange, command: CreateBucket) -> None:
         await metadata.current()  # another node may have deleted the bucket just now
     bucket = await metadata.bucket(command.name)
     if bucket is None:
+        authorize_name(x, command.name)
         await authorize_settings(x, command)
         try:
             await x.services.objects.create_bucket(command)

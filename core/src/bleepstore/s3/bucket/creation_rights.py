@@ -11,10 +11,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from bleepstore.access import AclRight, Permission, Scope
+from bleepstore.admin.minio_paths import name_refusal
 from bleepstore.auth.policies.acl import asks_for_private, has_acl_headers
 from bleepstore.auth.policies.controls import OWNERSHIP
 from bleepstore.auth.policy_terms import LOCATION, RESOURCE_TAG, request_tag_facts
 from bleepstore.auth.regions import CLASSIC_REGION
+from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.metadata.commands import CreateBucket
 from bleepstore.metadata.default_retention import OBJECT_LOCK
@@ -40,6 +42,15 @@ async def authorize_settings(x: Exchange, command: CreateBucket) -> None:
 async def authorize_creation(x: Exchange, command: CreateBucket) -> None:
     """Authorize CreateBucket again with region and tags from its body. Raises S3Error AccessDenied."""
     await authorize_bucket(x, x.operation.permission, _facts(command))
+
+
+def authorize_name(x: Exchange, name: str) -> None:
+    """Authorize the name of a bucket or a fork that does not exist yet. Raises S3Error AccessDenied."""
+    identity = x.identity
+    is_own_key = identity.user is None and identity.session is None and not identity.is_restricted
+    is_first = identity.account is not None and identity.account.id == x.services.accounts.first.id
+    if reason := name_refusal(x.services, name, is_first_account=is_first and is_own_key):
+        raise S3Error("AccessDenied", f"Choose another name: {reason}.")
 
 
 def _facts(command: CreateBucket) -> dict[str, str | None]:

@@ -4,7 +4,13 @@ from __future__ import annotations
 
 import logging
 
-from bleepstore.admin.bucket_rights import LIST_BUCKET
+from bleepstore.admin.bucket_rights import (
+    CREATE_SNAPSHOT,
+    DELETE_SNAPSHOT,
+    LIST_BUCKET,
+    READ_SNAPSHOT,
+    authorize_snapshots,
+)
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
 from bleepstore.auth.policies.decision import implied_request
 from bleepstore.auth.regions import location_of
@@ -91,7 +97,7 @@ async def _bucket(call: Call) -> BucketRecord:
     copies.copy_reads(call.services)
     await call.services.metadata.current()
     bucket = await call.bucket()
-    rights.require_owner(call.exchange, bucket)
+    await authorize_snapshots(call.exchange, bucket, None)
     return bucket
 
 
@@ -149,7 +155,7 @@ CALLS = (
         method="GET",
         path=_SNAPSHOTS,
         handler=list_snapshots,
-        permission=rights.READ_SNAPSHOT,
+        permission=READ_SNAPSHOT,
     ),
     CallSpec(
         name="AddSnapshot",
@@ -157,21 +163,21 @@ CALLS = (
         path=_SNAPSHOTS,
         handler=add_snapshot,
         optional=("name",),
-        permission=rights.CREATE_SNAPSHOT,
+        permission=CREATE_SNAPSHOT,
     ),
     CallSpec(
         name="GetSnapshot",
         method="GET",
         path=_SNAPSHOTS + "/{snapshot}",
         handler=get_snapshot,
-        permission=rights.READ_SNAPSHOT,
+        permission=READ_SNAPSHOT,
     ),
     CallSpec(
         name="RemoveSnapshot",
         method="DELETE",
         path=_SNAPSHOTS + "/{snapshot}",
         handler=remove_snapshot,
-        permission=rights.DELETE_SNAPSHOT,
+        permission=DELETE_SNAPSHOT,
     ),
     CallSpec(
         name="AddFork",

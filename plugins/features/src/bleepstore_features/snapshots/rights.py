@@ -1,8 +1,4 @@
-"""The rights for snapshots and forks. Only the account that owns a bucket, and its users, can have them.
-
-The actions for snapshots are not of the service ``s3``, so ``s3:*`` does not include them: a snapshot has
-objects that were deleted, and may be the only way back.
-"""
+"""The rights for forks. ``bleepstore.admin.bucket_rights`` has those for snapshots."""
 
 from __future__ import annotations
 
@@ -11,6 +7,7 @@ from copy import copy
 from dataclasses import replace
 
 from bleepstore.access import AclRight, Decision, Permission, Scope
+from bleepstore.admin.bucket_rights import READ_SNAPSHOT, authorize_snapshots
 from bleepstore.auth.policies.decision import decide, implied_request, refusal
 from bleepstore.auth.policies.named_buckets import documents_of_owner
 from bleepstore.auth.regions import location_of
@@ -18,36 +15,17 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.commands import CreateBucket
-from bleepstore.s3.authorization import MAY_LIST, authorize_bucket, denied
-from bleepstore.s3.bucket.creation_rights import authorize_creation
+from bleepstore.s3.authorization import MAY_LIST
+from bleepstore.s3.bucket.creation_rights import authorize_creation, authorize_name
 
 
 def _of_owner(action: str) -> Permission:
     return Permission(action=action, right=AclRight.OWNER, on=Scope.BUCKET)
 
 
-CREATE_SNAPSHOT = _of_owner("bleepstore:CreateSnapshot")
-DELETE_SNAPSHOT = _of_owner("bleepstore:DeleteSnapshot")
-READ_SNAPSHOT = _of_owner("bleepstore:ReadSnapshot")
 _CREATE_BUCKET = Permission(action="s3:CreateBucket", right=AclRight.SIGNED, on=Scope.SERVICE)
 _READS = ("s3:GetObject", "s3:GetObjectTagging", "s3:GetObjectAnnotation")
 _DELETIONS = ("s3:DeleteObject", "s3:DeleteObjectVersion")
-
-
-def require_owner(x: Exchange, bucket: BucketRecord) -> None:
-    """Raises S3Error AccessDenied for another account, even if the bucket policy allows it everything."""
-    account = x.identity.account
-    if account is None or not account.acts_as(bucket.owner):
-        x.refusal = "only the account that owns a bucket can use its snapshots and forks"
-        raise denied(x)
-
-
-async def require(x: Exchange, permission: Permission, bucket: BucketRecord) -> None:
-    """Require a permission for a bucket of the caller's account. Raises S3Error AccessDenied."""
-    require_owner(x, bucket)
-    question = copy(x)
-    question.bucket = bucket
-    await authorize_bucket(question, permission)
 
 
 async def authorize_fork(
@@ -55,6 +33,7 @@ async def authorize_fork(
 ) -> Mapping[str, bytes]:
     """Require the rights to create the bucket, and to list and read all of the source. Raises S3Error.
 
+    Writing to the new bucket needs no allow, but a deny refuses it.
     Returns the documents that a new bucket of this account must get.
     """
     account = x.identity.account
@@ -66,8 +45,9 @@ async def authorize_fork(
     region = location_of(x.services.settings, source)
     command = CreateBucket(**x.services.stamp(), name=name, owner=account.id, region=region)
     await authorize_creation(creation, command)
+    authorize_name(x, name)
     if of_snapshot:
-        await require(x, READ_SNAPSHOT, source)
+        await authorize_snapshots(x, source, READ_SNAPSHOT)
     copying = implied_request(x, "CopyObject")
     listing = Access(
         identity=x.identity, permission=MAY_LIST, bucket=source, exchange=copying, facts={"s3:prefix": ""}
@@ -75,6 +55,8 @@ async def authorize_fork(
     await _require(listing, "A fork")
     await _require_all_keys(copying, source, _READS, "A fork")
     await _require(_all_keys(copying, source, "s3:ListObjectAnnotations"), "A fork", needs_allow=False)
+    target = BucketRecord(id=0, name=name, owner=account.id, region=region, created=command.at)
+    await _require(_all_keys(copying, target, "s3:PutObject"), "A fork", needs_allow=False)
     return documents_of_owner(account)
 
 

@@ -9,6 +9,10 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
+from bleepstore.admin.bucket_rights import (
+    READ_SNAPSHOT,
+    authorize_snapshots,
+)
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Handler, Load, Reply
 from bleepstore.metadata import ObjectRecord
@@ -22,7 +26,7 @@ from bleepstore.s3.authorization import authorize, load
 from bleepstore.s3.object.get import MAX_ATTEMPTS, get_loaded
 from bleepstore.storage import Unavailable
 
-from bleepstore_features.snapshots import VERSION, copies, rights
+from bleepstore_features.snapshots import VERSION, copies
 
 _OF_LIVE_OBJECTS = frozenset({VERSIONING, OBJECT_LOCK, LIFECYCLE, TRACKED})
 """With these documents, a reply would describe the version, lock, expiry or replica of the live object."""
@@ -67,7 +71,7 @@ async def _find_snapshot(x: Exchange) -> BucketCopy:
     finally:
         x.operation = operation
     source = x.loaded_bucket
-    await rights.require(x, rights.READ_SNAPSHOT, source)
+    await authorize_snapshots(x, source, READ_SNAPSHOT)
     x.bucket = replace(source, documents=source.documents - _OF_LIVE_OBJECTS)
     return await copies.ready_snapshot(x.services, source, x.headers[VERSION])
 

@@ -16,6 +16,12 @@ from copy import copy
 from dataclasses import replace
 
 from bleepstore import xml
+from bleepstore.admin.bucket_rights import (
+    CREATE_SNAPSHOT,
+    DELETE_SNAPSHOT,
+    READ_SNAPSHOT,
+    authorize_snapshots,
+)
 from bleepstore.auth.policies.acl import asks_for_private, has_acl_headers
 from bleepstore.auth.policy_terms import ARN
 from bleepstore.auth.regions import location_of
@@ -89,7 +95,7 @@ async def _named_bucket(x: Exchange, name: str) -> BucketRecord:
 
 async def _add_snapshot(x: Exchange) -> Handler:
     x.bucket = bucket = await _named_bucket(x, x.bucket_name or "")
-    await rights.require(x, rights.CREATE_SNAPSHOT, bucket)
+    await authorize_snapshots(x, bucket, CREATE_SNAPSHOT)
     text = _requested_name(x.headers[SNAPSHOT])
 
     async def add(x: Exchange) -> Reply:
@@ -117,7 +123,7 @@ def _requested_name(header: str) -> str:
 
 async def _list_snapshots(x: Exchange) -> Handler:
     bucket = await _named_bucket(x, x.headers[SNAPSHOT])
-    await rights.require(x, rights.READ_SNAPSHOT, bucket)
+    await authorize_snapshots(x, bucket, READ_SNAPSHOT)
 
     async def list_all(x: Exchange) -> Reply:
         snapshots = await copies.copy_reads(x.services).snapshots(bucket)
@@ -135,7 +141,7 @@ def _entry(snapshot: BucketCopy) -> str:
 
 async def _remove_snapshot(x: Exchange) -> Handler:
     await load(x)
-    await rights.require(x, rights.DELETE_SNAPSHOT, x.loaded_bucket)
+    await authorize_snapshots(x, x.loaded_bucket, DELETE_SNAPSHOT)
 
     async def remove(x: Exchange) -> Reply:
         snapshot = await copies.find_snapshot(x.services, x.loaded_bucket, x.headers[VERSION])
@@ -217,7 +223,7 @@ async def _delete_fork(x: Exchange) -> Reply:
 async def _list_forks(x: Exchange) -> Handler:
     await authorize_bucket(x, x.operation.permission)
     source = await _named_bucket(x, x.headers[FORKS_OF])
-    await rights.require(x, MAY_LIST, source)
+    await authorize_snapshots(x, source, MAY_LIST)
     text = x.query.get("max-buckets") or str(PAGE)
     if not re.fullmatch(r"[1-9][0-9]{0,8}", text):
         raise invalid_argument("max-buckets must be a positive integer.", "max-buckets", text)

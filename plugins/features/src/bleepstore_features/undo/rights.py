@@ -5,11 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 
 from bleepstore.access import AclRight, Permission, Scope
-from bleepstore.admin_calls import AdminError
+from bleepstore.admin.bucket_rights import READ_SNAPSHOT, snapshot_refusal
 from bleepstore.auth.policies.controls import ENFORCED, ownership
-from bleepstore.auth.policies.decision import implied_request, is_allowed, refusal
+from bleepstore.auth.policies.decision import implied_request, is_allowed
 from bleepstore.auth.policies.exact_copies import copy_refusal
-from bleepstore.auth.refusal_reasons import access_denied, refusal_message
 from bleepstore.auth.signatures.signers import renewed_identity
 from bleepstore.exchange import Access, Exchange
 from bleepstore.metadata import BucketRecord, ChangedKey, ObjectRecord
@@ -18,24 +17,6 @@ from bleepstore.metadata.version_ids import NULL_VERSION
 
 READ = Permission(action="s3:GetObject", right=AclRight.READ, on=Scope.OBJECT)
 DELETE = Permission(action="s3:DeleteObject", right=AclRight.WRITE, on=Scope.BUCKET)
-READ_SNAPSHOT = Permission(action="bleepstore:ReadSnapshot", right=AclRight.OWNER, on=Scope.BUCKET)
-CREATE_SNAPSHOT = Permission(action="bleepstore:CreateSnapshot", right=AclRight.OWNER, on=Scope.BUCKET)
-
-
-async def require(x: Exchange, permission: Permission, bucket: BucketRecord, cause: str) -> None:
-    """Raises AdminError AccessDenied unless the caller has a right for snapshots.
-
-    No bucket policy gives these rights to another account. ``cause``: why undo needs the right.
-    """
-    access = Access(identity=x.identity, permission=permission, bucket=bucket, exchange=x)
-    if x.identity.account is None or not x.identity.account.acts_as(bucket.owner):
-        raise access_denied("only the account that owns a bucket can use its snapshots")
-    if not await is_allowed(access):
-        x.refusal = refusal(access)
-        message = f"{cause} That needs {permission.action}. {refusal_message(x.identity, x.refusal) or ''}"
-        error = AdminError("AccessDenied", message.strip())
-        error.add_note(x.refusal)
-        raise error
 
 
 class UndoRights:
@@ -67,9 +48,7 @@ class UndoRights:
         bucket = await metadata.bucket(self._bucket.name)
         if bucket is None or bucket.id != self._bucket.id:
             return False
-        if self._snapshot is not None and not await is_allowed(
-            Access(identity=identity, permission=READ_SNAPSHOT, bucket=bucket, exchange=x)
-        ):
+        if self._snapshot is not None and await snapshot_refusal(x, bucket, READ_SNAPSHOT):
             return False
         if change.exists and not self._has_versions:
             _, present = await metadata.object(bucket.name, change.key, None)

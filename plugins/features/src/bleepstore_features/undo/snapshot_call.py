@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from dataclasses import asdict
 
+from bleepstore.admin.bucket_rights import CREATE_SNAPSHOT, READ_SNAPSHOT, authorize_snapshots
 from bleepstore.admin_calls import AdminError, Call, Json
 from bleepstore.errors import S3Error
 from bleepstore.metadata import BucketRecord, Reason, Refused
@@ -12,7 +13,7 @@ from bleepstore.metadata.bucket_copies import BucketCopy
 from bleepstore.metadata.version_ids import VERSIONING
 
 from bleepstore_features.undo.admin_calls import check_quota, checked_arguments, event_origin, precise
-from bleepstore_features.undo.rights import CREATE_SNAPSHOT, READ_SNAPSHOT, UndoRights, require
+from bleepstore_features.undo.rights import UndoRights
 from bleepstore_features.undo.snapshot_undo import NeedsVersioning, SnapshotUndo
 from bleepstore_features.undo.undo import Changes, Stopped
 
@@ -26,7 +27,7 @@ async def restore_snapshot(call: Call) -> Json:
     """
     prefix, dry_run = await checked_arguments(call)
     bucket, services = await call.bucket(), call.services
-    await require(call.exchange, READ_SNAPSHOT, bucket, "Undo reads the snapshot.")
+    await authorize_snapshots(call.exchange, bucket, READ_SNAPSHOT, "Undo reads the snapshot.")
     snapshot = await _ready_snapshot(call, bucket)
     has_versions = await services.metadata.bucket_document(bucket.id, VERSIONING) == b"Enabled"
     rights = UndoRights(call.exchange, bucket, snapshot.bucket, has_versions=has_versions)
@@ -81,7 +82,7 @@ async def _keep_objects(call: Call, bucket: BucketRecord, work: SnapshotUndo) ->
     if "snapshots" in call.services.disabled_features:
         remedy = "The feature snapshots is disabled or not installed. Enable it, or enable versioning."
         raise AdminError("NotImplemented", f"{cause} {remedy}")
-    await require(call.exchange, CREATE_SNAPSHOT, bucket, cause)
+    await authorize_snapshots(call.exchange, bucket, CREATE_SNAPSHOT, cause)
     try:
         name = await work.take_snapshot()
     except Stopped as reason:

@@ -25,6 +25,8 @@ PENDING = ".new-buckets"
 SEEN = ".seen-folders"
 OF_THE_STORE = frozenset({"objects", "status", "access-log"})
 """Folders that a refused start can leave."""
+RESERVED = "minio"
+"""A bucket with this name would replace the paths of the health checks."""
 PLACEHOLDERS = frozenset({".gitkeep", ".keep", ".gitignore", ".DS_Store"})
 """Files that do not count as content."""
 MAX_FOLDERS = 1000
@@ -70,9 +72,10 @@ class BucketFolders:
         if not _is_empty(path):
             self._with_files.append(name)
             return False
-        if not is_bucket_name(name):
+        is_valid = is_bucket_name(name) and name != RESERVED
+        if not is_valid:
             self._invalid.append(name)
-        return is_bucket_name(name)
+        return is_valid
 
     def starting(self) -> None:
         """Remember the buckets until the server is ready."""
