@@ -2074,12 +2074,19 @@ components:
     UndoneChanges:
       type: object
       required:
-        [to, before, restored, restored_undated, deleted, lost, undated, denied, newer, bytes,
+        [to, before, between_runs, restored, restored_undated, deleted, lost, undated, denied, newer, bytes,
          missing_objects, missing_bytes, stopped]
       additionalProperties: false
       properties:
         to: {type: string}
-        before: {type: string, description: The time before the first change. Use it to undo this call.}
+        before:
+          type: string
+          description: >-
+            The time before the first change, also of an unfinished call that this one continues. Use it to
+            undo both.
+        between_runs:
+          type: [string, "null"]
+          description: If this call continues an unfinished one, the time before its own first change.
         restored: {type: integer, description: Objects with the version of that time again.}
         restored_undated:
           type: integer
@@ -2098,8 +2105,8 @@ components:
     RestoredSnapshot:
       type: object
       required:
-        [before, kept_as, restored, restored_undated, deleted, lost, undated, denied, newer, bytes,
-         missing_objects, missing_bytes, stopped]
+        [before, kept_as, between_runs, restored, restored_undated, deleted, lost, undated, denied, newer,
+         bytes, missing_objects, missing_bytes, stopped]
       additionalProperties: false
       properties:
         before:
@@ -2107,7 +2114,14 @@ components:
           description: If versioning is enabled, the time before the first change. UndoChanges can return to it.
         kept_as:
           type: [string, "null"]
-          description: The name of the snapshot that this call took first. Restore it to undo this call.
+          description: >-
+            The name of the snapshot that was taken first, by this call or by an unfinished call that it
+            continues. Restore it to undo both.
+        between_runs:
+          type: [string, "null"]
+          description: >-
+            If this call continues an unfinished one, the time before its own first change. Without
+            versioning, the snapshot that it took because clients had written objects in between.
         restored: {type: integer, description: Objects that are as in the snapshot again.}
         restored_undated: {type: integer, description: Always 0.}
         undated: {type: integer, description: Always 0.}

@@ -65,23 +65,34 @@ async def undo(call: Call) -> Json:
     """
     from bleepstore_features.undo.rights import UndoRights
     from bleepstore_features.undo.undo import Stopped, Undo
+    from bleepstore_features.undo.unfinished_undos import Run, UnfinishedUndos
 
     prefix, dry_run = await checked_arguments(call)
     bucket = await _versioned_bucket(call)
     time = _time(call, bucket, call.content["to"], "to")
     rights = UndoRights(call.exchange, bucket)
     work = Undo(call.services, bucket, time, prefix, rights.may, event_origin(call, bucket))
+    goal, unfinished = precise(time), UnfinishedUndos(call.exchange, bucket, prefix)
+    first = await unfinished.first_run(goal)
     planned, stopped = await work.plan(), None
-    times = {"to": precise(time), "before": precise(call.services.clock() - 1)}
+    before = precise(call.services.clock() - 1)
+    times = {"to": goal, "before": before, "between_runs": None}
     if dry_run:
         return {**times, **asdict(planned), "stopped": None}
     check_quota(planned)
+    has_changes = planned.restored or planned.deleted
+    if first is not None:
+        times |= {"before": first.before, "between_runs": before if has_changes else None}
+    if has_changes:
+        await unfinished.begin(Run(goal, prefix, times["before"]))
     try:
         await work.run()
     except Stopped as reason:
         stopped = str(reason)
     except S3Error as error:  # the caller's access key was deleted
         stopped = error.message
+    else:
+        await unfinished.finish()
     done = work.done
     log.info(
         "%s has undone changes in %s since %s: %d objects restored, %d deleted",

@@ -48,6 +48,9 @@ def run(options: Namespace) -> int:
             reply = server.call("POST", *path, content={**content, "dry_run": False})
             if not options.json:
                 print_shown("", *_show(reply, done=True))
+                if between := reply.get("between_runs"):
+                    state = between if reply["before"] else f"the snapshot {between}"
+                    print_shown(f"this continues an unfinished undo; the state between the runs is {state}")
                 if reply.get("kept_as"):
                     print_shown(f"to undo this, use --snapshot {reply['kept_as']}")
                 elif reply["restored"] or reply["deleted"]:

@@ -17,7 +17,7 @@ from bleepstore.metadata.bucket_copies import BeginCopy, BucketCopy, Difference,
 from bleepstore.metadata.commands import DeleteObject, RestoreVersion
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.turns import in_turns
-from bleepstore.upkeep.bucket_copying import copy_rows, drop_rows
+from bleepstore.upkeep.bucket_copying import begin_copy, copy_rows, drop_rows
 
 from bleepstore_features.undo.undo import Changes, Stopped, Undo
 
@@ -30,7 +30,7 @@ class NeedsVersioning(Stopped):
 
 
 class SnapshotUndo(Undo):
-    """Call :meth:`take_snapshot` between ``plan`` and ``run``, unless versioning is enabled."""
+    """Without versioning, call :meth:`take_snapshot` or :meth:`use_snapshot` between ``plan`` and ``run``."""
 
     def __init__(
         self,
@@ -59,16 +59,16 @@ class SnapshotUndo(Undo):
 
         Raises Refused QUOTA_EXCEEDED or BUCKET_STATE, Stopped, and the errors of the metadata engine.
         """
-        services = self._services
+        services, owner = self._services, self._bucket.owner
         name = datetime.fromtimestamp(services.clock() / 1000, UTC).strftime(NAME)
         common: dict[str, Any] = {"source": self._bucket.id, "is_fork": False}
         try:
-            target = await services.metadata.apply(BeginCopy(**services.stamp(), **common, name=name))
+            target = await begin_copy(services, owner, BeginCopy(**services.stamp(), **common, name=name))
         except Refused as refused:
             if refused.reason is not Reason.BUCKET_EXISTS:
                 raise
             command = BeginCopy(**services.stamp(), **common, name="", label=name)
-            target = await services.metadata.apply(command)
+            target = await begin_copy(services, owner, command)
         try:
             await copy_rows(services, target)
         except Refused as refused:
@@ -79,6 +79,26 @@ class SnapshotUndo(Undo):
             raise Stopped(f"The snapshot {name} was removed while the undo was taking it.")
         self._kept_in, self._has_versions = target, False
         return taken.origin.name
+
+    async def use_snapshot(self, kept: BucketCopy) -> bool:
+        """Use the snapshot of an earlier run instead of a new one, if it has all objects that will change.
+
+        Raises Stopped.
+        """
+        unkept = (difference.change.key async for difference in self._differences_from(kept))
+        key = await anext(unkept, None)
+        async for difference in self._differences():
+            while key is not None and key < difference.change.key:
+                key = await anext(unkept, None)
+            if key == difference.change.key:
+                return False
+        self._kept_in, self._has_versions = kept.bucket.id, False
+        return True
+
+    @property
+    def kept_in(self) -> int:
+        """The id of the snapshot that keeps the replaced objects, or with versioning that of the bucket."""
+        return self._kept_in
 
     async def remove_snapshot(self) -> None:
         """Remove the snapshot of :meth:`take_snapshot`, if the undo does not run."""
@@ -97,21 +117,26 @@ class SnapshotUndo(Undo):
 
     async def _differences(self) -> AsyncIterator[Difference]:
         """Raises Stopped."""
+        async for difference in self._differences_from(self._snapshot):
+            if difference.has_older_null and not self._has_versions:
+                raise NeedsVersioning(
+                    f"Versioning is suspended, so a change of {difference.change.key!r} would "
+                    "delete its older version null permanently. Enable versioning for the bucket."
+                )
+            yield difference
+
+    async def _differences_from(self, snapshot: BucketCopy) -> AsyncIterator[Difference]:
+        """The differences in the order of their keys. Raises Stopped."""
         after: str | None = ""
         while after is not None:
             page = await self._reads.differences(
-                self._bucket.id, self._snapshot.bucket.id, prefix=self._prefix, after=after
+                self._bucket.id, snapshot.bucket.id, prefix=self._prefix, after=after
             )
             if page is None:
-                raise self._removed()
+                raise _removed(snapshot)
             if self._begun_at is None:
                 self._begun_at = page.seq
             async for difference in in_turns(page.keys):
-                if difference.has_older_null and not self._has_versions:
-                    raise NeedsVersioning(
-                        f"Versioning is suspended, so a change of {difference.change.key!r} would "
-                        "delete its older version null permanently. Enable versioning for the bucket."
-                    )
                 yield difference
             after = page.after
 
@@ -127,8 +152,9 @@ class SnapshotUndo(Undo):
             )
         except Refused as refused:
             if refused.reason is Reason.SOURCE_CHANGED:
-                raise self._removed() from refused
+                raise _removed(self._snapshot) from refused
             raise
 
-    def _removed(self) -> Stopped:
-        return Stopped(f"The snapshot {self._snapshot.origin.name} was removed.")
+
+def _removed(snapshot: BucketCopy) -> Stopped:
+    return Stopped(f"The snapshot {snapshot.origin.name} was removed.")
