@@ -178,6 +178,31 @@ def test_request_of_proxy_foreign_host_or_console_needs_real_keys(
 
 
 @each_version
+@pytest.mark.parametrize("keys", [INVENTED, FIRST], ids=["invented", "first"])
+def test_write_from_page_of_another_site_needs_cors_rule(
+    connect: Connect, web: httpx.Client, bucket: str, version: str, keys: tuple[str, ...]
+) -> None:
+    s3, site = connect(keys, signature_version=version), "https://site.example"
+
+    def statuses(headers: dict[str, str]) -> tuple[int, int]:
+        web.headers.update(headers)
+        try:
+            return use_url_and_form(s3, web, bucket)
+        finally:
+            for name in headers:
+                del web.headers[name]
+
+    for headers in ({"origin": site}, {"origin": "null"}, {"sec-fetch-site": "cross-site"}):
+        assert statuses(headers) == (403, 403)
+    assert keys_in(s3, bucket) == []
+    assert send(web, keys, f"/{bucket}", origin=site).status_code == 200
+    assert statuses({"origin": "http://localhost:3000"}) == (200, 204)
+    rule = {"AllowedOrigins": [site], "AllowedMethods": ["POST"]}
+    s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": [rule]})
+    assert statuses({"origin": site}) == (403, 204)
+
+
+@each_version
 def test_second_account_is_checked(connect: Connect, web: httpx.Client, bucket: str, version: str) -> None:
     wrong = connect((SECOND[0], "wrong"), signature_version=version)
     assert refusal(wrong.list_buckets) == (403, "SignatureDoesNotMatch")

@@ -14,7 +14,7 @@ from bleepstore.auth.signatures.canonical import ALGORITHM
 from bleepstore.auth.signatures.sigv2 import SCHEME, SignatureV2
 from bleepstore.auth.signatures.sigv4 import TOKEN, SignatureV4
 from bleepstore.auth.signatures.sigv4_verification import Claim, Signer
-from bleepstore.auth.users.default_keys import DefaultKeyGuard
+from bleepstore.auth.users.default_keys import READS, DefaultKeyGuard
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Services
 from bleepstore.http.digests import UNCHECKED_CHUNKS
@@ -28,7 +28,7 @@ def accept_invented_keys(services: Services) -> None:
     """Call it at the start, when the :class:`Leniency` exists."""
     (guard,) = services.authenticators
     assert isinstance(guard, DefaultKeyGuard)
-    guard.insert_before(SignatureV4, _LenientV4(services))
+    guard.insert_before(SignatureV4, _LenientV4(services, guard))
 
 
 def _is_lenient(x: Exchange) -> bool:
@@ -55,17 +55,35 @@ def _is_mismatch(error: S3Error) -> bool:
 class _LenientV4(SignatureV4):
     """It has its own cache of signers, and leaves a request that is not lenient to the next authenticator."""
 
-    def __init__(self, services: Services) -> None:
+    def __init__(self, services: Services, guard: DefaultKeyGuard) -> None:
         is_off = services.settings.auth.legacy_sigv2 == "off"
         version_2 = None if is_off else _LenientV2(services.accounts, headers=True)
         super().__init__(services.accounts, None, version_2)
+        self._guard = guard
 
     async def authenticate(self, x: Exchange) -> Authentication | None:
-        return await super().authenticate(x) if _is_lenient(x) else None
+        finding = await super().authenticate(x) if _is_lenient(x) else None
+        if finding is not None:
+            await self._check_origin(x, finding.identity)
+        return finding
 
     async def authenticate_form(self, x: Exchange, fields: Mapping[str, str]) -> Identity | None:
-        if not _is_lenient(x):
-            return None
+        identity = await self._form_identity(x, fields) if _is_lenient(x) else None
+        if identity is not None:
+            await self._check_origin(x, identity)
+        return identity
+
+    async def _check_origin(self, x: Exchange, identity: Identity) -> None:
+        """Any web page can act as the first account, so its writes have the guard of the default key pair."""
+        is_guarded = x.method not in READS and identity.access_key == x.services.settings.auth.access_key
+        if is_guarded and (origin := await self._guard.foreign_origin(x)):
+            raise S3Error(
+                "AccessDenied",
+                "A lenient server accepts no writes of the first account from a web page of another site: "
+                f"allow {x.method} from the origin {origin} in a CORS rule of the bucket.",
+            )
+
+    async def _form_identity(self, x: Exchange, fields: Mapping[str, str]) -> Identity | None:
         try:
             return await super().authenticate_form(x, fields)
         except S3Error as error:

@@ -110,26 +110,31 @@ class DefaultKeyGuard(Authenticator):
             self._accepted_hosts.add(host)
 
     async def _check_origin(self, x: Exchange) -> None:
-        """Reject a write from a web page of another site. Only browsers send ``Origin``."""
+        if origin := await self.foreign_origin(x):
+            raise S3Error(
+                "AccessDenied",
+                "The default key pair is not accepted for writes from a web page of another site: allow "
+                f"{x.method} from the origin {origin} in a CORS rule of the bucket, or {_OWN_PAIR}.",
+            )
+
+    async def foreign_origin(self, x: Exchange) -> str | None:
+        """The origin, if a page of another site sent the request and no CORS rule allows that.
+
+        Only browsers send ``Origin``.
+        """
         origin, site = x.headers.get("origin"), x.headers.get("sec-fetch-site")
         if not origin:
             # Browsers send Origin with every write. If it was removed on the way, Sec-Fetch-Site has the
             # answer.
             if site not in ("cross-site", "same-site"):
-                return
+                return None
             origin = "null"
         # Forms also send ``null`` if their page has a strict Referrer-Policy, as pages of Django have. Then
         # only Sec-Fetch-Site shows that the page is from this machine. Browsers do not say so for a sandboxed
         # page.
         if origin == "null" and site in ("same-origin", "same-site") and is_local_origin(f"http://{x.host}"):
-            return
-        if is_local_origin(origin) or await self._allows_origin(x, origin):
-            return
-        raise S3Error(
-            "AccessDenied",
-            "The default key pair is not accepted for writes from a web page of another site: allow "
-            f"{x.method} from the origin {origin[:256]} in a CORS rule of the bucket, or {_OWN_PAIR}.",
-        )
+            return None
+        return None if is_local_origin(origin) or await self._allows_origin(x, origin) else origin[:256]
 
 
 def is_from_this_machine(x: Exchange) -> bool:
