@@ -37,6 +37,10 @@ def test_only_a_person_publishes_and_without_stored_secrets(workflow):
     assert {workflow["jobs"][name]["environment"] for name in writing} == {"release"}
 
 
+def test_health_check_of_the_image_waits_for_a_long_start():
+    assert re.search(r"^HEALTHCHECK .*--start-period=\d+h ", (ROOT / "Dockerfile").read_text(), re.M)
+
+
 def test_image_is_built_for_arm_with_extras_that_the_dockerfile_installs(workflow):
     steps = {step.get("uses", "").partition("@")[0]: step for step in workflow["jobs"]["image"]["steps"]}
     build = steps["docker/build-push-action"]["with"]
