@@ -69,12 +69,18 @@ def page_options(settings: Settings) -> dict[str, Any]:
 async def serve_pages(application: Any, sockets: Sequence[socket], settings: Settings) -> None:
     """Serve an ASGI application with :func:`page_options` and ``server.tls`` until cancelled.
 
-    The application gets no lifespan events. The sockets stay open.
+    The application gets no lifespan events. The sockets stay open. With TLS, plain HTTP is redirected.
     """
     tls = None
     if (certificate := settings.server.tls.certificate) is not None:
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         tls.load_cert_chain(certificate, settings.server.tls.key)
     server = UvicornServer(application, grace=CLOSE_TIMEOUT, tls=tls, **page_options(settings))
+    if tls is not None:
+        from bleepstore.http.https_redirect import redirect_to_https, serve_both
+
+        plain = UvicornServer(redirect_to_https, grace=0, tls=None, **page_options(settings))
+        await serve_both(sockets, server, plain)
+        return
     async with server.listening([listening.dup() for listening in sockets]):
         await asyncio.Event().wait()
