@@ -275,6 +275,14 @@ def test_object_that_may_not_be_deleted_leaves_no_copy(sign_in_with, s3, bucket)
     assert set(files.contents()) == {"k"}
 
 
+def test_copy_onto_object_that_may_not_be_read_keeps_both_without_a_question(sign_in_with, s3, bucket):
+    rights = {"ListBucket": bucket, "GetObject*": f"{bucket}/k", "PutObject": f"{bucket}/*"}
+    files = Files(sign_in_with(rights), s3, bucket)
+    files.put("k", "inbox/k")
+    assert "as k (2)." in files.send("copy", "inbox/", key="k")
+    assert files.contents() == {"k": "k", "inbox/k": "inbox/k", "inbox/k (2)": "k"}
+
+
 def test_cancelled_move_does_not_start_and_belongs_to_its_session(files, sign_in):
     files.put("k")
     fields = {"action": "move", "key": "k", "to": f"{files.bucket}/to/"}

@@ -160,3 +160,21 @@ def test_person_who_may_not_list_parts_completes_with_their_etags(sign_in_with, 
     replies = [writer.post(f"{path}/complete", params=query, json=body) for body in bodies]
     assert [reply.status_code for reply in replies] == [400, 409, 400, 204]
     assert s3.get_object(Bucket=bucket, Key=FILE["key"])["Body"].read() == CONTENT
+
+
+def test_upload_of_person_who_may_not_read_never_replaces_an_object(sign_in_with, s3, bucket):
+    writer = sign_in_with({"PutObject": f"{bucket}/*"})
+
+    def send(method, path, key, content=b"", **more):
+        query = {"key": key, "size": 5, "modified": DATE, "replace": 1, **more}
+        address, headers = f"/buckets/{bucket}/uploads{path}", {"Accept": "application/json"}
+        return writer.request(method, address, params=query, content=content, headers=headers).json()
+
+    s3.put_object(Bucket=bucket, Key="a.mov", Body=b"first")
+    plan = send("POST", "", "a.mov")
+    assert plan["key"] == "a (2).mov"
+    etag = send("PUT", "/part", plan["key"], b"third", upload=plan["upload"], number=1)["etag"]
+    s3.put_object(Bucket=bucket, Key=plan["key"], Body=b"faster")
+    refusal = send("POST", "/complete", plan["key"], json.dumps({1: etag}), upload=plan["upload"])
+    assert refusal["code"] == "HiddenObjectExists"
+    assert s3.get_object(Bucket=bucket, Key=plan["key"])["Body"].read() == b"faster"

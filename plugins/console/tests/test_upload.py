@@ -65,9 +65,13 @@ def test_put_with_same_size_and_date_compares_the_content(console, s3, bucket, e
     assert put(console, bucket, "k", b"before").json() == {"unchanged": True}
 
 
-def test_put_by_person_who_may_not_read_the_object_is_never_unchanged(sign_in_with, bucket):
+@pytest.mark.parametrize("query", [{}, {"replace": 1}], ids=["plain", "replace"])
+def test_put_by_person_who_may_not_read_the_object_keeps_both(sign_in_with, s3, bucket, query):
     writer = sign_in_with({"PutObject": f"{bucket}/*"})
-    assert [put(writer, bucket, "k").status_code for _ in range(2)] == [204, 412]
+    assert put(writer, bucket, "a.jpg", b"first", **query).status_code == 204
+    keys = [put(writer, bucket, "a.jpg", **query).json()["key"] for _ in range(2)]
+    assert names(s3, bucket) == [*keys, "a.jpg"] == ["a (2).jpg", "a (3).jpg", "a.jpg"]
+    assert s3.get_object(Bucket=bucket, Key="a.jpg")["Body"].read() == b"first"
 
 
 def test_put_beyond_quota_is_answered_with_the_reason(console, s3):
@@ -132,12 +136,16 @@ def test_form_names_files_that_were_stored_and_that_were_not(console, s3, bucket
     assert s3.get_object(Bucket=bucket, Key="<b>taken</b>")["Body"].read() == b"before"
 
 
-def test_form_of_visitor_who_may_only_write_replaces_nothing(sign_in_with, s3, bucket):
+@pytest.mark.parametrize("size", [1, pytest.param(8 * MIB + 1, marks=pytest.mark.ci)])
+def test_form_of_visitor_who_may_only_write_keeps_both(sign_in_with, s3, bucket, size):
     s3.put_object(Bucket=bucket, Key="taken", Body=b"before")
-    reply = send_form(sign_in_with({"PutObject": f"{bucket}/*"}), bucket, ("taken", b"after"), ("new", b"1"))
-    assert (reply.status_code, "taken exists already" in reply.text) == (400, True)
+    writer = sign_in_with({"PutObject": f"{bucket}/*"})
+    assert send_form(writer, bucket, ("taken", bytes(size)), ("new", b"1"), replace=1).status_code == 303
     assert s3.get_object(Bucket=bucket, Key="taken")["Body"].read() == b"before"
-    assert names(s3, bucket) == ["new", "taken"]
+    assert s3.head_object(Bucket=bucket, Key="taken (2)")["ContentLength"] == size
+    assert names(s3, bucket) == ["new", "taken", "taken (2)"]
+    page = writer.get(f"/buckets/{bucket}").text
+    assert ("1 name got a number" in page, "replace existing files" in page) == (True, False)
 
 
 def test_form_of_another_site_stores_nothing(console, s3, bucket):

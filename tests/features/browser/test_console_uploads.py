@@ -349,7 +349,15 @@ def test_person_who_may_only_write_uploads_small_and_large_files(browser, server
         browser.go(f"{server.console}/open?name={bucket}/inbox/")
         browser.choose_file(FILES, *(tmp_path / name for name in files))
         assert report(browser) == "2 files stored."
+        for name, content in files.items():
+            (tmp_path / name).write_bytes(content[::-1])
+        browser.go(f"{server.console}/open?name={bucket}/inbox/")
+        browser.choose_file(FILES, *(tmp_path / name for name in files))
+        assert report(browser) == "2 files stored."
+        details = browser.run("return document.querySelector('#transfers pre').textContent")
+        assert details == "Stored:\nlarge (2)\nsmall (2)"
     finally:
         browser.run("await fetch('/sign-out', {method: 'POST'})")
     for name, content in files.items():
         assert s3.get_object(Bucket=bucket, Key=f"inbox/{name}")["Body"].read() == content
+        assert s3.get_object(Bucket=bucket, Key=f"inbox/{name} (2)")["Body"].read() == content[::-1]

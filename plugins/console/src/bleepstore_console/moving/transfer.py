@@ -176,15 +176,16 @@ class Transfer(Operation):
     async def _handle_taken(self, mover: Mover, source: Source, target: str) -> None:
         if target.endswith("/") and not source.object.size:
             await self._merge(mover, source, target)
-        elif not self.answer:
-            self.waiting.append((source.object.key, target))
         elif self.answer == "skip":
             self.skipped += 1
+        elif (existing := await mover.existing(Location(self.target_bucket, target))) is None:
+            await self._keep_both(mover, source, target)  # the visitor may not read the other object
+        elif not self.answer:
+            self.waiting.append((source.object.key, target))
         elif self.answer == "keep" or self.plan.is_contested(target):  # no selected object is replaced
             await self._keep_both(mover, source, target)
         else:
-            existing = await mover.existing(Location(self.target_bucket, target))
-            await self._send(mover, source, target, replaced=(existing and existing.version) or "null")
+            await self._send(mover, source, target, replaced=existing.version or "null")
             self._replaced += 1
 
     async def _merge(self, mover: Mover, folder: Source, target: str) -> None:

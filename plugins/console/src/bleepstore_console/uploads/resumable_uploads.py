@@ -27,11 +27,11 @@ from bleepstore_console.request_body import receive
 from bleepstore_console.uploads.sent_files import (
     DATE,
     EXISTS,
-    condition,
+    choose_target,
     date_of,
+    exact_target,
     existing,
     may_be_same,
-    name_is_taken,
     object_headers,
 )
 from bleepstore_console.visitor import Visitor, screen
@@ -143,32 +143,35 @@ def _file(visitor: Visitor) -> tuple[int, str]:
 async def begin(visitor: Visitor) -> Response:
     """Begin the upload of a file, or continue it. Returns its id and the stored parts.
 
+    The reply has ``key`` if the file gets another key.
     If the object may be this file, the reply has only ``existing``, the checksum of the object.
     """
     bucket, key = visitor.bucket, visitor.query.get("key", "")
     size, date = _file(visitor)
-    if condition(visitor) and (found := await existing(visitor, bucket, key, {f"{CHECKSUM}mode": "ENABLED"})):
+    target = await choose_target(visitor, bucket, key, {f"{CHECKSUM}mode": "ENABLED"})
+    if found := target.found:
         checksum = found.headers.get(f"{CHECKSUM}crc64nvme")
         if checksum and may_be_same(found, size, date):
             return JSONResponse({"existing": checksum})
-        raise name_is_taken(key)
+        raise target.name_is_taken()
+    key, changes = target.key, {} if target.key == key else {"key": target.key}
     for upload in await unfinished(visitor.client, bucket, key, key):
         if (upload.size, upload.date) == (size, date):
-            return _plan(upload.id, size, upload.parts)
+            return _plan(upload.id, size, upload.parts, changes)
     headers = object_headers(visitor, key) | {META + SIZE: str(size)}
     if visitor.server.is_bleepstore:  # it computes this checksum anyway, and lists it only on request
         headers[f"{CHECKSUM}algorithm"] = "CRC64NVME"
-    return _plan(await visitor.client.create_upload(bucket, key, headers), size, {})
+    return _plan(await visitor.client.create_upload(bucket, key, headers), size, {}, changes)
 
 
-def _plan(upload: str, size: int, parts: Mapping[int, Part]) -> Response:
+def _plan(upload: str, size: int, parts: Mapping[int, Part], changes: Mapping[str, str]) -> Response:
     """Parts without a checksum cannot be compared, so they are sent again."""
     stored = {
         number: {"etag": part.etag, "checksum": part.crc64nvme}
         for number, part in parts.items()
         if part.crc64nvme
     }
-    return JSONResponse({"upload": upload, "part_size": part_size(size), "stored_parts": stored})
+    return JSONResponse({"upload": upload, "part_size": part_size(size), "stored_parts": stored, **changes})
 
 
 async def put_part(visitor: Visitor) -> Response:
@@ -195,15 +198,16 @@ async def complete(visitor: Visitor) -> Response:
     parts = await _sent_parts(visitor, size)
     if len(parts) != len(expected_parts(size)):
         raise ClientError(409, "IncompleteUpload", "Some parts of the file are missing. Upload it again.")
+    target = await exact_target(visitor, bucket, key)
     try:
-        await visitor.client.complete_upload(bucket, key, upload, parts.values(), headers=condition(visitor))
+        await visitor.client.complete_upload(bucket, key, upload, parts.values(), headers=target.condition)
     except ClientError as error:
         if error.code == "InvalidPart":
             message = "Another upload of a file with this name has replaced a part. Upload it again."
             raise ClientError(error.status, error.code, message) from error
         # The reply to the first request may have been lost, and not all servers repeat it.
         if error.status != 404 or not _consists_of(await existing(visitor, bucket, key), parts):
-            raise name_is_taken(key) if error.status == EXISTS else error from None
+            raise target.name_is_taken() if error.status == EXISTS else error from None
     return Response(status_code=204)
 
 

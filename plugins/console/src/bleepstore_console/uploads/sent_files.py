@@ -8,17 +8,22 @@ from __future__ import annotations
 
 import hashlib
 import mimetypes
-from collections.abc import AsyncIterable
+import secrets
+from collections.abc import AsyncIterable, Iterator
+from typing import NamedTuple
 
 from bleepstore.client import ClientError, Object
 
 from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.moving.entry_names import MAX_NUMBERS, numbered
 from bleepstore_console.visitor import Visitor
 
 DATE = "mtime"
 UNKNOWN = "application/octet-stream"
 COMPRESSED = {"gzip": "application/gzip", "bzip2": "application/x-bzip2", "xz": "application/x-xz"}
 EXISTS = 412
+ONLY_NEW = {"if-none-match": "*"}
+NO_ETAG = f'"{"0" * 32}"'
 
 
 def type_of(key: str) -> str:
@@ -43,22 +48,71 @@ def object_headers(visitor: Visitor, key: str, content_type: str = "") -> dict[s
     return headers
 
 
-def condition(visitor: Visitor) -> dict[str, str]:
-    """Headers for the write: an existing object is replaced only if the query has ``replace``."""
-    return {} if "replace" in visitor.query else {"if-none-match": "*"}
+class Target(NamedTuple):
+    """Where a file is stored."""
+
+    key: str
+    condition: dict[str, str]
+    """Headers for the write."""
+    found: Object | None = None
+    """The object that has the key and may not be replaced."""
+    is_hidden: bool = False
+    """Whether the visitor may not read the key. Then nothing is replaced, and both files are kept."""
+
+    def name_is_taken(self) -> ClientError:
+        code = "HiddenObjectExists" if self.is_hidden else "ObjectExists"
+        return ClientError(EXISTS, code, f"An object with the name {self.key} exists already.")
 
 
-def name_is_taken(key: str) -> ClientError:
-    """The error if an object exists and may not be replaced."""
-    return ClientError(EXISTS, "ObjectExists", f"An object with the name {key} exists already.")
-
-
-async def existing(
+async def exact_target(
     visitor: Visitor, bucket: str, key: str, headers: dict[str, str] | None = None
-) -> Object | None:
+) -> Target:
+    """An object is replaced only if the query has ``replace``, and the visitor may read it."""
+    found, is_hidden = None, True
+    with suppress_error(403):
+        with suppress_error(400, 404):  # an object with a customer's key is refused with 400
+            found = await visitor.client.head_object(bucket, key, headers=headers)
+        is_hidden = False
+    if "replace" in visitor.query and not is_hidden:
+        return Target(key, {})
+    return Target(key, ONLY_NEW, found, is_hidden)
+
+
+async def choose_target(
+    visitor: Visitor, bucket: str, key: str, headers: dict[str, str] | None = None
+) -> Target:
+    """Like :func:`exact_target`, but the key gets a number if a hidden object has it."""
+    target = await exact_target(visitor, bucket, key, headers)
+    if target.is_hidden and visitor.server.is_bleepstore:
+        for name in names_for(key):
+            if not await _is_taken(visitor, bucket, name):
+                return target._replace(key=name)
+    return target
+
+
+def names_for(key: str) -> Iterator[str]:
+    """The key, and then numbered keys. The last number is random, because guests share common names."""
+    yield key
+    yield from (numbered(key, number) for number in range(2, MAX_NUMBERS))
+    yield numbered(key, MAX_NUMBERS + secrets.randbelow(10**9))
+
+
+async def _is_taken(visitor: Visitor, bucket: str, key: str) -> bool:
+    """Find out with a write that always fails: with 412 if the key exists, and otherwise with 404.
+
+    A file arrives only once, so its key must be known before. Other servers may ignore the condition.
+    """
+    try:
+        await visitor.client.put_object(bucket, key, b"", headers={"if-match": NO_ETAG})
+    except ClientError as error:
+        return error.status == EXISTS
+    return False
+
+
+async def existing(visitor: Visitor, bucket: str, key: str) -> Object | None:
     """The object, if it exists and the visitor may know it. One with a customer's key is refused with 400."""
     with suppress_error(400, 403, 404):
-        return await visitor.client.head_object(bucket, key, headers=headers)
+        return await visitor.client.head_object(bucket, key)
     return None
 
 

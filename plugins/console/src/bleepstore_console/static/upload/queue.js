@@ -5,6 +5,7 @@ import { store } from "./store_file.js";
 const MAX_FILES = 4; // at a time
 const FINAL = new Set(["QuotaExceeded", "InsufficientStorage", "NoSuchBucket"]); // Further files would fail, too.
 const MAX_NUMBER = 1000;
+const HIDDEN = "HiddenObjectExists"; // The person may not read the object, and is not asked about it.
 
 // As numbered() of moving/entry_names.py: "cat (2).jpg", "logs (2).tar.gz", ".profile (2)".
 export function numbered(path, number) {
@@ -21,8 +22,17 @@ async function storeWithNumber(item, signal) {
     try {
       return await store(item, signal);
     } catch (failure) {
-      if (failure.code !== "ObjectExists" || number === MAX_NUMBER) throw failure;
+      if (!["ObjectExists", HIDDEN].includes(failure.code) || number === MAX_NUMBER) throw failure;
     }
+  }
+}
+
+async function storeWithName(item, signal) {
+  try {
+    return await store(item, signal);
+  } catch (failure) {
+    if (failure.code !== HIDDEN) throw failure;
+    return storeWithNumber(item, signal);
   }
 }
 
@@ -64,7 +74,7 @@ export class Queue extends EventTarget {
 
   async #store(item) {
     try {
-      item.state = await (item.keepsBoth ? storeWithNumber : store)(item, this.#stopped.signal);
+      item.state = await (item.keepsBoth ? storeWithNumber : storeWithName)(item, this.#stopped.signal);
     } catch (failure) {
       item.sent = item.resumed = 0;
       if (this.wasCancelled) return;

@@ -46,10 +46,17 @@ export async function store(item, signal) {
 
 const address = (item, path, query) => `/buckets/${encodeURIComponent(item.bucket)}/${path}?${new URLSearchParams(query)}`;
 
+// The server adds a number to a name that is taken by an object that the person may not read.
+function rename(item, key) {
+  item.path = key.slice(item.key.length - item.path.length);
+  item.key = key;
+}
+
 async function storeWhole(item, query, signal) {
   const body = await read(item, 0, item.file.size);
   if (body.byteLength > MAX_ATOMIC_READ) await read(item, 0, 1); // It did not change while it was read.
   const reply = await send("PUT", address(item, "file", query), { body, signal, onProgress: (sent) => { item.sent = sent; } });
+  if (reply.key) rename(item, reply.key);
   return reply.unchanged ? "unchanged" : "stored";
 }
 
@@ -70,7 +77,7 @@ async function storeParts(item, query, signal) {
   const { file } = item;
   const plan = await send("POST", address(item, "uploads", query), { signal });
   if (plan.existing) return compare(item, plan.existing, signal);
-  const upload = { ...query, upload: plan.upload };
+  const upload = { ...query, key: plan.key ?? query.key, upload: plan.upload };
   const waitingParts = [], etags = {};
   for (let number = 1, start = 0; start < file.size; number++, start += plan.part_size) {
     waitingParts.push({ number, start, end: Math.min(start + plan.part_size, file.size), sent: 0 });
@@ -102,6 +109,7 @@ async function storeParts(item, query, signal) {
     await Promise.all(Array.from({ length: MAX_REQUESTS }, sendMissing));
     await read(item, 0, 1);
     await send("POST", address(item, "uploads/complete", upload), { body: JSON.stringify(etags), signal });
+    rename(item, upload.key);
     return "stored";
   } catch (error) {
     parts.abort();
