@@ -22,7 +22,8 @@ class AlertReceiver(ThreadingHTTPServer):
 
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
-        self.status = 200
+        self.status, self.body = 200, None
+        self.status_for = lambda message: self.status
         self.messages, self.headers, self.heartbeats = [], [], []
 
     def handle_error(self, request, client_address):
@@ -46,7 +47,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_POST(self):
         message = json.loads(self.rfile.read(int(self.headers["content-length"])))
-        if (status := self.server.status) == 200:
+        if (status := self.server.status_for(message)) == 200:
             self.server.headers.append(self.headers)
             self.server.messages.append(message)
         self._reply(status)
@@ -55,7 +56,7 @@ class Handler(BaseHTTPRequestHandler):
         """Like many error pages, the reply repeats the path."""
         self.send_response(status, self.path)
         self.end_headers()
-        self.wfile.write(self.path.encode())
+        self.wfile.write(self.server.body or self.path.encode())
 
     def log_message(self, *_):
         """Keep the output of the tests clean."""

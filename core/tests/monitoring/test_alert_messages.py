@@ -54,15 +54,16 @@ def test_sender_is_the_first_node_that_has_the_setting():
     assert [_is_sender(view, "url") for view in views] == [False, True, False, True]
 
 
-@pytest.mark.parametrize("text", ["short", "<&\N{SNOWMAN}\n\udc80" * 300])
-def test_many_problems_are_split_into_messages_that_ntfy_accepts(text):
+@pytest.mark.parametrize("text", ["short", "<&\N{SNOWMAN}\n\udc80" * 300, "&" * 2000, "@`" * 999], ids=len)
+def test_many_problems_are_split_into_messages_that_ntfy_and_discord_accept(text):
     problems = [replace(CRITICAL, subject=f"{number}{text}", text=text, remedy=text) for number in range(12)]
     changes = ChangeFinder(0).due(nodes(**{"n" * 300: problems}), {}, 0)
     while changes:
-        message = first_message("nas", changes)
+        message = first_message("&" * 100, changes)
         document = json.loads(message.body)
         assert len(document["message"].encode()) < 4096
         assert len(message.body) < 32 * 1024
+        assert len(document["text"].encode("utf-16-le")) // 2 < 2000
         assert "<" not in document["text"]
         changes = changes[len(message.changes) :]
 

@@ -103,6 +103,13 @@ def test_texts_are_escaped(console, record):
     assert banner(page).count(html.escape(markup)) == 2
 
 
+def test_backticks_are_code_only_in_the_remedy(console, record):
+    record(replace(DAMAGE, text="a/Run `rm -r` now cannot be read."))
+    shown = banner(console.get("/overview"))
+    assert "a/Run `rm -r` now" in shown
+    assert re.findall("<code>(.*?)</code>", shown) == ["mend --all"]
+
+
 def test_many_problems_are_folded_with_critical_ones_first(console, record):
     record(*(replace(LOSS, kind=f"lost-{number // 10}", subject=str(number)) for number in range(60)), DAMAGE)
     shown = banner(console.get("/"))

@@ -1,6 +1,7 @@
 """A server posts its problems and their ends, and calls a heartbeat URL while it has none."""
 
 import json
+from dataclasses import replace
 
 import pytest
 from bleepstore.problems import Problem, Problems
@@ -50,6 +51,25 @@ def test_problem_and_its_end_are_sent_once_and_stop_the_heartbeat(server, receiv
     problems.resolve("loss")
     problems.resolve("other")
     wait_for(lambda: receiver.events("loss") == ["began", "ended"] and len(receiver.heartbeats) > heartbeats)
+
+
+def test_refused_messages_get_shorter_and_block_no_other_problem(server, receiver):
+    receiver.status_for = lambda message: (
+        413 if len(message["text"]) > 500 else 400 if "banned" in message["text"] else 200
+    )
+    problems = Problems(server.start().data)
+    problems.record(replace(LOSS, kind="banned"))
+    for number in range(3):
+        problems.record(replace(OTHER, subject=str(number), text="Long. " * 100 * number))
+    wait_for(lambda: all(receiver.events(f"other:{number}") == ["began"] for number in range(3)))
+    receiver.status_for = lambda message: 200
+    wait_for(lambda: receiver.events("banned") == ["began"])
+    for body, status in ((b"OK", 0), (b"OK (not found)", 1), (b"OK (rate limited)\n", 1)):
+        receiver.body = body
+        shown = command(server, "alerts", "test", status=status)
+        assert (
+            f"heartbeat_url: did not accept the test: HTTP 200 {body.decode().strip()}" in shown
+        ) == status
 
 
 @pytest.mark.full

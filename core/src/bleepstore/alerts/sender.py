@@ -16,8 +16,8 @@ from time import monotonic
 from bleepstore.admin.alert_calls import AlertTest
 from bleepstore.alerts.announced import Announced
 from bleepstore.alerts.changes import Change, ChangeFinder
-from bleepstore.alerts.messages import first_message, test_message
-from bleepstore.alerts.receiver import Receiver
+from bleepstore.alerts.messages import FULL_SIZE, first_message, test_message
+from bleepstore.alerts.receiver import Fault, Receiver
 from bleepstore.backoff import Backoff
 from bleepstore.exchange import Services
 from bleepstore.monitoring.alert_settings import AlertSettings
@@ -73,12 +73,14 @@ class Sender:
             receiver.call(test_message(self._store) if name == "url" else None)
             for name, receiver in self._receivers.items()
         )
-        return dict(zip(self._receivers, await asyncio.gather(*calls), strict=True))
+        reasons = (fault.reason if fault else None for fault in await asyncio.gather(*calls))
+        return dict(zip(self._receivers, reasons, strict=True))
 
     async def _send_changes(self, services: Services) -> None:
         announced, finder = Announced(services), ChangeFinder(self._settings.delay / 1000)
         waiting: dict[str, Change] = {}  # a problem stays here if it ends while the receiver is down
         backoff, next_attempt, sends_from = Backoff(*RETRY_DELAYS), 0.0, inf
+        limits = FULL_SIZE
         while True:
             await announced.sync()
             nodes, now = services.shared[ProblemMonitor].last(), monotonic()
@@ -92,15 +94,21 @@ class Sender:
                 waiting.clear()
             if not waiting:
                 self._note_result(ALERTS_FAILING, None)
+                limits = FULL_SIZE
             elif now >= next_attempt:
-                message = first_message(self._store, list(waiting.values()))
+                message = first_message(self._store, list(waiting.values()), limits)
                 fault = await self._receivers["url"].call(message)
                 self._note_result(ALERTS_FAILING, fault)
                 if fault is None:
                     announced.note(waiting.pop(change.id) for change in message.changes)
                     await announced.sync()
                     backoff.reset()
+                elif fault.may_be_too_long and (smaller := limits.below(message)):
+                    limits = smaller
                 else:
+                    if fault.may_be_too_long:  # its length is not the cause, and it must not block the others
+                        refused = message.changes[0].id
+                        waiting[refused], limits = waiting.pop(refused), FULL_SIZE
                     next_attempt = monotonic() + backoff.next_delay()
             await asyncio.sleep(POLL_INTERVAL)
 
@@ -120,16 +128,16 @@ class Sender:
                 next_call = now + (interval if fault is None else backoff.next_delay())
             await asyncio.sleep(POLL_INTERVAL)
 
-    def _note_result(self, kind: str, fault: str | None) -> None:
+    def _note_result(self, kind: str, fault: Fault | None) -> None:
         work, (name, consequence) = FailingWork.of(self._services), FAILURES[kind]
         if fault is None:
             self._failing.discard(kind)
             work.mended(kind, "")
             return
         if kind not in self._failing:
-            log.warning("alerts.%s fails, and is tried again: %s", name, one_line(fault))
+            log.warning("alerts.%s fails, and is tried again: %s", name, one_line(fault.reason))
         self._failing.add(kind)
-        text = f"{consequence}, because `alerts.{name}` fails: {one_line(fault)}."
+        text = f"{consequence}, because `alerts.{name}` fails: {one_line(fault.reason)}."
         remedy = "Repair the receiver or correct the setting, until `bleepstore alerts test` succeeds."
         work.failed(Problem(kind=kind, severity="warning", text=text, remedy=remedy), is_of_store=False)
 

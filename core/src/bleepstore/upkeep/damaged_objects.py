@@ -15,6 +15,7 @@ from typing import Literal, NamedTuple
 from bleepstore.exchange import Exchange, Services
 from bleepstore.metadata import Holder, ObjectRecord
 from bleepstore.metadata.bucket_copies import HIDDEN, stored_name
+from bleepstore.monitoring.client_text import quoted
 from bleepstore.problems import MAX_RECORDS, MORE, Problem
 from bleepstore.sqlite.integrity import DamagedInline, damaged_metadata
 from bleepstore.storage import Damaged, StorageFault
@@ -48,8 +49,17 @@ class _Found(NamedTuple):
 
     @property
     def subject(self) -> str:
+        return f"{self.bucket}/{self.key}{self._details}"
+
+    @property
+    def name(self) -> str:
+        """The subject for a sentence."""
+        return quoted(f"{self.bucket}/{self.key}") + self._details
+
+    @property
+    def _details(self) -> str:
         version = "" if self.version in (None, "null") else f" (version {self.version})"
-        return f"{self.bucket}/{self.key}{version}{f' (upload {self.upload})' if self.upload else ''}"
+        return f"{version}{f' (upload {self.upload})' if self.upload else ''}"
 
 
 def record_failed_read(x: Exchange, fault: StorageFault) -> None:
@@ -167,7 +177,7 @@ def _record(services: Services, found: _Found, detail: str) -> None:
         kind=KIND,
         subject=found.subject,
         severity="critical",
-        text=f"{found.subject} cannot be read: {detail}{f' (blob {found.blob})' if found.blob else ''}.",
+        text=f"{found.name} cannot be read: {detail}{f' (blob {found.blob})' if found.blob else ''}.",
         remedy=_remedy(services, found),
         since=services.clock(),
         state=json.dumps(found),

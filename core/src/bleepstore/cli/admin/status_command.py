@@ -15,6 +15,7 @@ from bleepstore.cli.admin.protection_lines import ago, protection_rows, verdict_
 from bleepstore.cli.admin.store_server import aim_at_store, check_scheme
 from bleepstore.cli.options import admin_client, completed_by_options
 from bleepstore.client.blocking import BlockingClient, Refusal
+from bleepstore.monitoring.client_text import shown_id
 from bleepstore.problems import NodeStatus, Problem
 from bleepstore.terminal import (
     DONE,
@@ -171,7 +172,7 @@ def _problems(problems: list[Json], complete: Callable[[str], str], *, shows_all
             yield ""
             yield styled(
                 (first["severity"], COLOURS[first["severity"]]),
-                (f"  {first['id']}", "bold"),
+                (f"  {shown_id(first['id'])}", "bold"),
                 (f"{where}, since {ago(first['since'])}", ""),
             )
             yield f"  {first['text']}"

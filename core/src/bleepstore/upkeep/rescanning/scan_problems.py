@@ -6,6 +6,7 @@ never be safe.
 
 from __future__ import annotations
 
+from bleepstore.monitoring.client_text import quoted
 from bleepstore.monitoring.failing_work import MAX_EXAMPLES, one_line
 from bleepstore.problems import Problem
 from bleepstore.upkeep.rescanning.scan_round import Round
@@ -17,7 +18,7 @@ SYSTEM_NAMES = (".", "@", "#", "$", "lost+found/")
 def cases(ended: Round, kind: str) -> list[str]:
     """The first findings of a kind, each with its cause. Names of the user come before system names."""
     ordered = sorted(ended.skipped[kind], key=lambda skipped: skipped.path.startswith(SYSTEM_NAMES))
-    return [f"{one_line(skipped.path) or '/'}: {one_line(skipped.cause)}" for skipped in ordered]
+    return [f"{quoted(one_line(skipped.path)) or '/'}: {one_line(skipped.cause)}" for skipped in ordered]
 
 
 def first_scan(place: str, progress: str) -> Problem:
