@@ -17,7 +17,7 @@ RUN pip install --no-cache-dir "/source[aws${EXTRAS:+,$EXTRAS}]" \
 # Under `server`, health checks and other commands read the port from this file. A read-only container can write it.
 ENV BLEEPSTORE_RUN_FILE=/dev/shm/bleepstore.json
 EXPOSE 9000 9001
-# The import of a volume and the first scan of a folder can take hours. The first success ends the start period.
+# The first scan of a large folder can take hours. The first success ends the start period.
 HEALTHCHECK --interval=5s --start-period=24h CMD ["bleepstore", "health"]
 ENTRYPOINT ["/usr/bin/docker-entrypoint.sh"]
 
