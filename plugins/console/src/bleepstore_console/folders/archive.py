@@ -21,9 +21,9 @@ from starlette.responses import Response, StreamingResponse
 
 from bleepstore_console.allowance import NO_ALLOWANCE, Memory
 from bleepstore_console.client_calls import pages_of_keys
+from bleepstore_console.file_dates import DATE
 from bleepstore_console.folders.local_names import LocalNames
 from bleepstore_console.folders.zip_directory import directory_end, directory_record
-from bleepstore_console.uploads.sent_files import DATE
 from bleepstore_console.visitor import Visitor, screen
 
 MAX_KEYS = 100_000

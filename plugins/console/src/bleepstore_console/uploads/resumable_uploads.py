@@ -22,10 +22,10 @@ from bleepstore.client import Client, ClientError, Object, Part, Upload
 from starlette.responses import HTMLResponse, JSONResponse, RedirectResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.file_dates import DATE
 from bleepstore_console.rendering import address, render
 from bleepstore_console.request_body import receive
 from bleepstore_console.uploads.sent_files import (
-    DATE,
     EXISTS,
     choose_target,
     date_of,

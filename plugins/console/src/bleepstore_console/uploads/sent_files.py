@@ -1,8 +1,4 @@
-"""Files of the visitor's computer as objects: their type, their date, and whether they may replace an object.
-
-The date is in the object's metadata as ``mtime``, in seconds since 1970, as rclone writes and reads it:
-https://rclone.org/s3/#modification-times-and-hashes
-"""
+"""Files of the visitor's computer as objects: their type, their date, and the key that they get."""
 
 from __future__ import annotations
 
@@ -15,10 +11,10 @@ from typing import NamedTuple
 from bleepstore.client import ClientError, Object
 
 from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.file_dates import DATE
 from bleepstore_console.moving.entry_names import MAX_NUMBERS, numbered
 from bleepstore_console.visitor import Visitor
 
-DATE = "mtime"
 UNKNOWN = "application/octet-stream"
 COMPRESSED = {"gzip": "application/gzip", "bzip2": "application/x-bzip2", "xz": "application/x-xz"}
 EXISTS = 412
