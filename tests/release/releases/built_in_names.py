@@ -53,6 +53,10 @@ def current_names() -> dict[str, Any]:
         operations = getattr(loaded, "bleepstore_operations", lambda: ())
         for row in operations(context) if "context" in signature(operations).parameters else operations():
             names["operation" if row.handler else "unimplemented operation"].add(row.name)
+        calls = getattr(loaded, "bleepstore_admin_calls", tuple)()
+        for call in calls:
+            service, _, action = call.permission.action.partition(":") if call.permission else ("", "", "")
+            names["admin call"] |= {call.name, action} if service == "bleepstore" else {call.name}
     return {"version": list(plugin.API_VERSION), "names": {kind: sorted(names[kind]) for kind in names}}
 
 

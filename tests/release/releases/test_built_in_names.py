@@ -15,6 +15,8 @@ from tests.support.releases.archives import LAST_RELEASE, RELEASES, read
 from tests.support.releases.release_code import environment_of
 from tests.support.repository import ROOT
 
+FIRST_WITH_ADMIN_CALLS = (2, 5)
+
 
 def pairs(listed: Any) -> set[tuple[str, str]]:
     return {(kind, name) for kind, names in listed["names"].items() for name in names}
@@ -36,6 +38,8 @@ def mistakes(names: set[tuple[str, str]]) -> list[str]:
         having = [version for version, taken in history if (kind, name) in taken]
         lacking = [version for version, taken in history if (kind, name) not in taken]
         listed = added_in(kind, name)
+        if kind == "admin call" and FIRST_WITH_ADMIN_CALLS in having:
+            continue
         if not having and not last < listed <= API_VERSION:
             lines.append(f"{kind} {name}: list it in ADDED under API_VERSION, which must be above {last}")
         elif having and (listed != min(having) or listed in lacking):
@@ -48,7 +52,7 @@ def test_each_built_in_name_has_the_version_of_its_first_release():
     assert mistakes({pair for pair in pairs(current_names()) if pair[0] != "unimplemented operation"}) == []
 
 
-@pytest.mark.parametrize("kind", ["operation", "command", "configuration section", "plugin"])
+@pytest.mark.parametrize("kind", ["operation", "command", "configuration section", "plugin", "admin call"])
 def test_new_name_needs_a_version_that_no_release_has(kind, monkeypatch):
     assert len(mistakes({(kind, "new")})) == 1
     monkeypatch.setitem(ADDED, tuple(recorded(LAST_RELEASE)["version"]), {kind: "new"})

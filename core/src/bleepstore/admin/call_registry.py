@@ -10,6 +10,8 @@ if TYPE_CHECKING:
 
 
 class CallRegistry(NamedTuple):
-    """It is in ``Services.shared``. The function calls the hooks once, at its first call."""
+    """It is in ``Services.shared``. The hooks are called once, at the first use."""
 
     calls: Callable[[], Sequence[CallSpec]]
+    shared_actions: Callable[[], frozenset[str]]
+    """The actions of built-in calls that a third party uses too, in lower case."""

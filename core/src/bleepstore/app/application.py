@@ -159,6 +159,8 @@ class App:
             if self._hooks.has_third_party("admin_calls", "metrics"):  # so that mistakes stop the start
                 self._shared[CallRegistry].calls()
                 self._shared[MetricRegistry].sources()
+                for line in self._hooks.call_notices if services.metadata.is_writer else ():
+                    log.warning("%s", line)
             sinks = self._sinks(context)
             self._shared[NewSinks] = NewSinks(sinks)
             if not services.metadata.replicated:

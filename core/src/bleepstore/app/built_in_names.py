@@ -66,12 +66,17 @@ ADDED: dict[Version, dict[str, str]] = {
         "command": "alerts backups fork snapshot",
         "configuration section": "alerts backup data_dir",
         "storage backend": "files",
+        "admin call": """
+            AddFork AddSnapshot CheckMoveQuota CheckMoveRights CreateSnapshot DeleteSnapshot GetFork
+            GetSnapshot ListSnapshots ReadSnapshot RemoveSnapshot RestoreSnapshot SetLeniency TestAlerts
+        """,
     },
 }
 """By version and kind, the names that came with it. The version of a name is that of its first release.
 
 ``storage backend``, ``metadata engine`` and ``key provider`` include the core's keys in their sections, such
-as ``storage.sync``. A row without a handler takes no name.
+as ``storage.sync``. A row without a handler takes no name. ``admin call`` includes the actions
+``bleepstore:NAME`` of calls, and omits those that are as old as their hook.
 """
 
 

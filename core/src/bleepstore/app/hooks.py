@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any
 
 import pluggy
 
-from bleepstore.access import Scope
 from bleepstore.admin.call_registry import CallRegistry
 from bleepstore.app.discovery import remedy
 from bleepstore.app.hook_results import WrongContribution, call, contributions
@@ -23,7 +22,7 @@ from bleepstore.s3.registry import Registry
 from bleepstore.terminal import CommandFailed
 
 if TYPE_CHECKING:
-    from bleepstore.admin_calls import CallSpec
+    from bleepstore.app.admin_call_names import ChosenCalls
 
 log = logging.getLogger("bleepstore")
 
@@ -38,6 +37,8 @@ class Hooks:
     def __init__(self, manager: Manager) -> None:
         self._manager = manager
         self.disabled_features = frozenset(manager.disabled_features | manager.missing_features)
+        self.call_notices: Sequence[str] = ()
+        """Lines about the admin calls that plugins share. They are set at the first use of the calls."""
 
     def all(self, hook: str, kind: Any, *, lenient: bool = False, **arguments: Any) -> tuple[Any, ...]:
         """The objects of :meth:`by_plugin`."""
@@ -103,44 +104,34 @@ class Hooks:
             return [row for hook in hooks for row in contributions(hook, Operation, context=context)]
 
         listings = cache(lambda: self.all("listings", ListingSpec, lenient=True))
+        chosen, may_share = cache(lambda: self._admin_calls(context)), self.has_third_party("admin_calls")
         return (
             Registry(cache(built_in_operations), listings),
-            CallRegistry(cache(lambda: self._admin_calls(context))),
+            CallRegistry(
+                lambda: chosen().calls, lambda: chosen().shared_actions if may_share else frozenset()
+            ),
             MetricRegistry(
                 cache(lambda: self._core_first(self.by_plugin("metrics", callable, context=context)))
             ),
         )
 
-    def _admin_calls(self, context: Context) -> Sequence[CallSpec]:
-        """The name of a call is its action in policies, so it must be as unique as its path."""
+    def _admin_calls(self, context: Context) -> ChosenCalls:
         from bleepstore.admin_calls import CallSpec
+        from bleepstore.app.admin_call_names import WrongCall, choose_calls
 
-        calls = self.by_plugin("admin_calls", CallSpec, context=context)
-        owners: dict[str, str] = {}
-        for plugin, spec in self._core_first(calls):
-            pattern = "/".join("*" if part.startswith("{") else part for part in spec.path.split("/"))
-            with _named(plugin):
-                _check_call(spec)
-                for claim in (spec.name, f"{spec.method} {pattern}"):
-                    if claim in owners:
-                        raise WrongContribution(f"plugin {owners[claim]} already has the admin call {claim}")
-                    owners[claim] = plugin
-        return [spec for _, spec in calls]
+        try:
+            chosen = choose_calls(self._manager, self.by_plugin("admin_calls", CallSpec, context=context))
+        except WrongCall as error:
+            with _named(error.plugin):
+                raise
+        self.call_notices = chosen.notices
+        return chosen
 
     def _core_first(self, objects: Sequence[tuple[str, Any]]) -> Sequence[tuple[str, Any]]:
         return sorted(objects, key=lambda one: one[0] not in self._manager.core)
 
     def _implementations(self, hook: str) -> Sequence[pluggy.HookImpl]:
         return implementations(self._manager, f"{PROJECT}_{hook}")
-
-
-def _check_call(spec: CallSpec) -> None:
-    if not spec.path.startswith("/") or "" in spec.path[1:].split("/"):
-        raise WrongContribution(f"the path of the admin call {spec.name} must be like /a/{{b}}")
-    if spec.permission and not (spec.permission.on is Scope.BUCKET and "{bucket}" in spec.path):
-        raise WrongContribution(
-            f"the admin call {spec.name} has a permission, which must be for the {{bucket}} in its path"
-        )
 
 
 @contextlib.contextmanager
