@@ -20,6 +20,7 @@ from bleepstore.access import (
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Authenticator, Authorizer, Exchange, Handler, Load, Operation, Reply
 from bleepstore.http.address import Addressing, DomainResolver
+from bleepstore.http.entrance import Service
 from bleepstore.http.headers import parse_query
 from bleepstore.metadata import (
     BucketRecord,
@@ -46,7 +47,8 @@ class Bucket:
     """Metadata of one bucket without objects; what was asked of it is noted."""
 
     replicated = strong = is_cut_off = False
-    copy_reads = None
+    has_lease = True
+    iam_seq = copy_reads = None
 
     def __init__(self, log: list[str]) -> None:
         self._log = log
@@ -106,6 +108,7 @@ def run(services: Any) -> Any:
         *votes: Authorizer | Decision,
         finds: tuple[Authentication | None, ...] = (ME,),
         method: str = "GET",
+        row_method: str = "GET",
         path: str = "/b",
         query: str = "",
         headers: dict[str, str] | None = None,
@@ -120,7 +123,7 @@ def run(services: Any) -> Any:
             log.append("handler")
             return Reply()
 
-        given = {"name": "Op", "method": "GET", "scope": Scope.BUCKET, "permission": READ, **row}
+        given = {"name": "Op", "method": row_method, "scope": Scope.BUCKET, "permission": READ, **row}
         table = OperationTable([Operation(**given, handler=handler if built else None)])
         held = replace(
             services(Settings()),
@@ -244,6 +247,68 @@ async def test_node_without_contact_to_the_others_reads_but_does_not_list(
     monkeypatch.setattr(Bucket, "is_cut_off", True)
     assert await run(ALLOW, name="GetObject")
     assert await code_of(run(ALLOW, name="ListObjectsV2")) == "ServiceUnavailable"
+
+
+@pytest.mark.parametrize(
+    ("method", "has_lease", "is_query", "first"),
+    [
+        ("PUT", False, False, "current"),
+        ("POST", False, False, "current"),
+        ("DELETE", False, False, "current"),
+        ("PUT", True, False, "authenticate"),
+        ("GET", False, False, "authenticate"),
+        ("POST", False, True, "authenticate"),
+    ],
+)
+async def test_node_without_lease_catches_up_before_it_checks_a_write(
+    run: Any, monkeypatch: pytest.MonkeyPatch, method: str, has_lease: bool, is_query: bool, first: str
+) -> None:
+    monkeypatch.setattr(Bucket, "replicated", True)
+    monkeypatch.setattr(Bucket, "has_lease", has_lease)
+    row = {"scope": Scope.OBJECT, "loads": Load.OBJECT, "queries_object": is_query}
+    assert (
+        await code_of(run(ALLOW, method=method, row_method=method, path="/none/k", **row)) == "NoSuchBucket"
+    )
+    assert run.log[0] == first
+
+
+@pytest.mark.parametrize("fault", [MetadataBusy, MetadataUnavailable])
+async def test_node_that_cannot_catch_up_refuses_a_write_with_503(
+    run: Any, monkeypatch: pytest.MonkeyPatch, fault: type[Exception]
+) -> None:
+    async def fail(_: Bucket) -> None:
+        raise fault("the log does not answer")
+
+    monkeypatch.setattr(Bucket, "replicated", True)
+    monkeypatch.setattr(Bucket, "has_lease", False)
+    monkeypatch.setattr(Bucket, "current", fail)
+    assert await code_of(run(ALLOW, method="PUT", row_method="PUT", path="/none")) == "ServiceUnavailable"
+    assert await code_of(run(DENY, method="PUT", row_method="PUT")) == "ServiceUnavailable"
+    assert await code_of(run(ALLOW, path="/none")) == "NoSuchBucket"
+
+
+@pytest.mark.parametrize(
+    ("name", "has_lease", "code"),
+    [("TagUser", False, "SlowDown"), ("TagUser", True, "NoSuchKey"), ("GetUser", False, "NoSuchKey")],
+)
+async def test_other_api_without_lease_calls_nothing_missing_for_a_write(
+    services: Any, name: str, has_lease: bool, code: str
+) -> None:
+    async def refuse(x: Exchange) -> Reply:
+        raise S3Error("NoSuchKey")
+
+    class Api(Service):
+        async def find(self, x: Exchange) -> Operation:
+            return Operation(name=name, method="POST", scope=Scope.SERVICE, permission=READ, handler=refuse)
+
+        def error(self, fault: Exception, x: Exchange) -> S3Error:
+            return fault if isinstance(fault, S3Error) else S3Error("SlowDown")
+
+    x, metadata = Exchange(), Bucket([])
+    metadata.has_lease = has_lease
+    x.services = replace(services(Settings()), metadata=metadata, authenticators=())
+    x.method, x.headers, x.body = "POST", {}, Untouched()  # type: ignore[assignment]
+    assert await code_of(Api().answer(x)) == code
 
 
 async def test_the_first_authenticator_that_knows_is_believed(run: Any) -> None:

@@ -226,6 +226,19 @@ async def test_node_without_log_and_other_nodes_is_not_ready_and_never_answers_4
     assert one.engine.is_cut_off
 
 
+async def test_node_has_no_lease_after_a_standstill_or_out_of_service(
+    nodes: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    engine = (await nodes("one")).engine
+    await async_wait_for(lambda: engine.has_lease)
+    with monkeypatch.context() as patch:
+        patch.setattr(engine_module, "clock", lambda: clock() + in_service.LEASE)
+        assert not engine.has_lease
+    engine.log_writer.service.leave()
+    await async_wait_for(lambda: engine.log_writer.service.is_out)
+    assert not engine.has_lease
+
+
 async def test_only_node_of_a_cluster_is_never_cut_off(
     nodes: Any, memory_log: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -3,6 +3,7 @@
 import json
 import os
 from collections.abc import Iterator
+from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
 from signal import SIGCONT, SIGSTOP
 from typing import Any
@@ -12,6 +13,7 @@ from botocore.exceptions import ClientError
 
 from tests.support.cluster.cluster_nodes import Node, client, running
 from tests.support.waiting import wait_for
+from tests.support.wire.raw_http import request_bytes
 from tests.support.wire.signed_wire import Wire
 
 pytestmark = pytest.mark.system
@@ -120,6 +122,31 @@ def test_files_are_read_and_deleted_through_every_node_while_one_is_dead(nodes: 
     wait_for(lambda: read_all(dead) == content, "all that was written meanwhile")
     delete(dead, *content)
     wait_for(lambda: not any(files(node) for node in nodes), "empty disks")
+
+
+def test_node_that_stood_still_refuses_no_write_for_something_that_it_has_missed(nodes: list[Node]) -> None:
+    stopped = next(node for node in nodes if node is not max(nodes, key=lambda one: one.elected))
+    other = next(node for node in nodes if node is not stopped)
+    s3, wire = client(other), Wire(stopped)
+    with ExitStack() as stack:
+        stopped.signal(SIGSTOP)
+        try:
+            s3.create_bucket(Bucket="missed")  # it waits until the node is out of service
+            s3.put_object(Bucket="missed", Key="source", Body=b"source")
+            upload = s3.create_multipart_upload(Bucket="bucket", Key="parts")["UploadId"]
+            part = f"/bucket/parts?partNumber=1&uploadId={upload}"
+            writes = {part: {}, "/missed/key": {}, "/bucket/copy": {"x_amz_copy_source": "/missed/source"}}
+            connections = [stack.enter_context(wire.connect()) for _ in writes]
+            for connection, (path, headers) in zip(connections, writes.items(), strict=True):
+                signed = wire.signed("PUT", path, b"", **headers)
+                connection.send(request_bytes("PUT", path, signed.headers, b""))
+        finally:
+            stopped.signal(SIGCONT)
+        assert {connection.reply().status for connection in connections} <= {200, 503}
+    wait_for(lambda: wire.ask("PUT", part, b"part").status == 200, "accepted part")
+    s3.abort_multipart_upload(Bucket="bucket", Key="parts", UploadId=upload)
+    wait_for(lambda: wire.ask("PUT", part, b"part").status == 404, "refused part")
+    delete(other, "copy")
 
 
 @pytest.mark.full

@@ -128,8 +128,12 @@ class Service(ABC):
 
     async def answer(self, x: Exchange) -> Reply:
         """The reply to a request. Raises the S3Error that :meth:`error` returns."""
+        is_stale_write = False
         try:
             x.operation = operation = await self.find(x)
+            if x.method not in ("GET", "HEAD") and not operation.name.startswith(("Get", "List")):
+                # It does not wait for the log, because some calls must work on a node without contact.
+                is_stale_write = not x.services.metadata.has_lease
             if "authorization" in x.headers and PAYLOAD_HASH not in x.headers:
                 await self.read_signed(x)
             x.authentication = await authenticate(x)
@@ -141,7 +145,8 @@ class Service(ABC):
                 raise MetadataBusy(CUT_OFF)
             return reply
         except Exception as fault:
-            error = self.error(MetadataBusy(CUT_OFF) if is_doubtful(x, fault) else fault, x)
+            is_unsure = is_doubtful(x, fault, is_stale_write=is_stale_write)
+            error = self.error(MetadataBusy(CUT_OFF) if is_unsure else fault, x)
             if error is None or error is fault:
                 raise
             raise error from fault

@@ -99,6 +99,8 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
     """Whether it stores ``Attributes.encryption`` and data keys. Otherwise encryption is refused with 501."""
     renames: bool = False
     """Whether it applies ``rename_commands.RenameObject``. Otherwise renames are refused with 501."""
+    has_lease: bool = True
+    """Whether this node has all acknowledged writes. If not, writes call :meth:`current`. Since API 2.7."""
 
     @abstractmethod
     async def start(self) -> None:

@@ -20,7 +20,7 @@ from bleepstore.access import Scope
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, ExchangeWrapper, Handler, Load, Operation, Reply, Services
 from bleepstore.http.address import Addressing
-from bleepstore.http.cut_off import CUT_OFF, is_doubtful
+from bleepstore.http.cut_off import CUT_OFF, catch_up, is_doubtful
 from bleepstore.http.entrance import authenticate
 from bleepstore.http.headers import is_header
 from bleepstore.http.rehearsal_hooks import RehearsalHooks
@@ -106,15 +106,27 @@ class Pipeline:
 
     async def _process_in_cluster(self, x: Exchange) -> Reply:
         """The reply of a node that may have lost contact with the rest of the cluster."""
+        metadata = self._services.metadata
+        is_stale_write = (
+            x.method not in ("GET", "HEAD")
+            and not metadata.has_lease
+            and not self._is_query(x)
+            and not await catch_up(metadata)
+        )
         try:
             reply = await self._process_request(x)
         except S3Error as error:
-            if is_doubtful(x, error):
+            if is_doubtful(x, error, is_stale_write=is_stale_write):
                 raise S3Error("ServiceUnavailable", CUT_OFF) from error
             raise
         if is_doubtful(x):
             raise S3Error("ServiceUnavailable", CUT_OFF)
         return reply
+
+    def _is_query(self, x: Exchange) -> bool:
+        """Whether a request only reads its object, as SelectObjectContent does with a POST."""
+        operation = None if x.key is None else self._table.find(x.method, _OBJECT, x.query, x.headers)
+        return operation is not None and operation.queries_object
 
     async def _process_request(self, x: Exchange) -> Reply:
         scope = _OBJECT if x.key is not None else _BUCKET if x.bucket_name is not None else _SERVICE

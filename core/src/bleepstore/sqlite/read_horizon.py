@@ -47,7 +47,7 @@ class ReadHorizon:
             stack.callback(self._path.unlink, missing_ok=True)
             self._slot = stack.enter_context(_mapped(self._file, NOBODY))
             self._seq_file = stack.enter_context(open_lock(folder / "seq", create=True))
-            self._seq = _mapped(self._seq_file, 0, 0, 0, 0, 0, 0, 0)
+            self._seq = _mapped(self._seq_file, 0, 0, 0, 0, 0, 0, 0, 0)
             stack.pop_all()
         self._committed = memoryview(self._seq).cast("Q")
         self._counts: dict[int, int] = {}
@@ -123,6 +123,15 @@ class ReadHorizon:
     @current_at.setter
     def current_at(self, time: int) -> None:
         self._committed[6] = time
+
+    @property
+    def lease_end(self) -> int:
+        """Until when this node of a cluster has all acknowledged writes, by the engine's own clock."""
+        return self._committed[7]
+
+    @lease_end.setter
+    def lease_end(self, time: int) -> None:
+        self._committed[7] = time
 
     def reading(self) -> AbstractContextManager[None]:
         """A context that keeps the current state readable."""

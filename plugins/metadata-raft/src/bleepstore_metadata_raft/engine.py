@@ -157,6 +157,11 @@ class RaftEngine(SqliteEngine):
         return self._cluster.cut_off == "refuse" and not is_recent(self._horizon.current_at)
 
     @property
+    def has_lease(self) -> bool:  # type: ignore[override]  # only the log changes it
+        """It reads the clock, because a process that was suspended has not noticed the end of its lease."""
+        return clock() < self._horizon.lease_end
+
+    @property
     def has_contact(self) -> bool:
         """Whether this node had all writes of the others a short time ago."""
         return is_recent(self._horizon.current_at)
@@ -273,7 +278,7 @@ class RaftEngine(SqliteEngine):
             raise MetadataFailed(f"this node cannot start: {REMOVED}")
         remove_copies(self._path)
         if self._polling is None:  # the other nodes may have written since the last run of this one
-            self._horizon.current_at = 0
+            self._horizon.current_at = self._horizon.lease_end = 0
         self._identity = identity(identity_path(self._path), self._cluster.node_id)
         others = partial(self._discovery.others, self.membership)
         if self._start_check is None:
@@ -327,6 +332,7 @@ class RaftEngine(SqliteEngine):
         )
 
         def changed() -> None:
+            self._horizon.lease_end = max(writer.service.lease_end, 0)
             apart = writer.service.is_apart(clock())
             if apart != self._horizon.is_apart:
                 self._horizon.is_apart = apart

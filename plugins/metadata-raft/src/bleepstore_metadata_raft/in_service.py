@@ -103,7 +103,12 @@ class Service:
 
     def is_serving(self, now: int) -> bool:
         """Whether a read on this node returns every write that was answered before."""
-        return not self.is_out and not self._leaving and now < self._lease_start + LEASE
+        return now < self.lease_end
+
+    @property
+    def lease_end(self) -> int:
+        """The time until which :meth:`is_serving` is true, unless the node leaves service."""
+        return 0 if self.is_out or self._leaving else self._lease_start + LEASE
 
     @property
     def is_out(self) -> bool:
