@@ -1193,6 +1193,26 @@ paths:
                 $ref: "#/components/schemas/LogLevel"
         default:
           $ref: "#/components/responses/Error"
+  /_bleepstore/v1/clock/confirm:
+    post:
+      operationId: ConfirmClock
+      summary: Record the present time of the server, so that expiry continues after a jump of the clock.
+      responses:
+        "200":
+          description: The time, and whether expiry was paused.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [time, was_paused]
+                properties:
+                  time:
+                    type: string
+                    format: date-time
+                  was_paused:
+                    type: boolean
+        default:
+          $ref: "#/components/responses/Error"
   /_bleepstore/v1/requests:
     get:
       operationId: ListRequests

@@ -13,6 +13,7 @@ from bleepstore.metadata.commands import FollowEvents
 from bleepstore.settings import EventSettings
 from bleepstore.upkeep import event_delivery
 from bleepstore.upkeep.cleanup import DAY
+from bleepstore.upkeep.clock_guard import guard_clock
 from bleepstore.upkeep.event_delivery import delivery, drop_surplus_events
 
 from tests.support.waiting import async_wait_for
@@ -179,6 +180,16 @@ async def test_events_that_a_sink_refuses_for_days_are_dropped(services, store, 
     assert await drop_surplus_events(services, hanging.name) == 1
     assert [event.key for event in await store.engine.events("hanging", 10)] == ["new"]
     assert await drop_surplus_events(services, hanging.name) == 0
+
+
+async def test_no_event_expires_after_a_jump_of_the_clock(services, store, bucket):
+    sinks = Sink(), Sink(f"{event_delivery.SINK_PREFIX}removed")
+    await followed(services, *sinks)
+    await store.put(bucket, "key")
+    guard_clock(services)
+    store.now += 7300 * DAY
+    assert await drop_surplus_events(services, "sink") == 0
+    assert await event_delivery._removed_sinks(services, sinks[:1]) == {sinks[1].name}
 
 
 async def test_outage_of_the_metadata_engine_is_raised_without_a_group(services, store, monkeypatch):

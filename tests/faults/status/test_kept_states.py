@@ -5,6 +5,7 @@ import errno
 import json
 import shutil
 import sqlite3
+import time
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -105,6 +106,17 @@ def test_only_marked_states_expire_and_not_while_they_are_read(store):
     assert store.back_up()["expired"] == [str(in_use)]
     assert sorted(store.folder.glob("*earlier*")) == [unmarked, unreadable]
     assert store.restored(unmarked) == 17
+
+
+def test_no_state_expires_after_a_jump_of_the_clock(store, monkeypatch):
+    store.delete(KEYS[:4])
+    state = Path(store.back_up()["kept"])
+    (state / "expires").write_text("2020-01-01T00:00:00Z\n")
+    assert store.stop() == 0
+    with monkeypatch.context() as patch:
+        patch.setattr(time, "time_ns", lambda real=time.time_ns: real() + 7300 * 86_400 * 10**9)
+        assert store.back_up()["expired"] == []
+    assert store.back_up()["expired"] == [str(state)]
 
 
 @pytest.mark.parametrize("how", ["image", "image and writes", "restore"])

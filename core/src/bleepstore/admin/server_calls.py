@@ -15,6 +15,7 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataBusy, MetadataUnavailable
 from bleepstore.monitoring.protection import served_folder
 from bleepstore.storage import Measure, StorageFault
+from bleepstore.upkeep.clock_guard import ClockGuard
 
 LEVELS = {"debug": 10, "info": 20, "warning": 30, "error": 40}
 
@@ -111,9 +112,19 @@ async def set_log_level(call: Call) -> Json:
     return {"level": level}
 
 
+async def confirm_clock(call: Call) -> Json:
+    """ConfirmClock: record the time of this node, so that expiry continues after a jump."""
+    guard: ClockGuard | None = call.services.shared.get(ClockGuard)
+    now, was_paused = (call.services.clock(), False) if guard is None else await guard.confirm()
+    if was_paused:
+        log.warning("%s has confirmed that the clock is right: expiry continues", call.caller)
+    return {"time": iso(now), "was_paused": was_paused}
+
+
 CALLS = (
     CallSpec(name="GetServer", method="GET", path="/server", handler=get_server),
     CallSpec(name="ListTasks", method="GET", path="/tasks", handler=list_tasks),
     CallSpec(name="GetLogLevel", method="GET", path="/log-level", handler=get_log_level),
     CallSpec(name="SetLogLevel", method="PUT", path="/log-level", handler=set_log_level, content=("level",)),
+    CallSpec(name="ConfirmClock", method="POST", path="/clock/confirm", handler=confirm_clock),
 )

@@ -86,6 +86,7 @@ from bleepstore.s3.router import OperationTable, RouteConflict
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.storage import StorageBackend, StorageFault
 from bleepstore.terminal import NO_STORE, CommandFailed
+from bleepstore.upkeep.clock_guard import guard_clock
 from bleepstore.upkeep.event_delivery import NewSinks, delivery
 
 if TYPE_CHECKING:
@@ -142,6 +143,7 @@ class App:
             rows, replacements = choose_operations(self._manager, operations)
             self._shared[OperationTable] = OperationTable(rows)
             self.services = services = await self._open_engines()
+            guard_clock(services)
             dialect = await self._open_dialect(record=True)
             context, users = self._context(), await user_provisioning(services)
             if services.metadata.is_writer:

@@ -1,7 +1,8 @@
-"""Finds the lifecycle rules that will act when a server starts with a restored database."""
+"""Finds the lifecycle rules that will act in a restored database, and whether its expiry is paused."""
 
 from __future__ import annotations
 
+import contextlib
 import time
 from collections import Counter
 from collections.abc import AsyncIterator, Sequence
@@ -10,7 +11,10 @@ from pathlib import Path
 from bleepstore.metadata import BucketRecord, MetadataEngine
 from bleepstore.metadata.lifecycle_rules import Due, next_midnight
 from bleepstore.settings import LifecycleSettings
+from bleepstore.sqlite.newest_write import newest_write
+from bleepstore.sqlite.schema import connect
 from bleepstore.sqlite.snapshot import SnapshotEngine
+from bleepstore.upkeep.clock_guard import DOCUMENT, MAX_DAYS, ClockRecord
 from bleepstore.upkeep.stored_rules import DOCUMENTS, aged_versions, stored_rules, uploads
 
 SHOWN = 20
@@ -18,6 +22,11 @@ SHOWN = 20
 ADVICE = (
     "They act when the server starts. To check them first, start it with BLEEPSTORE_LIFECYCLE_PAUSED=true "
     "and run `bleepstore lifecycle BUCKET`"
+)
+PAUSED = (
+    f"They are paused, because the clock and the last time in the backup differ by more than {MAX_DAYS} "
+    "days. Start the server, check them with `bleepstore lifecycle BUCKET`, and run "
+    "`bleepstore admin confirm-clock`"
 )
 _ALL = (1 << 31) - 1
 
@@ -34,6 +43,7 @@ async def due_rules(database: Path, settings: LifecycleSettings) -> Sequence[str
             if isinstance(bucket, BucketRecord) and not DOCUMENTS.isdisjoint(bucket.documents):
                 async for due in _due_actions(metadata, bucket, settings.day):
                     counts[bucket.name, due.rule.id, due.action] += 1
+        is_paused = bool(counts) and has_clock_jumped(metadata.database)
     except Exception as error:  # a damaged rule or key must not prevent a restore
         return (f"The lifecycle rules could not be checked: {error}", ADVICE)
     finally:
@@ -45,8 +55,18 @@ async def due_rules(database: Path, settings: LifecycleSettings) -> Sequence[str
         "Lifecycle rules that are due, including those that were removed after the backup:",
         *rules[:SHOWN],
         *([f"  {len(rules) - SHOWN:,} more"] if rules[SHOWN:] else ()),
-        ADVICE,
+        PAUSED if is_paused else ADVICE,
     )
+
+
+def has_clock_jumped(database: Path) -> bool:
+    """Whether a server with this database would pause expiry now. Raises sqlite3.Error."""
+    now, record = time.time_ns() // 1_000_000, None
+    with contextlib.closing(connect(database, read_only=True)) as connection:
+        if connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'iam'").fetchone():
+            row = connection.execute("SELECT body FROM iam WHERE name = ?", (DOCUMENT,)).fetchone()
+            record = None if row is None else ClockRecord.read(row[0])
+        return (record or ClockRecord(newest_write(connection, now) or now)).pauses(now)
 
 
 async def _due_actions(metadata: MetadataEngine, bucket: BucketRecord, day: int) -> AsyncIterator[Due]:

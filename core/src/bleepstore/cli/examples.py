@@ -35,6 +35,7 @@ EXAMPLES = (
     "bleepstore admin uploads photos",
     "bleepstore admin tasks",
     "bleepstore admin log-level debug  # until the next start",
+    "bleepstore admin confirm-clock",
     "bleepstore admin configuration --changed",
     "bleepstore admin explain kim GetObject s3://photos/2026/cat.jpg",
 )

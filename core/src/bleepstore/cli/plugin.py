@@ -55,6 +55,7 @@ ADMIN = (
     ("tasks", "show background tasks and their progress"),
     ("requests", "show the last requests, or follow new ones"),
     ("log-level", "show or set the log level"),
+    ("confirm-clock", "let expiry continue after a jump of the clock or a long stop"),
     ("configuration", "show the current settings and the source of each"),
     ("explain", "show which rule allows or denies a request"),
 )

@@ -343,6 +343,12 @@ class SqliteReads(MetadataEngine):
             return []  # a scan would import aiosqlite and start a thread
         return await self._scan.expired_uploads(before, limit)
 
+    async def newest_write(self, before: int) -> int | None:
+        """The time of the newest write up to ``before``. It reads all versions."""
+        from bleepstore.sqlite.newest_write import search_newest_write
+
+        return await search_newest_write(self._path, before)
+
     async def aged_versions(
         self, bucket: int, *, prefix: str, after: tuple[str, int], limit: int
     ) -> Sequence[AgedVersion]:

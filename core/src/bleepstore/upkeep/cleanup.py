@@ -15,7 +15,7 @@ from bleepstore.metadata.document_names import LIFECYCLE
 from bleepstore.metadata.object_annotations import PurgeAnnotations
 from bleepstore.metadata.watch_commands import ExpireWatches
 from bleepstore.storage import DiskUnavailable, ReadOnly, StorageFault, TokenMismatch
-from bleepstore.upkeep.due_work import exclusive
+from bleepstore.upkeep.due_work import exclusive, is_expiry_paused
 from bleepstore.upkeep.store_listing import all_buckets
 from bleepstore.upkeep.waiting_garbage import WaitingGarbage
 
@@ -174,17 +174,20 @@ async def _abort(services: Services, upload: UploadRecord) -> bool:
 
 async def _expired_uploads(services: Services, bucket: int | None = None) -> Sequence[UploadRecord]:
     """A batch of expired uploads, without those that a lifecycle rule keeps for longer."""
-    before, limit = services.clock() - services.settings.upkeep.upload_expiry_days * DAY, BATCH
+    now = services.clock()
+    before, limit = now - services.settings.upkeep.upload_expiry_days * DAY, BATCH
+    if await is_expiry_paused(services, now):
+        before = 0  # this leaves only the uploads of deleted buckets
     while True:
         found = await services.metadata.expired_uploads(before, limit)
         selected = (upload for upload in found if bucket in (None, upload.bucket))
-        expired = [upload for upload in selected if not await _is_kept_by_rule(services, upload)]
+        expired = [upload for upload in selected if not await _is_kept_by_rule(services, upload, now)]
         if len(expired) >= BATCH or len(found) < limit:
             return expired[:BATCH]
         limit *= 2
 
 
-async def _is_kept_by_rule(services: Services, upload: UploadRecord) -> bool:
+async def _is_kept_by_rule(services: Services, upload: UploadRecord, now: int) -> bool:
     stored = await services.metadata.bucket_document(upload.bucket, LIFECYCLE)
     if stored is None or upload.completed is not None:
         return False
@@ -192,7 +195,7 @@ async def _is_kept_by_rule(services: Services, upload: UploadRecord) -> bool:
 
     rules = await read_rules_in_turns(stored, services.settings.lifecycle.day)
     due = rules.upload_expiration(upload.key, upload.created)
-    return due is not None and due.at > services.clock()
+    return due is not None and due.at > now
 
 
 async def _log_aborted(services: Services, aborted: Sequence[UploadRecord]) -> None:

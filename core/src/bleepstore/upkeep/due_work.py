@@ -1,7 +1,8 @@
-"""The work that becomes due when a bucket of a store for tests is aged (``specs/rehearsal.md``).
+"""The work that becomes due with age. Before it deletes anything, it asks :func:`is_expiry_paused`.
 
-A plugin calls :func:`add_due_work` in ``bleepstore_start``. Its background task enters :func:`exclusive` for
-each bucket. Both do nothing without ``server.for_tests``.
+Such work also runs when a bucket of a store for tests is aged (``specs/rehearsal.md``). For that, a plugin
+calls :func:`add_due_work` in ``bleepstore_start``. Its background task enters :func:`exclusive` for each
+bucket. Both do nothing without ``server.for_tests``.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from weakref import WeakValueDictionary
 
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
+from bleepstore.upkeep.clock_guard import ClockGuard
 
 Work: TypeAlias = Callable[[Services, BucketRecord, int], Awaitable[Mapping[str, int]]]
 """Gets the aged bucket, and by how many milliseconds it was aged. Returns counts of its actions, by name."""
@@ -69,3 +71,9 @@ def exclusive(services: Services, bucket: int) -> AbstractAsyncContextManager[No
     if not services.settings.server.for_tests:
         return nullcontext()
     return DueWork.of(services).locks.setdefault(bucket, asyncio.Lock())
+
+
+async def is_expiry_paused(services: Services, now: int) -> bool:
+    """Whether the clock has jumped. ``now`` must be the time from which the caller computes ages."""
+    guard: ClockGuard | None = services.shared.get(ClockGuard)
+    return guard is not None and await guard.is_paused(now)

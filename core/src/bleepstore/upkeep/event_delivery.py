@@ -22,6 +22,7 @@ from bleepstore.metadata.commands import Command, FollowEvents, MoveCursor
 from bleepstore.monitoring.failing_work import FailingWork, account_name
 from bleepstore.plugin import BackgroundTask
 from bleepstore.upkeep.cleanup import BATCH, DAY
+from bleepstore.upkeep.due_work import is_expiry_paused
 from bleepstore.upkeep.event_problems import (
     REMOVED,
     SINK_FAILING,
@@ -178,14 +179,19 @@ async def _apply_with_room(services: Services, command: Command, interval: float
 async def _removed_sinks(services: Services, sinks: Sequence[EventSink]) -> Collection[str]:
     """Sinks of targets that are not configured any more, and have no event older than ``keep_days``."""
     configured = {sink.name for sink in sinks}
-    oldest = services.clock() - services.settings.events.keep_days * DAY
     return {
         one.sink
         for one in await services.metadata.event_backlogs()
         if one.sink.startswith(SINK_PREFIX)
         and one.sink not in configured
-        and (one.oldest is None or one.oldest >= oldest)
+        and (one.oldest is None or one.oldest >= await _expired_before(services))
     }
+
+
+async def _expired_before(services: Services) -> int:
+    """Events before this time have waited for longer than ``events.keep_days``."""
+    now = services.clock()
+    return 0 if await is_expiry_paused(services, now) else now - services.settings.events.keep_days * DAY
 
 
 async def _report_abandoned(services: Services, sinks: Sequence[EventSink], removed: Collection[str]) -> None:
@@ -301,7 +307,7 @@ async def drop_surplus_events(
     reads its events itself. ``is_loss``: whether the sink wanted the events.
     """
     settings, dropped = services.settings.events, 0
-    before = services.clock() - settings.keep_days * DAY if days else 0
+    before = await _expired_before(services) if days else 0
     last = await services.metadata.last_surplus_event(
         before=before, most=settings.backlog if backlog else NO_LIMIT
     )

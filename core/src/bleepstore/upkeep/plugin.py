@@ -15,6 +15,7 @@ from bleepstore.plugin import API_VERSION, BackgroundTask, CommandSpec, Context,
 from bleepstore.problems import Problem
 from bleepstore.settings import Settings, UpkeepSettings
 from bleepstore.storage import ENDINGS
+from bleepstore.upkeep.clock_guard import ClockGuard
 
 if TYPE_CHECKING:
     from bleepstore.upkeep.rescanning.scanner import Scanner
@@ -64,6 +65,8 @@ class UpkeepPlugin:
             every(interval, "uploads", expire_uploads, batch_size=BATCH),
             BackgroundTask(name="copies", run=_finish_copies),
         ]
+        if guard := context.shared.get(ClockGuard):
+            tasks.append(BackgroundTask(name="clock", run=guard.run))
         if _is_scrubbed(context.settings):
             tasks.append(_scrub_task(context.settings.upkeep))
         if scanner := _scanner(context):
@@ -72,8 +75,9 @@ class UpkeepPlugin:
 
     @hookimpl
     def bleepstore_problems(self, context: Context) -> Iterable[ProblemCheck]:
-        scanner = _scanner(context)
+        scanner, guard = _scanner(context), context.shared.get(ClockGuard)
         return (
+            *(() if guard is None else (ProblemCheck(name="clock", run=guard.problems),)),
             *(() if scanner is None else (ProblemCheck(name="scan", run=scanner.problems),)),
             ProblemCheck(name="damaged-objects", run=_check_damaged_objects),
             ProblemCheck(name="failing-work", run=lambda services: FailingWork.of(services).problems()),

@@ -15,6 +15,7 @@ from bleepstore.storage import Unavailable
 from bleepstore.storage.measures import Measure
 from bleepstore.testing.metadata.kit_store import OWNER, START
 from bleepstore.upkeep.cleanup import expire_uploads
+from bleepstore.upkeep.clock_guard import ClockGuard, guard_clock
 from bleepstore.xml.shapes import (
     AbortIncompleteMultipartUpload,
     LifecycleConfiguration,
@@ -308,3 +309,16 @@ async def test_walk_gives_way_to_clients_unless_the_disk_is_nearly_full(
     store.now += 3 * DAY
     await Lifecycle().round(services)
     assert (await keys(), len(delays)) == ([], 4 if gives_way else 0)
+
+
+async def test_jump_of_the_clock_stops_rules_until_it_is_confirmed(services, store, bucket, put_rules, keys):
+    await put_rules(expire(3650))
+    await store.put(bucket, "new")
+    guard_clock(services)
+    store.now += 7300 * DAY
+    rounds = Lifecycle()
+    await rounds.round(services)
+    assert await keys() == ["new"]
+    await services.shared[ClockGuard].confirm()
+    await rounds.round(services)
+    assert await keys() == []

@@ -142,8 +142,8 @@ _OWN_IAM = """
 AddAccessKey ChangeAccessKey DisableGroup DisableUser EnableGroup EnableUser PurgeGroup PurgeUser
 """
 _OWN_ADMIN = """
-AbortUpload AcknowledgeLosses AgeBucket ChangeAnyJob CheckReplication CountOutdatedVersions CreateFault
-DeleteFault DeleteKeepDeleted ExplainExpiration GetBucket GetConfiguration GetEncryption GetFault
+AbortUpload AcknowledgeLosses AgeBucket ChangeAnyJob CheckReplication ConfirmClock CountOutdatedVersions
+CreateFault DeleteFault DeleteKeepDeleted ExplainExpiration GetBucket GetConfiguration GetEncryption GetFault
 GetKeepDeleted GetLogLevel GetReplicationStatus GetRequestHistory GetServer GetStatus ListAccounts
 ListBucketRights ListBuckets ListEventTargets ListExpirations ListFaults ListFolder ListIamRights
 ListInventories ListMatchingObjects ListObjectsAt ListOwnFolders ListRecordedRequests ListReplicationRules

@@ -55,6 +55,7 @@ _shtab_bleepstore_admin_commands() {
   local _commands=(
     analytics:'Write the storage class analyses of a bucket now.'
     configuration:'Show the current settings and the source of each.'
+    confirm-clock:'Let expiry continue after a jump of the clock or a long stop.'
     explain:'Show which rule allows or denies a request.'
     inventory:'List inventory configurations, or write reports now.'
     keep-deleted:'Show or set how long a bucket keeps deleted objects.'
@@ -261,6 +262,16 @@ _shtab_bleepstore_admin_configuration_options=(
 
 # guard to ensure default positional specs are added only once per session
 _shtab_bleepstore_admin_configuration_defaults_added=0
+
+_shtab_bleepstore_admin_confirm_clock_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--json[print JSON]"
+  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_admin_confirm_clock_defaults_added=0
 
 _shtab_bleepstore_admin_explain_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
@@ -1660,6 +1671,7 @@ _shtab_bleepstore_admin() {
       case $line[1] in
         analytics) _shtab_bleepstore_admin_analytics ;;
         configuration) _arguments -C -s $_shtab_bleepstore_admin_configuration_options ;;
+        confirm-clock) _arguments -C -s $_shtab_bleepstore_admin_confirm_clock_options ;;
         explain) _arguments -C -s $_shtab_bleepstore_admin_explain_options ;;
         inventory) _shtab_bleepstore_admin_inventory ;;
         keep-deleted) _arguments -C -s $_shtab_bleepstore_admin_keep_deleted_options ;;

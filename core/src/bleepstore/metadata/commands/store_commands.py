@@ -68,6 +68,11 @@ class PutIamDocuments(Command):
 
     level = property(_level)  # see Command.level; published without a type
 
+    @property
+    def raises_level(self) -> bool:  # type: ignore[override]  # see Command.raises_level
+        """Each server records its clock, and all older releases ignore that document."""
+        return self.documents.keys() != {"clock"}
+
 
 @dataclass(slots=True, kw_only=True)
 class ForgetGarbage(Command):

@@ -256,7 +256,7 @@ async def back_up(
     with locked(folder):
         _remove_unfinished(new)
         _check_same_store(backup, store)
-        await safeguards.remove_expired_states()
+        await safeguards.remove_expired_states(source.database)
         with contextlib.nullcontext() if source.is_read_only else garbage_kept(source.database):
             began = time.time()
             if source.node is not None:

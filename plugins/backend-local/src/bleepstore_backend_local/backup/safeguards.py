@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from bleepstore.backups.due_rules import has_clock_jumped
 from bleepstore.metadata import MetadataFailed
 from bleepstore.settings import Duration
 from bleepstore.sqlite.backup_files import check_backup_files
@@ -104,11 +105,17 @@ class Safeguards:
         self._state_lines: list[str] = []
         self._has_outdated_state = False
 
-    async def remove_expired_states(self) -> None:
-        """This comes first, so that their space is free for the run."""
+    async def remove_expired_states(self, database: Path) -> None:
+        """This comes first, so that their space is free for the run. ``database``: that of the store."""
         await asyncio.to_thread(remove_unfinished_state, self._folder)
         for state in await asyncio.to_thread(kept_states, self._folder):
-            if state.is_due:
+            if state.is_due and await asyncio.to_thread(has_clock_jumped, database):
+                self._line.say(
+                    f"{state.path}: has expired, but stays, because the clock is far from the last time that "
+                    "the store knows. If it is right, start the server and run "
+                    "`bleepstore admin confirm-clock`."
+                )
+            elif state.is_due:
                 try:
                     await asyncio.to_thread(remove_state, state.path)
                 except CommandFailed:

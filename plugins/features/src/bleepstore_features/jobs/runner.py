@@ -32,6 +32,7 @@ from bleepstore.metadata.job_records import (
     JobTask,
 )
 from bleepstore.objects.name_rules import stored_key
+from bleepstore.upkeep.due_work import is_expiry_paused
 
 from bleepstore_features.jobs.account_workers import AccountWorker, run_workers
 from bleepstore_features.jobs.errors import JobFailed, is_temporary, printable
@@ -78,9 +79,10 @@ async def end_cancelled_jobs(services: Services) -> None:
 async def _fail_unconfirmed_jobs(services: Services) -> None:
     reads = job_reads(services)
     failure = JobFailed("NotConfirmed", "The job was not confirmed within 30 days.")
+    now = services.clock()
     for job in await reads.queue((statuses.SUSPENDED,)):
-        is_overdue = (job.suspended or 0) + CONFIRMATION_TIME < services.clock()
-        if is_overdue and (record := await reads.job(job.id)):
+        is_overdue = (job.suspended or 0) + CONFIRMATION_TIME < now
+        if is_overdue and not await is_expiry_paused(services, now) and (record := await reads.job(job.id)):
             with suppress(Refused):
                 await BatchJob(services, record).fail(failure)
 

@@ -30,7 +30,7 @@ from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.storage import AccessRefused, ReadOnly, StorageFault
 from bleepstore.terminal import counted
 from bleepstore.turns import cancel_all, next_turn
-from bleepstore.upkeep.due_work import DueWorkFailed, exclusive
+from bleepstore.upkeep.due_work import DueWorkFailed, exclusive, is_expiry_paused
 from bleepstore.upkeep.keep_deleted import KEEP_DELETED, forget_if_versioned
 from bleepstore.upkeep.store_listing import all_buckets
 from bleepstore.upkeep.stored_rules import DOCUMENTS, PAGE, StoredRules, aged_versions, stored_rules, uploads
@@ -43,6 +43,8 @@ LOW_SPACE = 0.1
 """With less than this part of the disk free, a walk does not give way to clients."""
 POLL_INTERVAL = 5.0
 """Seconds between two checks whether rules changed or a new day began."""
+PAUSED_INTERVAL = 1.0
+"""Seconds between two checks whether expiry is still paused after a jump of the clock."""
 BUCKETS_PER_SECOND = 1000
 """The pause after a round is one second for this many buckets, as configurations may change all the time."""
 RETRY_INTERVAL = 60.0
@@ -85,7 +87,7 @@ class Walk:
         self._services = services
         self._bucket = bucket
         self._stored = stored
-        self._now = services.clock()
+        self.now = services.clock()
         self._waiting: list[Callable[[], Awaitable[Any]]] = []
         self.seen = 0
         """Number of checked versions."""
@@ -130,7 +132,7 @@ class Walk:
     async def _walk(self, rules: Rules) -> None:
         async for row, version in aged_versions(self._services.metadata, self._bucket, rules):
             self.seen += 1
-            due = rules.due(version, self._now)
+            due = rules.due(version, self.now)
             if due is not None and await self._awaits_replication(row):
                 self.left += 1
             elif due is not None:
@@ -140,7 +142,7 @@ class Walk:
         count = 0
         async for upload in uploads(self._services.metadata, self._bucket):
             due = rules.upload_expiration(upload.key, upload.created)
-            if due is not None and due.at <= self._now:
+            if due is not None and due.at <= self.now:
                 await self._add(partial(self._abort, upload))
             if (count := count + 1) % PAGE == 0:
                 await self._next_turn()
@@ -218,6 +220,7 @@ class Lifecycle:
         checks: dict[str, asyncio.Task[None]] = {}
         try:
             while True:
+                await _wait_for_trusted_clock(services)
                 state = metadata.iam_seq, services.clock() // length
                 total, due = await self._due(services)
                 for owner in due.keys() - checks.keys():
@@ -279,6 +282,8 @@ class Lifecycle:
                 continue
             async with exclusive(services, bucket.id):
                 walk = Walk(services, bucket, stored, self._turns)
+                if await is_expiry_paused(services, walk.now):
+                    break  # the buckets stay due, and `run` waits for the end of the pause
                 if await _walk(services, bucket, walk):
                     self._walked[bucket.id] = state
                     refusal = (
@@ -296,6 +301,14 @@ class Lifecycle:
             self._refusals[bucket] = refusal
         problems = by_account(services, self._refusals.values(), _refused)
         await FailingWork.of(services).set_all(REFUSED, problems, at_once=True, is_of_store=False)
+
+
+async def _wait_for_trusted_clock(services: Services) -> None:
+    if await is_expiry_paused(services, services.clock()):
+        services.report("lifecycle", "paused, because the clock has jumped")
+        while await is_expiry_paused(services, services.clock()):  # noqa: ASYNC110 - the clock can be set
+            await asyncio.sleep(PAUSED_INTERVAL)
+        services.report("lifecycle", "runs")
 
 
 def _refused(account: str, cases: str) -> Problem:

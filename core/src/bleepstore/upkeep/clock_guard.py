@@ -1,0 +1,196 @@
+"""Pauses expiry after a jump of the clock, so that a wrong date deletes nothing.
+
+The store records the time in a document among those of IAM. So all nodes and all backups have it, and earlier
+releases ignore it::
+
+    clock    {"time": 1767225600000, "behind": null}
+
+``specs/undo-and-expiry.md`` has the rules.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from bleepstore.exchange import Services
+from bleepstore.http.dates import iso_time
+from bleepstore.metadata import MetadataFull, MetadataUnavailable, Refused
+from bleepstore.metadata.commands import PutIamDocuments
+from bleepstore.problems import Problem
+
+DOCUMENT = "clock"
+HOUR = 60 * 60 * 1000
+DAY = 24 * HOUR
+MAX_DAYS = 45
+"""A larger difference between the clock and the recorded time is a jump. Six weeks of holidays are not."""
+END_OF_TIME = (1 << 44) - 1
+POLL_INTERVAL = 1.0
+CHECK_WAIT = 2.0
+"""Seconds for which the check for problems waits for the search of the newest write."""
+
+
+class ClockRecord(NamedTuple):
+    """Times are milliseconds since 1970."""
+
+    time: int
+    """The last time that the store has accepted."""
+    behind: int | None = None
+    """The clock has jumped back, so writes may have wrong dates from this one on."""
+
+    @classmethod
+    def read(cls, body: bytes) -> ClockRecord | None:
+        """Returns ``None`` for a damaged document."""
+        try:
+            values = json.loads(body)
+            return cls(int(values["time"]), None if values["behind"] is None else int(values["behind"]))
+        except (ValueError, TypeError, KeyError):
+            return None
+
+    def is_jump(self, now: int) -> bool:
+        return abs(now - self.time) > MAX_DAYS * DAY
+
+    def pauses(self, now: int) -> bool:
+        return self.is_jump(now) or self.behind is not None
+
+
+class ClockGuard:
+    """It is in ``Services.shared``, except in a server for tests."""
+
+    def __init__(self, services: Services) -> None:
+        self._services = services
+        self._started = services.clock()
+        self._assumed: ClockRecord | None = None
+        """It is used while the store has no record."""
+        self._searching = asyncio.Lock()
+        self._is_young = False
+        """Whether the store is known to need no record on its first day."""
+        self._misdated: ClockRecord | None = None
+        """The record for which writes with wrong dates were found."""
+
+    async def is_paused(self, now: int) -> bool:
+        return (await self._read())[0].pauses(now)
+
+    async def confirm(self) -> tuple[int, bool]:
+        """Record the present time. Returns it, and whether expiry was paused."""
+        await self._services.metadata.current()
+        now = self._services.clock()
+        was_paused = await self.is_paused(now)
+        await self._write(ClockRecord(now), None)
+        return now, was_paused
+
+    async def run(self, services: Services) -> None:
+        """A task of the store."""
+        while True:
+            # The engine reports its own faults. Refused: the operator has just confirmed the clock.
+            with contextlib.suppress(MetadataFull, MetadataUnavailable, Refused):
+                await self.update()
+            await asyncio.sleep(POLL_INTERVAL)
+
+    async def update(self) -> None:
+        """Record the time once a day, and note a jump at once."""
+        record, seq = await self._read()
+        now = self._services.clock()
+        new = await self._next_record(record, now)
+        if seq:
+            if new != record:
+                await self._write(new, seq)
+        elif new != record or record.pauses(now) or not self._is_young:
+            await self._write_first(record, new, now)
+
+    async def _next_record(self, record: ClockRecord, now: int) -> ClockRecord:
+        if record.is_jump(now):
+            is_earliest = now < record.time and (record.behind is None or now < record.behind)
+            return ClockRecord(record.time, now - HOUR) if is_earliest else record
+        if record.behind is None:
+            return ClockRecord(now) if now - record.time >= DAY else record
+        if record != self._misdated:
+            newest = await self._newest_write(record.time - MAX_DAYS * DAY)
+            if newest is None or newest < record.behind:
+                return ClockRecord(now)
+            self._misdated = record
+        return record
+
+    async def _write_first(self, assumed: ClockRecord, new: ClockRecord, now: int) -> None:
+        """A jump needs a record even in a new store, because the next writes have the wrong time."""
+        metadata = self._services.metadata
+        buckets = (await metadata.all_buckets(after="", limit=1)).entries
+        if not buckets:  # nothing can expire
+            self._assumed = ClockRecord(now)
+        elif new != assumed or new.pauses(now) or now - buckets[0].created >= DAY:
+            damaged = await metadata.iam_document(DOCUMENT)
+            if damaged is None or ClockRecord.read(damaged.body) is None:
+                await self._write(new, 0 if damaged is None else damaged.seq)
+        self._is_young = True
+
+    async def _read(self) -> tuple[ClockRecord, int]:
+        """The record and the seq of its document. That is 0 if the store has no record."""
+        metadata = self._services.metadata
+        document = await metadata.iam_document(DOCUMENT)
+        if document is not None and (record := ClockRecord.read(document.body)) is not None:
+            return record, document.seq
+        async with self._searching:
+            if self._assumed is None:
+                newest = None
+                if metadata.replicated or not metadata.fresh:  # a new node may have joined an old store
+                    newest = await self._newest_write(self._started - 1)
+                if newest is None and not metadata.fresh:  # all writes may be ahead of the clock
+                    newest = await self._newest_write(END_OF_TIME)
+                self._assumed = ClockRecord(self._started if newest is None else newest)
+            return self._assumed, 0
+
+    async def _newest_write(self, before: int) -> int | None:
+        search = getattr(self._services.metadata, "newest_write", None)  # engines of plugins lack it
+        return None if search is None else await search(before)
+
+    async def _write(self, record: ClockRecord, seq: int | None) -> None:
+        documents = {DOCUMENT: json.dumps(record._asdict()).encode()}
+        unchanged = {} if seq is None else {DOCUMENT: seq}
+        command = PutIamDocuments(**self._services.stamp(), documents=documents, unchanged=unchanged)
+        await self._services.metadata.apply(command)
+
+    async def problems(self, services: Services) -> Sequence[Problem]:
+        """Only the node that deletes expired data reports the pause, because its clock decides."""
+        if not services.metadata.runs_store_tasks:
+            return ()
+        try:
+            record, _ = await asyncio.wait_for(self._read(), CHECK_WAIT)
+        except TimeoutError:
+            return ()
+        now = services.clock()
+        return (_problem(record, now),) if record.pauses(now) else ()
+
+
+def guard_clock(services: Services) -> None:
+    """Call it before the server writes anything, because its writes may have a wrong time."""
+    if services.metadata.iam_seq is not None and not services.settings.server.for_tests:
+        services.shared[ClockGuard] = ClockGuard(services)
+
+
+def _problem(record: ClockRecord, now: int) -> Problem:
+    confirm = "run `bleepstore admin confirm-clock`"
+    if record.is_jump(now):
+        days, way = abs(now - record.time) // DAY, "after" if now > record.time else "before"
+        cause = (
+            f"the clock shows {_date(now)}, which is {days:,} days {way} the last time that the store knows "
+            f"({_date(record.time)})"
+        )
+        remedy = (
+            f"If the clock is wrong, correct it. If it is right, for example after a long stop, {confirm}."
+        )
+    else:
+        date = _date((record.behind or 0) + HOUR)
+        cause = f"the clock showed {date} for a while, and objects may have this date"
+        remedy = (
+            "See what would expire with `bleepstore lifecycle BUCKET`, and upload the objects with a wrong "
+            f"date again. Then {confirm}."
+        )
+    text = f"Expiry is paused, because {cause}. No objects, older versions, uploads or waiting events expire."
+    return Problem(kind="clock-jumped", severity="warning", text=text, remedy=remedy)
+
+
+def _date(time: int) -> str:
+    return iso_time(time).partition("T")[0]
