@@ -2,10 +2,13 @@
 
 import json
 import secrets
+from dataclasses import replace
 
 import boto3
 import pytest
 from bleepstore.metadata.default_retention import OBJECT_LOCK
+from bleepstore.secret import Secret
+from bleepstore.settings import EncryptionSettings
 from bleepstore_transfer.bucket_settings import SETTINGS, meaning
 
 LIFECYCLE = {
@@ -104,6 +107,22 @@ def test_different_setting_is_replaced_only_with_overwrite(run, place, s3, bucke
     assert b"New" not in documents(place, bucket)["policy"]
     assert f"set {bucket}: policy" in run("--settings", "--overwrite").out
     assert b"New" in documents(place, bucket)["policy"]
+
+
+@pytest.mark.ci
+def test_root_key_does_not_count_as_default_encryption_of_the_bucket(run, place, s3, bucket):
+    def set_default(**default):
+        rules = {"Rules": [{"ApplyServerSideEncryptionByDefault": default}]}
+        s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration=rules)
+
+    root_key = Secret(f"key:{'k' * 43}=")
+    place.settings = replace(place.settings, encryption=EncryptionSettings(root_key=root_key))
+    set_default(SSEAlgorithm="aws:kms", KMSMasterKeyID="arn:aws:kms:key")
+    assert f"set {bucket}: encryption" in run("--settings").out
+    assert b"aws:kms" in documents(place, bucket)["encryption"]
+    assert place.row(bucket, "key").properties.attributes.encryption.algorithm == "aws:kms"
+    set_default(SSEAlgorithm="AES256")
+    assert "encryption: the bucket here has its own" in run("--settings").out
 
 
 @pytest.mark.full

@@ -60,6 +60,7 @@ def tags(key: str) -> tuple[str, str]:
     return "tagging", f"<Tagging><TagSet><Tag><Key>{key}</Key><Value>b</Value></Tag></TagSet></Tagging>"
 
 
+KMS = {"MINIO_KMS_SECRET_KEY": "key:" + "k" * 43 + "="}
 CASES = {
     "policy-id": Case(*policy(statement(), Id="site"), '"Id":"site"'),
     "policy-empty": Case(*policy(), None),
@@ -165,10 +166,10 @@ def environ(consumer):
 
 @pytest.fixture(scope="module")
 def volume(tmp_path_factory, environ) -> Path:
-    folder, kms = tmp_path_factory.mktemp("minio"), {"MINIO_KMS_SECRET_KEY": "key:" + "a" * 43 + "="}
+    folder = tmp_path_factory.mktemp("minio")
     with (
         aws.minio(folder / "remote") as remote,
-        aws.minio(folder, environ | kms) as minio,
+        aws.minio(folder, environ | KMS) as minio,
         closing(Clients(urlsplit(minio.url).port)) as s3,
     ):
         write_settings(s3, Mc(folder / "mc", minio.url), remote.url)
@@ -205,6 +206,16 @@ def findings(server, volume):
 def s3(server, findings):
     with closing(Clients(server.start().port)) as s3:
         yield s3
+
+
+def test_default_sse_kms_is_imported_with_the_key_of_minio(volume, environ, tmp_path):
+    server = ServerProcess(tmp_path, environ=environ | KMS)
+    try:
+        assert run_import(server, volume, "--bucket", "kms", status=0) == {}
+        with closing(Clients(server.start().port)) as s3:
+            assert b"<KMSMasterKeyID>key<" in s3.attempt("GET", "/kms?encryption").body
+    finally:
+        server.kill()
 
 
 @pytest.mark.parametrize("bucket", CASES)

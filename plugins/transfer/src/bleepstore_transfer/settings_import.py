@@ -17,6 +17,7 @@ from bleepstore.client import AsgiTransport, Client, ClientError
 from bleepstore.exchange import Authenticator, Exchange, Services
 from bleepstore.http.address import Addressing
 from bleepstore.imports import Translation
+from bleepstore.metadata.encryption import ENCRYPTION
 from bleepstore.metadata.version_ids import VERSIONING as VERSIONING_DOCUMENT
 from bleepstore.s3.entry import S3Entry
 from bleepstore.s3.pipeline import Pipeline
@@ -120,7 +121,7 @@ class SettingsImport:
 
     async def _import(self, bucket: str, setting: Setting, translation: Translation) -> str | None:
         """Copy a setting now or later. Returns why it is left behind."""
-        options, existing = self._options, await self._store.existing(bucket, setting)
+        options, existing = self._options, await self._store.existing(bucket, setting, translation.document)
         if translation.document is None and translation.differences and not options.settings_too:
             return "; ".join(translation.differences)
         if translation.document is None or existing == meaning(setting, translation.document):
@@ -154,7 +155,7 @@ class StoreSettings:
 
     def __init__(self, services: Services | None, report: Report) -> None:
         """``services``: ``None`` for a dry run without a store."""
-        self._report = report
+        self._report, self._services = report, services
         self._client = None if services is None else _own_client(services)
         self._unprotected: set[str] = set()
         """The buckets that did not get the versioning or the object lock of their source."""
@@ -164,15 +165,23 @@ class StoreSettings:
         if setting in (VERSIONING, OBJECT_LOCK):
             self._unprotected.add(bucket)
 
-    async def existing(self, bucket: str, setting: Setting) -> object:
-        """The :func:`meaning` of the setting in this store."""
-        if self._client is None:
+    async def existing(self, bucket: str, setting: Setting, wanted: bytes | None = None) -> object:
+        """The :func:`meaning` of the setting in this store.
+
+        With a root key, a bucket without a default encryption shows SSE-S3. That counts only if it is the
+        ``wanted`` document.
+        """
+        if self._client is None or self._services is None:
             return None
         try:
             reply = await self._client.request("GET", f"/{bucket}", {setting.query: ""})
         except ClientError as error:
             return None if error.status in (404, 501) else error.code  # unreadable, but not missing
-        return meaning(setting, await reply.read())
+        shown = meaning(setting, await reply.read())
+        if setting.query == ENCRYPTION and shown != meaning(setting, wanted):
+            record = await self._services.metadata.bucket(bucket)
+            return shown if record is not None and ENCRYPTION in record.documents else None
+        return shown
 
     async def copy(self, bucket: str, setting: Setting, translation: Translation) -> None:
         assert translation.document is not None

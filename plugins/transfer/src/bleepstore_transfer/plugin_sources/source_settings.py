@@ -71,8 +71,9 @@ class SourceSettings:
             self._report.add_omission(self._name, names, reason)
 
     async def _set(self, setting: Setting) -> None:
-        translation, existing = self._documents[setting], await self._store.existing(self._name, setting)
+        translation = self._documents[setting]
         document = translation.document
+        existing = await self._store.existing(self._name, setting, document)
         if document is None or (existing is not None and existing == meaning(setting, document)):
             report_differences(self._report, self._name, setting, translation)
             return
