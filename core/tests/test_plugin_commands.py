@@ -9,9 +9,18 @@ from pathlib import Path
 
 import pytest
 from bleepstore import __version__
+from bleepstore.optional.install_command import install_command
+from bleepstore.optional.parts import PARTS, Part
 from bleepstore.terminal import NO_STORE
 
 pytestmark = pytest.mark.usefixtures("empty_folder")
+
+
+def test_plugins_prints_the_install_command_that_a_501_refers_to(run, monkeypatch):
+    part = Part("other", "bleepstore-other", "other")
+    monkeypatch.setitem(PARTS, "other", part)
+    assert "`bleepstore plugins`" in part.needed_by("A request")
+    assert f"bleepstore-other is not installed: {install_command(part)}" in run("plugins")[1].splitlines()
 
 
 def test_plugins_lists_hooks_and_active_plugins(run):

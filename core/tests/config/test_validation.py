@@ -33,7 +33,8 @@ def other_engine(monkeypatch):
 def test_error_for_missing_engine_has_the_command_that_installs_it(load_text):
     assert refused(load_text, "metadata:\n  engine: other\n  other: {anything: 1}\n") == (
         "c.yaml:2: metadata.engine: other is not installed: "
-        f"pip install bleepstore-metadata-other=={__version__}"
+        f"`pip install --find-links . bleepstore-metadata-other=={__version__}` in the folder with the "
+        "wheels of BleepStore"
     )
 
 
@@ -75,28 +76,40 @@ def test_missing_engine_is_installed_from_the_origin_of_bleepstore(
     load_text, monkeypatch, distribution, origin, command
 ):
     monkeypatch.setattr(install_command, "_origin", lambda name: origin if name == distribution else {})
+    monkeypatch.setattr(install_command, "_exists", lambda _: True)
     assert refused(load_text, "metadata: {engine: other}").endswith(
         f"is not installed: pip install {command}"
     )
+
+
+@pytest.mark.parametrize("distribution", ["bleepstore", "bleepstore-core"])
+def test_install_command_names_no_folder_that_was_removed(monkeypatch, tmp_path, distribution):
+    origin = {"url": (tmp_path / "my source").as_uri(), "dir_info": {}}
+    monkeypatch.setattr(install_command, "_origin", lambda name: origin if name == distribution else {})
+    assert install_command.install_command(PARTS["raft"]) == (
+        f"`pip install ./plugins/metadata-raft` in a clone of BleepStore {__version__}"
+    )
+    (tmp_path / "my source").mkdir()
+    assert origin["url"] in install_command.install_command(PARTS["raft"])
 
 
 @pytest.mark.usefixtures("other_engine")
 def test_missing_engine_of_a_tool_from_an_index_is_installed_by_its_extra(load_text, monkeypatch, tmp_path):
     (tmp_path / "uv-receipt.toml").touch()
     monkeypatch.setattr("sys.prefix", str(tmp_path))
-    command = f'uv tool install "bleepstore[other]=={__version__}"'
+    command = f'`uv tool install ".[other]"` in a clone of BleepStore {__version__}'
     assert refused(load_text, "metadata: {engine: other}").endswith(f"is not installed: {command}")
 
 
 @pytest.mark.usefixtures("other_engine")
-def test_error_for_placeholder_distribution_has_the_upgrade_command(load_text, tmp_path, monkeypatch):
+def test_error_for_placeholder_distribution_has_the_install_command(load_text, tmp_path, monkeypatch):
     info = tmp_path / "site" / "bleepstore_metadata_other-0.1.0.dist-info"
     info.mkdir(parents=True)
     (info / "METADATA").write_text("Metadata-Version: 2.1\nName: bleepstore-metadata-other\nVersion: 0.1.0\n")
     monkeypatch.syspath_prepend(str(tmp_path / "site"))
     assert refused(load_text, "metadata: {engine: other}") == (
         "c.yaml:1: metadata.engine: bleepstore-metadata-other 0.1.0 does not provide other: "
-        "pip install --upgrade bleepstore-metadata-other"
+        + install_command.install_command(PARTS["other"])
     )
 
 

@@ -247,4 +247,4 @@ def test_server_without_the_plugin_says_what_to_install(tmp_path):
     with running(tmp_path, plugins={"disabled": ["select"]}) as server:
         error = error_of(server.s3, Key="endless")
         assert error["Code"] == "NotImplemented"
-        assert "pip install 'bleepstore[select] @ git+URL'" in error["Message"]
+        assert "bleepstore-select. On the server, `bleepstore plugins` shows" in error["Message"]

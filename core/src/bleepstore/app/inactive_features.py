@@ -44,7 +44,7 @@ async def feature_problems(part: Part, services: Services, *, is_installed: bool
 
         kind, state = "missing-feature", "not installed"
         remedy = (
-            f"Install {part.package} with `{install_command(part)}` and restart. If you do not need the "
+            f"Install {part.package} with {install_command(part, '`')} and restart. If you do not need the "
             f"feature, you can then {removal}."
         )
     text = f"The feature {part.name} is {state}, and the store has {uses}. {part.when_off}"

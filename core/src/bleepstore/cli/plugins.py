@@ -1,4 +1,4 @@
-"""``bleepstore plugins``: lists installed plugins, their hooks, and renamed modules that they import."""
+"""``bleepstore plugins``: lists installed plugins, their hooks and old imports, and missing packages."""
 
 from __future__ import annotations
 
@@ -9,6 +9,8 @@ from bleepstore.app.built_in_names import is_built_in
 from bleepstore.app.discovery import OLD_NAMES
 from bleepstore.app.plugin_imports import renamed_imports
 from bleepstore.cli.options import add_config_option, discover_plugins
+from bleepstore.optional.install_command import install_command
+from bleepstore.optional.parts import PARTS
 from bleepstore.terminal import DONE, print_json, print_result, table
 
 JSON_FIELDS = ("name", "distribution", "version", "module", "active", "registers", "problem")
@@ -36,6 +38,10 @@ def run(options: Namespace) -> int:
         for p in inventory
     ]
     print_result(*table(rows))
+    installed = {plugin.name for plugin in inventory}
+    missing = {part.package: part for part in PARTS.values() if part.name not in installed}
+    for package, part in missing.items():
+        print_result(f"{package} is not installed: {install_command(part)}")
     for plugin, modules in renamed.items():
         for old, new in modules.items():
             print_result(f"{plugin.name} imports {old}, which was renamed to {new}; the old name still works")

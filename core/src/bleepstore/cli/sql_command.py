@@ -33,7 +33,10 @@ BZIP2_START = 1024 * 1024
 TABLE_ROWS = 1000
 """A longer result is printed as several tables, so that it is never held in memory."""
 MAX_COLUMNS, MAX_CELL = 1000, 200
-NOT_INSTALLED = "the server cannot run queries: install the package bleepstore-select there and restart it"
+NOT_INSTALLED = (
+    "the server cannot run queries: install the package bleepstore-select there and restart it; "
+    "`bleepstore plugins` shows the command"
+)
 
 
 def configure(parser: ArgumentParser) -> None:

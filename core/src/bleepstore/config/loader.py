@@ -341,15 +341,14 @@ def _check_urls(settings: Settings, choices: Choices, where: Where) -> Iterator[
 def _how_to_install(part: Part) -> str:
     import importlib_metadata
 
-    name, package = part.name, part.package
-    try:
-        version = importlib_metadata.version(package)
-    except importlib_metadata.PackageNotFoundError:
-        from bleepstore.optional.install_command import install_command
+    from bleepstore.optional.install_command import install_command
 
-        return f"{name} is not installed: {install_command(part)}"
+    try:
+        version = importlib_metadata.version(part.package)
+    except importlib_metadata.PackageNotFoundError:
+        return f"{part.name} is not installed: {install_command(part)}"
     # The first releases of some distributions only reserve the name.
-    return f"{package} {version} does not provide {name}: pip install --upgrade {package}"
+    return f"{part.package} {version} does not provide {part.name}: {install_command(part)}"
 
 
 def _unused_backends(settings: Settings, written: Sequence[KeyPath], where: Where) -> tuple[str, ...]:

@@ -48,8 +48,8 @@ class Part(NamedTuple):
     def needed_by(self, request: str) -> str:
         """The message for a client. It has no path or address of the server's installation."""
         return (
-            f"{request} needs the plugin {self.package}. Install it on the server with pip install "
-            f"'{self.requirement} @ git+URL', where URL is the address of BleepStore's repository."
+            f"{request} needs the plugin {self.package}. On the server, `bleepstore plugins` shows the "
+            "command that installs it."
         )
 
 
