@@ -310,7 +310,7 @@ def test_invalid_certificate_is_reported_in_one_line(launch, certificate, tmp_pa
         "data", environ={**certificate, "BLEEPSTORE_SERVER_TLS_CERTIFICATE": str(tmp_path / "bad.pem")}
     )
     assert server.process.wait(120) == 2
-    assert server.err.startswith(f"bleepstore: server.tls: {tmp_path}/bad.pem, ")
+    assert f"server.tls.certificate: {tmp_path}/bad.pem: contains no certificate" in server.err
     assert server.err.count("\n") == 1
 
 

@@ -14,6 +14,7 @@ from typing import Any
 from bleepstore.errors import S3Error
 from bleepstore.http.budget import BodyBudget
 from bleepstore.http.cycle import RequestCycle, Work
+from bleepstore.http.outgoing_tls import load_certificate
 from bleepstore.http.protocol import HttpProtocol
 from bleepstore.http.server_state import ServerState
 from bleepstore.http.uvicorn_server import UvicornServer, protocol_options
@@ -74,7 +75,7 @@ async def serve_pages(application: Any, sockets: Sequence[socket], settings: Set
     tls = None
     if (certificate := settings.server.tls.certificate) is not None:
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        tls.load_cert_chain(certificate, settings.server.tls.key)
+        load_certificate(tls, certificate, settings.server.tls.key)
     server = UvicornServer(application, grace=CLOSE_TIMEOUT, tls=tls, **page_options(settings))
     if tls is not None:
         from bleepstore.http.https_redirect import redirect_to_https, serve_both

@@ -259,14 +259,14 @@ def _tls_context(settings: Settings) -> ssl.SSLContext | None:
     tls = settings.server.tls
     if tls.certificate is None:
         return None
+    from bleepstore.http.outgoing_tls import UnusableFile, load_certificate
+
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     try:
-        context.load_cert_chain(tls.certificate, tls.key)
-    except ssl.SSLError as error:
-        reason = error.reason or str(error)
-        raise StartFailed(f"server.tls: {tls.certificate}, {tls.key}: {reason}") from error
-    except OSError as error:
-        raise StartFailed(f"server.tls: {error.filename or tls.certificate}: {error.strerror}") from error
+        load_certificate(context, tls.certificate, tls.key)
+    except UnusableFile as error:
+        name = "certificate" if error.filename == tls.certificate else "key"
+        raise StartFailed(f"server.tls.{name}: {error}") from error
     return context
 
 

@@ -131,6 +131,8 @@ async def deliver_once(target: TargetSettings, notification: Notification | None
 def reason(error: BaseException, target: TargetSettings) -> str:
     """An exception in one line. Secrets in the settings of the target are replaced by their placeholders."""
     text = certificate_fault(error) or str(getattr(error, "strerror", None) or error)
+    if file := getattr(error, "filename", None):
+        text = f"{file}: {text}"
     text = " ".join(text.split()) or type(error).__name__
     for item in settable(type(target.options)):
         value = getattr(target.options, item.name)

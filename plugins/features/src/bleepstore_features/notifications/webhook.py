@@ -12,6 +12,7 @@ from urllib.parse import unquote, urlsplit
 
 from bleepstore import __version__
 from bleepstore.client import ClientError, HttpTransport, Request
+from bleepstore.http.outgoing_tls import load_certificate, trusting
 from bleepstore.notifications import MessageRefused, Notification, NotificationTarget
 
 from bleepstore_features.notifications.settings import WebhookSettings
@@ -114,12 +115,12 @@ def _authorization(settings: WebhookSettings, user: str | None, password: str | 
 
 
 def _tls(settings: WebhookSettings) -> ssl.SSLContext:
-    """Raises OSError and SSLError for invalid files."""
+    """Raises OSError, which names the invalid file."""
     if settings.ca_file is None and settings.client_certificate is None:
         return _system_tls()
-    context = ssl.create_default_context(cafile=settings.ca_file)
+    context = trusting(settings.ca_file)
     if settings.client_certificate is not None:
-        context.load_cert_chain(settings.client_certificate, settings.client_key)
+        load_certificate(context, settings.client_certificate, settings.client_key)
     return context
 
 

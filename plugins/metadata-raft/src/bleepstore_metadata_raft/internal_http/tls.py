@@ -12,19 +12,25 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from bleepstore.exchange import Services
+from bleepstore.http.outgoing_tls import UnusableFile, load_certificate, trust
 from bleepstore.plugin import ProblemCheck
 from bleepstore.problems import Problem
+from bleepstore.settings import ConfigError
 
 from bleepstore_metadata_raft.settings import TlsSettings
 
 
 def server_context(tls: TlsSettings) -> ssl.SSLContext | None:
-    """For connections of other nodes; ``None`` if TLS is not configured. Raises OSError."""
+    """For connections of other nodes; ``None`` if TLS is not configured. Raises ConfigError."""
     if tls.certificate is None or tls.key is None:
         return None
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
-    context.load_cert_chain(tls.certificate, tls.key)
+    try:
+        load_certificate(context, tls.certificate, tls.key)
+    except UnusableFile as error:
+        name = "certificate" if error.filename == tls.certificate else "key"
+        raise ConfigError(f"cluster.tls.{name}: {error}") from error
     return context
 
 
@@ -43,12 +49,15 @@ def certificate_check(certificate: Path) -> ProblemCheck:
 
 
 def client_context(tls: TlsSettings) -> ssl.SSLContext | None:
-    """For connections to other nodes; ``None`` if TLS is not configured. Raises OSError."""
+    """For connections to other nodes; ``None`` if TLS is not configured. Raises ConfigError."""
     if tls.certificate is None:
         return None
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.check_hostname = False
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-    context.load_verify_locations(tls.certificate)
+    try:
+        trust(context, tls.certificate)
+    except UnusableFile as error:
+        raise ConfigError(f"cluster.tls.certificate: {error}") from error
     return context
