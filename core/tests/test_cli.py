@@ -175,7 +175,7 @@ def test_config_check_reports_default_keys_for_other_machines(run):
     Path("bleepstore.yaml").write_text("server: {host: 0.0.0.0}")
     code, out, err = run("config", "check")
     assert (code, out) == (2, "")
-    assert err.startswith("bleepstore: server.host: 0.0.0.0 accepts other machines")
+    assert err.startswith("bleepstore: bleepstore.yaml:1: server.host: 0.0.0.0 accepts other machines")
 
 
 def test_config_check_warns_of_unknown_variables(run, monkeypatch):

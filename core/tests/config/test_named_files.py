@@ -79,5 +79,6 @@ class AuditSettings:
 
 def test_missing_file_of_a_plugin_is_a_warning(load_text, choices):
     more = replace(choices, sections={**choices.sections, "audit": AuditSettings})
-    (warning,) = check_files(load_text("audit: {log_file: a.log}", more=more).settings)
+    loaded = load_text("audit: {log_file: a.log}", more=more)
+    (warning,) = check_files(loaded.settings, with_source=loaded.with_source)
     assert warning.startswith("c.yaml:1: audit.log_file: ")

@@ -169,8 +169,8 @@ class RoomSettings:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("room: {best: {boards: 0}}", "room.best: boards: a shelf has at least one"),
-        ("room: {others: [{}, {boards: 0}]}", "c.yaml:1: room.others[1]: boards: a shelf has at least one"),
+        ("room: {best: {boards: 0}}", "c.yaml:1: room.best.boards: a shelf has at least one"),
+        ("room: {others: [{}, {boards: 0}]}", "c.yaml:1: room.others[1].boards: a shelf has at least one"),
     ],
 )
 def test_error_of_a_plugin_section_is_reported_with_its_line(load_text, choices, text, message):

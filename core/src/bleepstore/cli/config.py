@@ -49,15 +49,17 @@ def _check(options: Namespace) -> None:
     from bleepstore.keys.backup_key import configured_target
 
     loaded, plugins = configuration(options.config)
-    check_exposure(loaded)
-    if loaded.missing_backends:
-        raise CommandFailed("; ".join(loaded.missing_backends))
-    for spec in (spec for specs in plugins.manager.hook.bleepstore_sections() for spec in specs):
-        if spec.check is not None and isinstance(loaded.settings.sections.get(spec.name), spec.section):
-            spec.check(loaded.settings)
-    warnings = [*minio_warnings(os.environ, loaded.warnings), *backup_warnings(loaded.settings)]
-    warnings += check_files(loaded.settings, backup_key=configured_target(loaded.settings)[1])
-    warnings += check_folder(loaded.settings)
+    warnings = [*minio_warnings(os.environ, loaded.warnings)]
+    with loaded.naming_sources():
+        check_exposure(loaded)
+        if loaded.missing_backends:
+            raise CommandFailed("; ".join(loaded.missing_backends))
+        for spec in (spec for specs in plugins.manager.hook.bleepstore_sections() for spec in specs):
+            if spec.check is not None and isinstance(loaded.settings.sections.get(spec.name), spec.section):
+                spec.check(loaded.settings)
+        warnings += map(loaded.with_source, backup_warnings(loaded.settings))
+        warnings += check_files(loaded.settings, configured_target(loaded.settings)[1], loaded.with_source)
+        warnings += map(loaded.with_source, check_folder(loaded.settings))
     name, has_failed = loaded.path or "no file", options.strict and warnings
     print_outcome(
         {"file": loaded.path and str(loaded.path), "warnings": warnings},

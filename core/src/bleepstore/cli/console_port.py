@@ -45,7 +45,7 @@ def bind_console(settings: Settings, plugins: Plugins) -> ConsolePort:
         sockets = (bind_with_retries if source else bind)(host, port, OPTION)
     except BindFailed as error:
         if source:
-            log.warning("the server runs without the console: %s", error)
+            log.warning("the server runs without the console: %s (console.address: %s)", error, source)
         return ConsolePort(problem=str(error))
     port = sockets[0].getsockname()[1]
     return ConsolePort(sockets, local_endpoint(replace(settings.server, host=host), port))

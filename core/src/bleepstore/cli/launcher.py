@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import shlex
+import socket
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
@@ -35,9 +36,10 @@ from bleepstore.config.data_directory import (
 from bleepstore.config.loader import Configuration
 from bleepstore.config.run_file import run_file
 from bleepstore.config.server_address import note_address
+from bleepstore.config.setting_values import COMMAND_LINE
 from bleepstore.server import logs, startup
 from bleepstore.server.heap_trimmer import use_one_heap
-from bleepstore.server.sockets import bind_with_retries
+from bleepstore.server.sockets import BindFailed, PortRefused, bind_with_retries
 from bleepstore.settings import Settings
 from bleepstore.terminal import CommandFailed, print_result
 
@@ -98,6 +100,11 @@ def run_server(launcher: Launcher) -> int:
     """Serve until a signal stops the server, and return the exit code. Raises CommandFailed."""
     use_one_heap()
     loaded, plugins = _read(launcher)
+    with loaded.naming_sources():
+        return _run(launcher, loaded, plugins)
+
+
+def _run(launcher: Launcher, loaded: Configuration, plugins: Plugins) -> int:
     settings = loaded.settings
     check_exposure(loaded)
     check_served_folder(settings, database_path(settings))
@@ -113,7 +120,7 @@ def run_server(launcher: Launcher) -> int:
         log.warning(
             "the configured keys are the public defaults: set your own auth.access_key and auth.secret_key"
         )
-    sockets = bind_with_retries(settings.server.host, settings.server.port, launcher.port_option)
+    sockets = _bind(settings, launcher.port_option)
     port = sockets[0].getsockname()[1]
     console = bind_console(settings, plugins)
     settings = replace(
@@ -147,18 +154,36 @@ def run_server(launcher: Launcher) -> int:
         raise
 
 
+def _bind(settings: Settings, option: str) -> list[socket.socket]:
+    try:
+        return bind_with_retries(settings.server.host, settings.server.port, option)
+    except BindFailed as error:
+        name = "server.port" if isinstance(error, PortRefused) else "server.host"
+        if settings.sources.get(name, COMMAND_LINE) != COMMAND_LINE:
+            error.args = (f"{name}: {error}",)
+        raise
+
+
 def _read(launcher: Launcher) -> tuple[Configuration, Plugins]:
     sources = launcher.sources()
-    loaded, plugins = configuration(
-        sources.config,
-        sources.directory,
-        sources.overrides,
-        lenient=False,
-        defaults=sources.defaults,
-        environ=sources.environ,
-    )
+    try:
+        loaded, plugins = configuration(
+            sources.config,
+            sources.directory,
+            sources.overrides,
+            lenient=False,
+            defaults=sources.defaults,
+            environ=sources.environ,
+        )
+    except CommandFailed as error:
+        if sources.files is not None:
+            from bleepstore.config.variable_files import with_line
+
+            error.args = (with_line(str(error), sources.files),)
+        raise
     warnings = loaded.warnings if sources.files is None else sources.files.warnings(loaded.warnings)
-    return replace(loaded, settings=launcher.adjust(loaded.settings), warnings=warnings), plugins
+    with loaded.naming_sources():
+        return replace(loaded, settings=launcher.adjust(loaded.settings), warnings=warnings), plugins
 
 
 def _about_folder(settings: Settings) -> tuple[Sequence[str], Sequence[str]]:

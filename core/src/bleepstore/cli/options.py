@@ -11,12 +11,19 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from bleepstore.app.discovery import Plugins, discover
+from bleepstore.app.discovery import DiscoveryError, Plugins, discover
 from bleepstore.auth.regions import default_region
 from bleepstore.config.console_address import console_address
-from bleepstore.config.data_directory import database_path, has_folder_record, in_directory, locate
+from bleepstore.config.data_directory import (
+    database_path,
+    has_folder_record,
+    in_directory,
+    is_located,
+    locate,
+)
 from bleepstore.config.loader import Choices, Configuration, Disabled, disabled_plugins, find_file, load
 from bleepstore.config.run_file import read_run_file
+from bleepstore.config.setting_values import COMMAND_LINE
 from bleepstore.secret import Secret
 from bleepstore.settings import DEFAULT_ACCESS_KEY, DEFAULT_SECRET_KEY, ConfigError, ServerSettings, Settings
 from bleepstore.terminal import CommandFailed, print_error
@@ -130,7 +137,11 @@ def discover_plugins(
 
 
 def _plugins(disabled: Disabled, *, lenient: bool, warn: bool) -> Plugins:
-    plugins = discover(disabled.names, source=disabled.source, lenient=lenient)
+    try:
+        plugins = discover(disabled.names, source=disabled.source, lenient=lenient)
+    except DiscoveryError as error:
+        error.args = (disabled.with_line(str(error)),)
+        raise
     for problem in plugins.problems if warn else ():
         print_error(f"{problem}; continuing without this plugin")
     return plugins
@@ -171,7 +182,8 @@ def configuration(
         ),
         users=store,
     )
-    return replace(loaded, settings=locate(loaded.settings)) if store else loaded, plugins
+    with loaded.naming_sources():
+        return replace(loaded, settings=locate(loaded.settings)) if store else loaded, plugins
 
 
 def on_store(run: Callable[[Any], int]) -> Callable[[Namespace], int]:
@@ -182,14 +194,21 @@ def on_store(run: Callable[[Any], int]) -> Callable[[Namespace], int]:
 
         configure_command()
         if arrange := getattr(options, "arrange", None):
+            options.is_store_configured = partial(_is_store_configured, options.config)
             arrange(options)
         loaded, plugins = _store_configuration(options)
         for warning in loaded.warnings:
             print_error(warning)
         add_store(options, loaded.settings, loaded.path, plugins)
-        return run(options)
+        with loaded.naming_sources():
+            return run(options)
 
     return run_on_store
+
+
+def _is_store_configured(config: Path | None) -> bool:
+    """Whether the configuration says where the store is, so that a command needs no ``DIR``."""
+    return is_located(configuration(config, store=False, warn=False)[0].settings)
 
 
 def add_store(options: Namespace, settings: Settings, file: Path | None, plugins: Plugins) -> None:
@@ -255,7 +274,7 @@ def check_exposure(loaded: Configuration) -> None:
     The default keys are public. They are accepted if the configuration contains them explicitly. Raises
     BindFailed if the host name is unknown.
     """
-    from bleepstore.server.sockets import is_loopback
+    from bleepstore.server.sockets import BindFailed, is_loopback
 
     if loaded.credentials:
         return
@@ -264,7 +283,13 @@ def check_exposure(loaded: Configuration) -> None:
     if settings.console.enabled:
         hosts.setdefault(console_address(settings)[0], "console.address")
     for host, name in hosts.items():
-        if not is_loopback(host):
+        try:
+            is_exposed = not is_loopback(host)
+        except BindFailed as error:
+            if settings.sources.get(name, COMMAND_LINE) != COMMAND_LINE:
+                error.args = (f"{name}: {error}",)
+            raise
+        if is_exposed:
             raise ConfigError(
                 f"{name}: {host} accepts other machines, but no credentials are configured: set "
                 "auth.access_key and auth.secret_key (BLEEPSTORE_AUTH_ACCESS_KEY, BLEEPSTORE_AUTH_SECRET_KEY)"

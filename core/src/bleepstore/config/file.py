@@ -153,6 +153,8 @@ def read_value(text: str, name: str) -> tuple[Any, dict[KeyPath, int]]:
 def _toml(path: Path, text: str) -> ConfigFile:
     import tomllib  # imported here, as is YAML, because most servers start without a file
 
+    from bleepstore.config.toml_lines import toml_lines
+
     try:
         tree = tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
@@ -160,7 +162,7 @@ def _toml(path: Path, text: str) -> ConfigFile:
         found = re.match(r"line (\d+), column \d+\)$", at)
         line = int(found[1]) if found else text.count("\n") + 1
         raise ConfigError(f"{path}:{line}: {message or error}{_hint(text, line)}") from None
-    return ConfigFile(path, tree, _toml_lines(text))
+    return ConfigFile(path, tree, toml_lines(text))
 
 
 def _hint(text: str, line: int) -> str:
@@ -178,31 +180,6 @@ def _hint(text: str, line: int) -> str:
         (r"^ *\t", "; indent with spaces"),
     )
     return next((hint for pattern, hint in hints if re.search(pattern, content)), "")
-
-
-def _toml_lines(text: str) -> dict[KeyPath, int]:
-    """The lines of the keys, which the parser does not report. A scan is enough, as the file is valid."""
-    lines: dict[KeyPath, int] = {}
-    section: KeyPath = ()
-    items: dict[KeyPath, int] = {}
-    for number, line in enumerate(text.splitlines(), 1):
-        stripped = line.strip()
-        if stripped.startswith("["):
-            section = _toml_key(stripped.strip("[]").partition("]")[0])
-            lines.setdefault(section, number)
-            if stripped.startswith("[["):
-                items[section] = items.get(section, -1) + 1
-                section = (*section, f"[{items[section]}]")
-                lines.setdefault(section, number)
-        elif "=" in stripped and not stripped.startswith("#"):
-            key = (*section, *_toml_key(stripped.partition("=")[0]))
-            for depth in range(1, len(key) + 1):
-                lines.setdefault(key[:depth], number)
-    return lines
-
-
-def _toml_key(text: str) -> KeyPath:
-    return tuple(part.strip().strip("\"'") for part in text.split("."))
 
 
 @contextmanager

@@ -8,8 +8,10 @@ one line with the key and its source.
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field, fields, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +21,7 @@ from bleepstore.config.environment import FILE, PREFIX, is_of_kubernetes, variab
 from bleepstore.config.expansion import Expansion
 from bleepstore.config.file import ConfigFile, KeyPath, dotted, read_file
 from bleepstore.config.notification_targets import TARGETS, minio_targets
-from bleepstore.config.setting_values import Place, RawValue, convert, nearest
+from bleepstore.config.setting_values import COMMAND_LINE, Place, RawValue, convert, entry_in, nearest
 from bleepstore.config.storage_urls import (
     BackendMissing,
     read_url,
@@ -32,6 +34,7 @@ from bleepstore.config.validation import Where, check_settings
 from bleepstore.notifications import TargetSpec
 from bleepstore.optional.parts import Part, part_with
 from bleepstore.settings import ConfigError, Settings
+from bleepstore.terminal import CommandFailed
 
 FILES = ("bleepstore.yaml", "bleepstore.yml", "bleepstore.toml", "bleepstore.TOML")
 """Names of the file that is read from the current folder, if no file is given."""
@@ -118,6 +121,23 @@ class Configuration:
     path: Path | None
     missing_backends: tuple[str, ...] = ()
     """The warnings about URLs whose backend is missing. They stop only ``config check``."""
+    with_source: Callable[[str], str] = field(default=str, compare=False, repr=False)
+    """Adds ``FILE:LINE`` or the variable to a message that begins with a setting or a configured path."""
+
+    @contextmanager
+    def naming_sources(self) -> Iterator[None]:
+        """Apply :attr:`with_source` to the errors of the block."""
+        try:
+            yield
+        except CommandFailed as error:
+            if (text := self.with_source(str(error))) != str(error):
+                error.args = (text,)
+            raise
+        except OSError as error:
+            text = f"{error.filename}: {error.strerror}"
+            if error.filename is None or self.with_source(text) == text:
+                raise
+            raise CommandFailed(self.with_source(text)) from error
 
 
 def find_file(named: Path | None, environ: Mapping[str, str], folder: Path) -> Path | None:
@@ -139,6 +159,15 @@ class Disabled:
     """Where the setting is, for messages."""
     file: ConfigFile | None = None
     """The configuration file, if it was read for this setting."""
+    raw: RawValue | None = None
+
+    def with_line(self, text: str) -> str:
+        """A message that begins with :attr:`source`, with the line of the name that it quotes."""
+        if self.raw is None or not text.startswith(self.source):
+            return text
+        rest = text.removeprefix(self.source)
+        place = entry_in(self.raw, rest.partition(",")[0].partition(";")[0])
+        return f"{place.source(place.at)}: {dotted(self.raw.place.at)}{rest}"
 
 
 def disabled_plugins(path: Path | None, environ: Mapping[str, str]) -> Disabled:
@@ -155,7 +184,7 @@ def disabled_plugins(path: Path | None, environ: Mapping[str, str]) -> Disabled:
         raw = None if value is None else RawValue(expansion.expand(value, place), place)
     if raw is None:
         return Disabled((), dotted(at), file)
-    return Disabled(convert(raw.value, kind, raw.place), str(raw.place), file)
+    return Disabled(convert(raw.value, kind, raw.place), str(raw.place), file, raw)
 
 
 def load(
@@ -228,7 +257,7 @@ def _configuration(
     written = tuple(raw)
     warnings = _take_environment(tree, environ, raw, used)
     for name, value in overrides.items():
-        raw[tuple(name.split("."))] = _raw_value(name, value, "command line")
+        raw[tuple(name.split("."))] = _raw_value(name, value, COMMAND_LINE)
     _place_store(raw, is_given=ROOT_DIR in overrides)
     of_targets: list[str] = []
     settings, minio = tree.build(raw), minio_targets(environ, choices.targets, of_targets)
@@ -237,14 +266,18 @@ def _configuration(
 
     def where(*at: str) -> str:
         around = (at[:length] for length in range(len(at), 0, -1))
-        found = next((raw[one] for one in around if one in raw), None)
-        return dotted(at) if found is None else str(replace(found.place, at=at))
+        if (key := next((one for one in around if one in raw), None)) is None:
+            return dotted(at)
+        place = raw[key].place  # it has the old name of a setting, if that was written
+        return replace(place, at=(*place.at, *at[len(key) :])).with_file()
+
+    with_source = partial(_with_source, raw=raw, kinds=tree.leaves)
 
     _check_choice(settings, ("storage", "backend"), choices.backends, where)
     _check_choice(settings, ("metadata", "engine"), choices.engines, where)
     _check_choice(settings, ("encryption", "kms"), choices.key_providers, where)
     _check_complete(settings, tree, raw, where)
-    missing_backends = tuple(_check_urls(settings, choices, where))
+    missing_backends = tuple(_check_urls(settings, choices, where, with_source))
     warnings += missing_backends
     try:
         check_settings(settings, where)
@@ -258,7 +291,7 @@ def _configuration(
 
         places = (*(value.place for value in raw.values() if value.value), *tree.ignored)
         warnings += tuple(unused_settings(choices.unmet_features, places, environ))
-    sources = {dotted(at): value.place.source(at) for at, value in raw.items()}
+    sources = {dotted(at): value.place.source(value.place.at) for at, value in raw.items()}
     if minio:
         targets = {**minio, **settings.notifications.targets}
         settings = replace(settings, notifications=replace(settings.notifications, targets=targets))
@@ -270,7 +303,14 @@ def _configuration(
         credentials=_credentials(raw, where),
         path=None,
         missing_backends=missing_backends,
+        with_source=with_source,
     )
+
+
+def _with_source(text: str, raw: Mapping[KeyPath, RawValue], kinds: Mapping[KeyPath, Any]) -> str:
+    from bleepstore.config.error_sources import with_source
+
+    return with_source(text, raw, kinds)
 
 
 def _place_store(raw: dict[KeyPath, RawValue], *, is_given: bool) -> None:
@@ -324,7 +364,9 @@ def _check_choice(settings: Settings, at: KeyPath, names: Collection[str] | None
     raise ConfigError(f"{where(*at)}: no plugin provides {name!r}{nearest(name, names)}")
 
 
-def _check_urls(settings: Settings, choices: Choices, where: Where) -> Iterator[str]:
+def _check_urls(
+    settings: Settings, choices: Choices, where: Where, with_source: Callable[[str], str]
+) -> Iterator[str]:
     """Raises ConfigError for a wrong URL. A missing backend is a warning: the store works without it."""
     for section, name in choices.url_settings:
         if url := getattr(settings.sections.get(section), name, ""):
@@ -335,7 +377,10 @@ def _check_urls(settings: Settings, choices: Choices, where: Where) -> Iterator[
             except ValueError as error:
                 raise ConfigError(f"{where(section, name)}: {error}") from None
             else:
-                target_section(spec, values, settings, section)
+                try:
+                    target_section(spec, values, settings, section)
+                except ConfigError as error:
+                    raise ConfigError(with_source(str(error))) from None
 
 
 def _how_to_install(part: Part) -> str:
@@ -374,7 +419,7 @@ def _check_complete(
         if missing is not None and at in selected:
             raise ConfigError(f"{where(*selected[at])}: set {dotted(missing)} too")
         if missing is not None:
-            raise ConfigError(f"{dotted(missing)}: must be set")
+            raise ConfigError(_with_source(f"{dotted(missing)}: must be set", raw, tree.leaves))
 
 
 def _credentials(raw: Mapping[KeyPath, RawValue], where: Where) -> bool:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import errno
 import os
 import stat
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import is_dataclass
 from pathlib import Path
 from typing import Any
@@ -29,10 +29,13 @@ CREATED = frozenset({"auth.key_file", "metadata.sqlite.path", "metadata.raft.pat
 """Settings with files that the server creates."""
 
 
-def check_files(settings: Settings, backup_key: Path | None = None) -> list[str]:
+def check_files(
+    settings: Settings, backup_key: Path | None = None, with_source: Callable[[str], str] = str
+) -> list[str]:
     """Raises ConfigError with all files that exist and cannot be used. Returns warnings.
 
     A plugin may create its own files and folders, so its other settings cause only warnings.
+    ``with_source``: see :class:`Configuration`.
     """
     errors, warnings = list[str](), list[str]()
     sections = [((), settings), *((tuple(name.split(".")), one) for name, one in settings.sections.items())]
@@ -44,11 +47,9 @@ def check_files(settings: Settings, backup_key: Path | None = None) -> list[str]
                 try:
                     read_key_file(path)
                 except KeyUnavailable as fault:
-                    errors.append(
-                        f"{_setting(settings, at)}: {fault}".replace(str(path), settings.shown(path))
-                    )
+                    errors.append(f"{dotted(at)}: {fault}".replace(str(path), settings.shown(path)))
             continue
-        message = f"{_setting(settings, at)}: {settings.shown(path)}: {os.strerror(problem)}"
+        message = f"{dotted(at)}: {settings.shown(path)}: {os.strerror(problem)}"
         if path is backup_key and problem == errno.ENOENT:
             warnings.append(f"{message}; the server makes no backups without this file")
         elif at[-1] in READ and problem == errno.ENOENT:
@@ -60,8 +61,8 @@ def check_files(settings: Settings, backup_key: Path | None = None) -> list[str]
                 message if problem != errno.ENOENT else f"{message}, unless the plugin creates it"
             )
     if errors:
-        raise ConfigError("; ".join(errors))
-    return warnings
+        raise ConfigError("; ".join(map(with_source, errors)))
+    return [*map(with_source, warnings)]
 
 
 def check_folder(settings: Settings) -> list[str]:
@@ -70,7 +71,7 @@ def check_folder(settings: Settings) -> list[str]:
     if section is None:
         return []
     if _problem(section.path) == errno.ENOENT:
-        name = _setting(settings, ("storage", FILES, "path"))
+        name = f"storage.{FILES}.path"
         return [f"{name}: {settings.shown(section.path)} does not exist; the server needs this folder"]
     # Without a location, the command line of the server may name the data directory.
     if is_located(settings) and (database := database_path(settings)):
@@ -103,10 +104,3 @@ def _problem(path: Path) -> int | None:
     except OSError as error:
         return error.errno
     return errno.EISDIR if stat.S_ISDIR(mode) else None
-
-
-def _setting(settings: Settings, at: KeyPath) -> str:
-    """The name of a setting, after its source or the source of the nearest setting around it."""
-    around = (dotted(at[:length]) for length in range(len(at), 0, -1))
-    source = next((settings.sources[name] for name in around if name in settings.sources), None)
-    return f"{source}: {dotted(at)}" if source else dotted(at)

@@ -72,14 +72,7 @@ def _target(
     shared = set(COMMON) - ({"sources"} & {item.name for item in fields(spec.section)})
     common = {key: value for key, value in options.items() if key in shared}
     own = {key: value for key, value in options.items() if key not in shared}
-    try:
-        section = read_section(own, spec.section, place)
-    except ConfigError as error:
-        # The message of a dataclass begins with the name of the setting: "url: ...".
-        setting, _, text = str(error.__cause__ or "").partition(": ")
-        if setting in own:
-            raise place.inside(setting).error(text) from error
-        raise
+    section = read_section(own, spec.section, place)
     target: TargetSettings = read_section(
         common, TargetSettings, place, name=name, options=section, spec=spec
     )

@@ -7,6 +7,7 @@ import re
 import types
 import typing
 from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, fields, is_dataclass, replace
 from functools import lru_cache
 from pathlib import Path
@@ -18,6 +19,8 @@ from bleepstore.secret import Secret, SecretUrl
 from bleepstore.settings import BucketSettings, ByteSize, ConfigError, Duration, has_default
 
 MAX_BITS = 64
+COMMAND_LINE = "command line"
+"""The source of the values of options."""
 _BOOLEANS = {
     "true": True,
     "false": False,
@@ -70,9 +73,14 @@ class Place:
 
     def with_lines(self, lines: Mapping[KeyPath, int], path: Path | None = None) -> Place:
         """The place of a value in the file ``path``, by default :attr:`file`. ``lines``: in the value."""
-        path = path or (self.file.path if self.file else None)
         lines = {(*self.at, *at): line for at, line in lines.items()}
+        if path is None and self.file is not None:
+            self.file.lines.update(lines)  # later checks start from the place of the whole value
         return self if path is None else replace(self, file=ConfigFile(path, {}, lines))
+
+    def with_file(self) -> str:
+        """Source and name, and the line in :attr:`file` if that is known."""
+        return f"{self}: {self.file.where(self.at)}" if self.file and self.file.lines else str(self)
 
     def warn(self, text: str, line: int = 1) -> None:
         """Add a warning about an accepted value. ``line``: in the value, if it is the whole :attr:`file`."""
@@ -81,7 +89,7 @@ class Place:
         self.warnings.append(f"{self}: {text}")
 
     def error(self, text: str) -> ConfigError:
-        return ConfigError(f"{self}: {text}")
+        return ConfigError(f"{self.with_file()}: {text}")
 
     def wrong(self, wanted: str, value: Any) -> ConfigError:
         if any(at[: len(self.at)] == self.at[: len(at)] for at in self.references):
@@ -346,4 +354,54 @@ def read_section(value: Any, kind: type, place: Place, **known: Any) -> Any:
     try:
         return kind(**values, **known)
     except ValueError as error:  # of a plugin's __post_init__
-        raise place.error(str(error)) from error
+
+        def build_without(name: str) -> Any:
+            return kind(**{key: one for key, one in values.items() if key != name}, **known)
+
+        given = {key: RawValue(inner, place.inside(key)) for key, inner in value.items()}
+        raise section_error(str(error), place, given, build_without) from error
+
+
+def section_error(
+    text: str, place: Place, given: Mapping[str, RawValue], build_without: Callable[[str], object]
+) -> ConfigError:
+    """The error for a section whose dataclass has raised ValueError with this text.
+
+    ``given``: its configured values. ``build_without``: creates the section without one of them.
+    """
+    name, _, rest = text.partition(": ")
+    if name in given:
+        return entry_in(given[name], rest).error(rest)
+    named = [word for word in re.findall(r"\w+", text) if word in given]
+    causes = [name for name in (*named, *given) if _succeeds(build_without, name)]
+    if not (causes or named):
+        return place.error(text)
+    cause = entry_in(given[(causes or named)[0]], text)
+    return ConfigError(f"{cause.source(cause.at)}: {dotted(place.at)}: {text}")
+
+
+def _succeeds(build_without: Callable[[str], object], name: str) -> bool:
+    with suppress(Exception):  # the setting can be required
+        build_without(name)
+        return True
+    return False
+
+
+def entry_in(raw: RawValue, text: str) -> Place:
+    """The place of the item of a list that a message quotes, or else that of the whole value."""
+    for n, item in enumerate(raw.value if isinstance(raw.value, list) else ()):
+        name = next(iter(item), "") if isinstance(item, dict) else item
+        if quotes(text, name) or quotes(text, str(name).removesuffix(":public-read")):
+            place = raw.place.inside(f"[{n}]")
+            if isinstance(item, dict) and isinstance(item.get(name), dict):  # an entry of ``buckets``
+                keys = (key for key in item[name] if f": {key}: " in text)
+                return next((place.inside(name).inside(key) for key in keys), place)
+            return place
+    return raw.place
+
+
+def quotes(text: str, value: Any) -> bool:
+    """Whether a message has a value as a word of its own."""
+    if not isinstance(value, str) or not value:
+        return False
+    return re.search(rf"(?<![^\s'\"(]){re.escape(value)}(?=[:;,.]?(?:\s|$)|['\")])", text) is not None

@@ -9,7 +9,7 @@ from typing import Any
 
 from bleepstore.config.file import KeyPath, dotted
 from bleepstore.config.notification_targets import TARGETS, read_targets
-from bleepstore.config.setting_values import Place, RawValue, convert, field_types
+from bleepstore.config.setting_values import Place, RawValue, convert, field_types, section_error
 from bleepstore.notifications import TargetSpec
 from bleepstore.old_names.renamed_settings import OLD_NAMES
 from bleepstore.optional.parts import PARTS
@@ -141,7 +141,16 @@ class SettingsTree:
         try:
             return shape(**values)
         except ValueError as error:  # from a plugin's __post_init__
-            raise ConfigError(f"{dotted(at)}: {error}") from error
+
+            def build_without(name: str) -> Any:
+                return shape(**{key: one for key, one in values.items() if key != name})
+
+            inside = [one for path, one in raw.items() if path[: len(at)] == at]
+            if not inside:
+                raise ConfigError(f"{dotted(at)}: {error}") from error
+            given = {name: raw[(*at, name)] for name in values if (*at, name) in raw}
+            place = Place(at, inside[0].place.source)
+            raise section_error(str(error), place, given, build_without) from error
 
     def _values(self, shape: type, at: KeyPath, raw: Mapping[KeyPath, RawValue]) -> dict[str, Any]:
         values = {}

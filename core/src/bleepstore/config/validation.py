@@ -119,7 +119,7 @@ def _check_websites(settings: Settings, where: Where) -> None:
     # The console and the commands call the S3 API at these names.
     taken = {"127.0.0.1", server.host, *server.domains, urlsplit(server.public_url).hostname or ""}
     for name in server.websites:
-        source = where("server", "websites")
+        source = where("server", "websites", name)
         if name.lower().rstrip(".") in map(str.lower, taken):
             raise ConfigError(f"{source}: {name} is an address of the S3 API; use another host name")
 
@@ -152,14 +152,15 @@ def _check_encryption(settings: Settings, where: Where) -> None:
     encryption = settings.encryption
     if encryption.root_kms_key and encryption.kms == LOCAL:
         raise ConfigError(f"{where('encryption', 'root_kms_key')}: set encryption.kms too, such as transit")
-    names = [("kms_key", encryption.kms_key), *(("kms_keys", name) for name in encryption.kms_keys)]
-    for setting, name in names if encryption.kms == LOCAL else ():
+    names: dict[tuple[str, ...], str] = {("kms_key",): encryption.kms_key}
+    names |= {("kms_keys", f"[{n}]"): name for n, name in enumerate(encryption.kms_keys) if name != ANY_KEY}
+    for at, name in names.items() if encryption.kms == LOCAL else ():
         try:
-            if name and (setting, name) != ("kms_keys", ANY_KEY):
+            if name:
                 key_name(name)
         except UnknownKey:
             text = "the name of a key has letters, digits and _ . - /"
-            raise ConfigError(f"{where('encryption', setting)}: {name!r}: {text}") from None
+            raise ConfigError(f"{where('encryption', *at)}: {name!r}: {text}") from None
     if encryption.root_key:
         try:
             parse_key(encryption.root_key.reveal().strip())

@@ -40,6 +40,8 @@ class VariableFiles:
         self._warnings: list[str] = []
         self._checked: list[tuple[str, str]] = []
         """Variables, each with a mistake that the loader finds in its value without knowing the file."""
+        self._lines: dict[str, str] = {}
+        """``FILE:LINE`` of each assigned variable."""
 
     def secret(self, variable: str, path: Path) -> str:
         """The text of a file with a key, without white space around it. Raises ConfigError."""
@@ -65,6 +67,7 @@ class VariableFiles:
             name, written = match.groups()
             is_quoted = len(written) > 1 and written[0] == written[-1] and written[0] in "\"'"
             assigned[name] = value = written[1:-1] if is_quoted else written
+            self._lines[name] = f"{path}:{number}"
             # A line with only a key in base64 also looks like an assignment.
             shown = f": {name}" if name.startswith(("MINIO_", "BLEEPSTORE_")) else ""
             self._warnings += (f"{path}:{number}{shown}: {text}" for text in _mistakes_in(written, value))
@@ -81,6 +84,12 @@ class VariableFiles:
             )
 
         return (*dict.fromkeys(self._warnings), *(warning for warning in others if not is_repeated(warning)))
+
+
+def with_line(error: str, files: VariableFiles) -> str:
+    """An error that begins with a variable, after the file and line that assign this variable."""
+    line = files._lines.get(error.partition(": ")[0])
+    return error if line is None else f"{line}: {error}"
 
 
 def _mistakes_in(written: str, value: str) -> list[str]:

@@ -22,7 +22,11 @@ class BindFailed(CommandFailed):
     pass
 
 
-class PortInUse(BindFailed):
+class PortRefused(BindFailed):
+    """The port is at fault, and not the host."""
+
+
+class PortInUse(PortRefused):
     pass
 
 
@@ -81,7 +85,8 @@ def bind(host: str, port: int, option: str = "--port") -> list[socket.socket]:
                 f"{place}: is already in use by another program: stop it, or select another port with "
                 f"{option}"
             ) from None
-        raise BindFailed(f"{place}: {error.strerror}") from None
+        kind = PortRefused if error.errno == errno.EACCES else BindFailed
+        raise kind(f"{place}: {error.strerror}") from None
     return sockets
 
 

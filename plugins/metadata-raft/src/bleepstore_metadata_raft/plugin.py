@@ -55,7 +55,10 @@ def build(context: Context) -> MetadataEngine:
     cluster: ClusterSettings = context.settings.sections["cluster"]
     host, colon, port = cluster.bind_addr.rpartition(":")
     if not colon or not port.isdecimal():
-        raise ConfigError("cluster.bind_addr: must be host:port, where other nodes can reach this node")
+        raise ConfigError(
+            "cluster.bind_addr: must be host:port, where other nodes can reach this node"
+            + ("" if cluster.bind_addr else ", because metadata.engine is raft")
+        )
     if host not in LOOPBACK and not cluster.secret:
         raise ConfigError("cluster.secret: must be set, or any machine in the network could join the cluster")
     if cluster.log == "postgres" and not cluster.dsn:
