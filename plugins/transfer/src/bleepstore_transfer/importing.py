@@ -67,11 +67,13 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def _arrange(options: Namespace) -> None:
-    """With ``--config``, a single argument is the SOURCE, unless it is a data directory or can become one."""
+    """With a configured store, a single argument is the SOURCE, unless it is or can become a store."""
     word: str | None = options.directory
-    if options.config is None or word is None or options.source is not None:
+    if word is None or options.source is not None:
         return
-    if options.into is not None or word.startswith(s3_endpoint.SCHEME) or _is_no_store(Path(word)):
+    is_source = word.startswith(s3_endpoint.SCHEME) or _is_no_store(Path(word))
+    has_option = options.config is not None
+    if (is_source and (has_option or options.is_store_configured())) or (has_option and options.into):
         options.directory, options.source = None, word
 
 

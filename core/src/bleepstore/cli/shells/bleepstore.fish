@@ -654,7 +654,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using server' -l config -xka "(__fi
 complete -c bleepstore -n '_shtab_bleepstore_using server' -l quiet -d 'print no banner'
 complete -c bleepstore -n '_shtab_bleepstore_using server' -l json -d 'write the log as JSON, one object per line'
 complete -c bleepstore -n '_shtab_bleepstore_using server' -l bitnami -d 'read ports and policies of buckets from the variables of Bitnami'"'"'s image'
-complete -c bleepstore -n '_shtab_bleepstore_using server; and test $_shtab_bleepstore_npos -ge 0' -ka "(__fish_complete_directories)" -d 'data directory (one)'
+complete -c bleepstore -n '_shtab_bleepstore_using server; and test $_shtab_bleepstore_npos -ge 0' -ka "(__fish_complete_directories)" -d 'data directory (one; default: data_dir of the configuration)'
 complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a disks -d 'Show, add, drain or give up the disks of a store.'
 complete -c bleepstore -n '_shtab_bleepstore_using disks' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using disks; and test $_shtab_bleepstore_npos -eq 0' -a list -d 'Show size, use and state of each disk. The exit code is 1 if a disk is missing.'

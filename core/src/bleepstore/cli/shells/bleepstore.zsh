@@ -1412,7 +1412,7 @@ _shtab_bleepstore_server_options=(
   "--quiet[print no banner]"
   "--json[write the log as JSON, one object per line]"
   "--bitnami[read ports and policies of buckets from the variables of Bitnami\'s image]"
-  "(*)::data directory (one):_files -/"
+  "(*)::data directory (one\; default\: data_dir of the configuration):_files -/"
 )
 
 # guard to ensure default positional specs are added only once per session

@@ -66,7 +66,8 @@ def run(options: Namespace) -> int:
         refuse_point_options(options, "--backup names none")
     backup = None if has_url or options.backup is None else Path(options.backup)
     with failures(new):
-        sources = [objects, *options.node, *map(Path, filter(None, (backup, options.directory)))]
+        directory = options.directory or options.settings.data_dir
+        sources = [objects, *options.node, *map(Path, filter(None, (backup, directory)))]
         for folder in (new, *options.new_disk):
             _check_apart(folder, sources)
         if why := why_no_new_store(new):

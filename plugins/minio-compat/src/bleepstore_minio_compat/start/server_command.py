@@ -35,7 +35,9 @@ log = logging.getLogger("bleepstore")
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("words", nargs="*", metavar="DIR", help="data directory (one)")
+    parser.add_argument(
+        "words", nargs="*", metavar="DIR", help="data directory (one; default: data_dir of the configuration)"
+    )
     for name, (metavar, text) in OPTIONS.items():
         parser.add_argument(f"--{name}", metavar=metavar, help=text)
     for name, text in SWITCHES.items():
@@ -71,12 +73,17 @@ class Server(Launcher):
         self._variables = Variables(os.environ)
         # As in MinIO, the variable has priority over the command line.
         volumes = self._variables.get("MINIO_VOLUMES").split()
-        self._directory = Path(
-            only_drive(volumes, "MINIO_VOLUMES") if volumes else only_drive(command_line.drives, "DIR")
-        )
-        self._folders = BucketFolders(self._directory)
+        drives, source = (volumes, "MINIO_VOLUMES") if volumes else (command_line.drives, "DIR")
+        self._named = only_drive(drives, source) if drives else None
+        self._has_directory = False
+        if self._named is not None:
+            self._use(Path(self._named))
+
+    def _use(self, directory: Path) -> None:
+        self._directory, self._has_directory = directory, True
+        self._folders = BucketFolders(directory)
         # A store that ``serve`` has created keeps its key file.
-        self._has_outer_key_file = os.path.lexists(f"{self._directory.absolute()}.key")
+        self._has_outer_key_file = os.path.lexists(f"{directory.absolute()}.key")
 
     def sources(self) -> Sources:
         options = self._options
@@ -103,7 +110,7 @@ class Server(Launcher):
             settings = certificates.default_certificate(variables.environ)
             defaults |= {name: (value, SOURCE) for name, value in settings.items()}
         return Sources(
-            directory=str(self._directory),
+            directory=self._named,
             config=Path(options["config"]) if options.get("config") else None,
             overrides=overrides,
             defaults=defaults,
@@ -112,6 +119,8 @@ class Server(Launcher):
         )
 
     def adjust(self, settings: Settings) -> Settings:
+        if not self._has_directory:
+            self._use(settings.data_dir or Path(only_drive((), "DIR")))  # without both, it raises
         if "auth.access_key" not in settings.sources:
             missing = "".join(
                 f"; the file of {name} is missing or empty" for name in self._variables.without_file
