@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import sys
 from collections.abc import Callable, Generator, Iterator, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
 import pytest
 
@@ -35,7 +35,19 @@ def pytest_configure(config: pytest.Config) -> None:
         config.addinivalue_line("usefixtures", settings_fixtures.SERVER)
 
 
-@pytest.fixture(scope="session")
+def _session_with_hooks(fixture_name: str, config: pytest.Config) -> Literal["session"]:
+    """A scope that also registers the hooks for parameters, if a project has imported only the fixtures.
+
+    pytest calls it when it finds the fixture, before it collects the tests that use it:
+    https://docs.pytest.org/en/stable/how-to/fixtures.html#dynamic-scope
+    """
+    plugins = config.pluginmanager
+    if not any(map(plugins.is_registered, (sys.modules[__name__], _ParameterHooks))):
+        plugins.register(_ParameterHooks, "bleepstore-parameters")
+    return "session"
+
+
+@pytest.fixture(scope=_session_with_hooks)
 def bleepstore_settings(request: pytest.FixtureRequest) -> dict[str, Any]:
     """Settings of the server, in the form of a configuration file. Override this in ``conftest.py``.
 
@@ -61,6 +73,11 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 def pytest_itemcollected(item: pytest.Item) -> None:
     """Restore that dependency, which pytest removes when it applies parameters."""
     settings_fixtures.add_dependencies(item, getattr(item, "fixturenames", []))
+
+
+class _ParameterHooks:
+    pytest_generate_tests = staticmethod(pytest_generate_tests)
+    pytest_itemcollected = staticmethod(pytest_itemcollected)
 
 
 def _servers() -> Sequence[Rehearsing]:
@@ -127,7 +144,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     return report
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope=_session_with_hooks)
 def s3_server(request: pytest.FixtureRequest) -> Iterator[Server]:
     """The S3 server for all tests of this process, with endpoint, keys, fail(), requests() and age()."""
     from bleepstore.testing import Server

@@ -112,8 +112,8 @@ def test_own_fixtures(s3_settings, bleepstore_settings, s3_server):
 PLUGIN = ("-p", "bleepstore.pytest_plugin")
 
 
-def run_project(folder, text: str, *options: str) -> subprocess.CompletedProcess[str]:
-    (folder / "conftest.py").write_text(CONFTEST)
+def run_project(folder, text: str, *options: str, imports: str = "") -> subprocess.CompletedProcess[str]:
+    (folder / "conftest.py").write_text(CONFTEST + imports)
     (folder / "test_project.py").write_text(f"import pytest\n{text}")
     return subprocess.run(
         [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-W", "error", "-rP", *options],
@@ -134,6 +134,21 @@ def regions_of(done: subprocess.CompletedProcess[str]) -> list[str]:
 def test_server_gets_only_the_settings_that_are_meant_for_it(case, tmp_path):
     fixtures, regions = CASES[case]
     assert regions_of(run_project(tmp_path, fixtures + TESTS, *PLUGIN)) == regions
+
+
+@pytest.mark.parametrize("case", [case for case, (_, regions) in CASES.items() if regions == BOTH])
+def test_parameters_apply_to_fixtures_that_are_imported_without_the_plugin(case, tmp_path):
+    imports = "from bleepstore.pytest_plugin import bleepstore_settings, s3_server, s3_settings"
+    assert regions_of(run_project(tmp_path, CASES[case][0] + TESTS, imports=imports)) == BOTH
+
+
+@pytest.mark.ci
+def test_parameters_apply_to_a_server_that_is_imported_under_another_name(tmp_path):
+    text = (
+        f"from bleepstore.pytest_plugin import s3_server\n{PARAMETERS}def bleepstore_settings{FROM_PARAMETER}"
+    )
+    text = text.replace("s3_server", "s3_server as storage") + TESTS.replace("s3_server", "storage")
+    assert regions_of(run_project(tmp_path, text, "-k", "test_region")) == BOTH
 
 
 @pytest.mark.parametrize("name", ["s3_settings", "bleepstore_settings"])

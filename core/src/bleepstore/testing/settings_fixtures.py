@@ -40,7 +40,8 @@ def add_dependencies(test: Any, names: list[str]) -> dict[str, Sequence[Any]]:
 
     Returns the definitions of the added names.
     """
-    if SERVER not in names and CURRENT not in names:
+    known = test._fixtureinfo.name2fixturedefs if isinstance(test, pytest.Function) else {}
+    if SERVER not in names and CURRENT not in names and not _own_in(known):
         return {}
     users = [at for at, name in enumerate(names) if _own_in(_closure(test, name)) & {SERVER, CURRENT}]
     if not users:
@@ -108,8 +109,8 @@ def _is_own(definition: Any) -> bool:
 
 
 def _own_in(closure: Mapping[str, Sequence[Any]]) -> set[str]:
-    """The names for which a fixture of BleepStore runs."""
-    return {name for name, definitions in closure.items() if any(map(_is_own, definitions))}
+    """The fixtures of BleepStore that run, by their own names. A project can import them under others."""
+    return {one.func.__name__ for definitions in closure.values() for one in definitions if _is_own(one)}
 
 
 def _marked_parameters(test: Any) -> list[tuple[str, bool, str | None]]:
