@@ -158,8 +158,59 @@ def test_wrong_uses_name_their_remedy():
         mock_s3().stop()
     with pytest.raises(TypeError, match="a function or a class"):
         mock_s3({"core": {}})
+    with pytest.raises(TypeError, match="core must be a dictionary"):
+        mock_s3(config={"core": True})
+    with pytest.raises(TypeError, match=r"call start\(reset=False\)"):
+        mock_s3(reset=False)
     with pytest.raises(TypeError, match=r"below @pytest\.fixture"):
         mock_s3(pytest.fixture(lambda: None))
+
+
+@pytest.mark.parametrize("reset", [True, False])
+@pytest.mark.parametrize("remove_data", [True, False])
+def test_state_continues_only_if_stop_keeps_it_and_start_does_not_reset(s3, remove_data, reset):
+    expected = [] if remove_data or reset else ["photos"]
+    first, second = mock_s3(), mock_s3()
+    first.start()
+    add(s3, "photos")
+    first.stop(remove_data=remove_data)
+    assert VARIABLE not in os.environ
+    second.start(reset=reset)
+    buckets = names(s3)
+    second.stop()
+    assert buckets == expected
+    mock_s3()(add, remove_data=remove_data)(s3, "photos")
+    assert mock_s3()(names, reset=reset)(s3) == expected
+
+
+def test_inner_use_neither_keeps_nor_removes_the_state(s3):
+    with mock_s3():
+        mock_s3(add)(s3, "photos")
+        assert mock_s3(names, remove_data=False)(s3) == ["photos"]
+    assert mock_s3(names, reset=False)(s3) == []
+
+
+def test_config_of_moto_is_accepted_in_each_form(s3):
+    core = {"mock_credentials": False, "reset_boto3_session": True, "service_whitelist": ["s3", "sqs"]}
+    core["passthrough"] = {"services": ["dynamodb"], "urls": ["localhost:8000/*"]}
+    config = {"core": core, "lambda": {"use_docker": False}}
+    assert mock_s3(config=config)(add)(s3, "one") == ["one"]
+    assert mock_s3(add, config)(s3, "two") == ["two"]
+    with mock_s3(config={"core": {"service_whitelist": None}}):
+        assert names(s3) == []
+
+
+@pytest.mark.parametrize(
+    "core",
+    [
+        {"passthrough": {"services": ["s3"]}},
+        {"passthrough": {"urls": ["s3.amazonaws.com/bucket*"]}},
+        {"service_whitelist": ["sqs"]},
+    ],
+)
+def test_config_that_excludes_s3_is_refused_with_a_remedy(core):
+    with pytest.raises(ValueError, match=rf"core\.{next(iter(core))}.* stop\(remove_data=False\)"):
+        mock_s3(config={"core": core})
 
 
 def test_killed_server_is_replaced(s3):

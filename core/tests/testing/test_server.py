@@ -272,7 +272,8 @@ def test_plugin_imports_no_library_and_no_server_in_projects_that_do_not_use_it(
     )
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
     modules = [
-        *("old_names", "old_names.renamed_modules", "pytest_plugin", "testing", "testing.faults"),
+        *("old_names", "old_names.renamed_modules", "pytest_plugin", "testing", "testing._real_files"),
+        "testing.faults",
         *("testing.recorded_requests", "testing.rehearsing", "testing.server", "testing.settings_fixtures"),
     ]
     imported = [name for name in done.stdout.split() if name != "mmap"]

@@ -35,7 +35,7 @@ def decorate(target: Any, use: NewUse) -> Any:
     if isinstance(target, staticmethod | classmethod):
         return type(target)(_decorate_function(target.__func__, use))
     if not callable(target):
-        raise TypeError(f"mock_s3 decorates a function or a class, not {target!r}; its option is strict=True")
+        raise TypeError(f"mock_s3 decorates a function or a class, not {target!r}; use strict= or config=")
     return _decorate_function(target, use)
 
 

@@ -24,6 +24,8 @@ class Use:
     """Whether it is the call of a test method. Its faults end with it, also inside another use."""
     keeps_state: bool = True
     """Whether the uses inside it share its buckets. Otherwise it only redirects."""
+    remove_data: bool = True
+    """Whether the next outermost use begins with an empty server even if it asks for no reset."""
 
     def has_used_s3(self) -> bool:
         """Whether the server has got a request since it was new, or has a bucket."""
@@ -40,6 +42,7 @@ class MockServer:
         self._servers: dict[int, Server] = {}
         """By process: a forked child must not reset or end the server of its parent."""
         self._is_strict = False
+        self._has_kept_data = False
 
     @property
     def current(self) -> Server | None:
@@ -48,12 +51,23 @@ class MockServer:
             return self._uses[-1].server if self._uses else None
 
     @contextmanager
-    def use(self, *, strict: bool | None = None, is_test: bool = False) -> Iterator[Use]:
-        """Redirect during a block. Raises AssertionError at its end if a fault has matched no request."""
+    def use(
+        self,
+        *,
+        strict: bool | None = None,
+        is_test: bool = False,
+        reset: bool = True,
+        remove_data: bool = True,
+    ) -> Iterator[Use]:
+        """Redirect during a block. Raises AssertionError at its end if a fault has matched no request.
+
+        An outermost use without ``reset`` continues with the state of the last one without ``remove_data``.
+        """
         __tracebackhide__ = True
         with ExitStack() as stack:
             with self._lock:
-                use = self._begin(strict, is_test=is_test)
+                use = self._begin(strict, is_test=is_test, reset=reset or not self._has_kept_data)
+                use.remove_data = remove_data
                 stack.enter_context(redirected(use.server))
                 self._uses.append(use)
             try:
@@ -63,8 +77,9 @@ class MockServer:
         if complaints:
             raise AssertionError(complaints)
 
-    def _begin(self, strict: bool | None, *, is_test: bool) -> Use:
-        server = self._uses[-1].server if any(use.keeps_state for use in self._uses) else self._as_new()
+    def _begin(self, strict: bool | None, *, is_test: bool, reset: bool) -> Use:
+        is_inner = any(use.keeps_state for use in self._uses)
+        server = self._uses[-1].server if is_inner else self._own_server(reset=reset)
         if strict is None:
             strict = bool(self._uses) and self._uses[-1].strict
         self._set_strict(server, strict=strict)
@@ -77,16 +92,18 @@ class MockServer:
         with self._lock:
             self._uses.remove(use)
             is_outermost = not any(other.keeps_state for other in self._uses)
+            self._has_kept_data = not use.remove_data
             complaints = use.server._finish_faults() if is_outermost or use.is_test else ""
             if self._uses and self._uses[-1].server is use.server:
                 self._set_strict(use.server, strict=self._uses[-1].strict)
         return complaints
 
-    def _as_new(self) -> Server:
-        """The server with the state of a new one. A server that a test has killed is replaced."""
+    def _own_server(self, *, reset: bool) -> Server:
+        """The server of this process. A server that a test has killed is replaced."""
         server = self._servers.get(os.getpid())
         if server is not None and server._process.poll() is None:
-            server.reset(initial=True)
+            if reset:
+                server.reset(initial=True)
             return server
         self._stop()
         for inherited in self._servers.values():

@@ -1,4 +1,4 @@
-"""``python -m bleepstore.testing.process FOLDER ACCESS_KEY SECRET_KEY [mock]``: runs a ``testing.Server``.
+"""The process of a ``testing.Server``. ``_launcher`` starts it with ``FOLDER ACCESS_KEY SECRET_KEY [mock]``.
 
 It prints its port when it is ready, or why it cannot listen. It ends when its standard input closes, a pipe
 from the test process, so no server outlives the tests. Without settings, it reads no configuration and

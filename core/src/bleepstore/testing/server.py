@@ -20,6 +20,7 @@ from time import sleep
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self
 
+from bleepstore.testing._real_files import real_files
 from bleepstore.testing.rehearsing import Rehearsing, obstacle_in
 
 if TYPE_CHECKING:
@@ -38,6 +39,7 @@ _INITIAL_STATE = "initial-state"
 """Query parameter of ListBuckets that only the test server supports (``testing.initial_state``)."""
 _MOCK = "mock"
 """The last argument of ``testing.process`` for the server of ``mock_s3``."""
+_LAUNCHER = str(Path(__file__).with_name("_launcher.py"))
 _POLL_INTERVAL = 0.1
 """Seconds between two questions whether a large fork is finished."""
 
@@ -88,13 +90,20 @@ class Server(Rehearsing):
 
     def __enter__(self) -> Self:
         """Start the server and wait until it answers. Raises RuntimeError if it cannot start."""
+        with real_files():
+            self._launch()
+        return self
+
+    def _launch(self) -> None:
+        from pathlib import Path  # the global one is fake if this module was imported under pyfakefs
+
         self._folder = mkdtemp(prefix="bleepstore-")
         if self._settings:
             text = json.dumps(self._settings, indent=1, default=str)
             Path(self._folder, SETTINGS).write_text(text, encoding="utf-8")
         arguments = self._folder, self.access_key, self.secret_key, self._purpose
         self._process = Popen(  # noqa: S603 - this Python
-            [sys.executable, "-m", f"{__package__}.process", *arguments],
+            [sys.executable, "-P", _LAUNCHER, *arguments],
             stdin=PIPE,
             stdout=PIPE,
             start_new_session=True,  # Ctrl-C ends the tests, which then end the server
@@ -115,7 +124,6 @@ class Server(Rehearsing):
         except BaseException:
             self._stop()
             raise
-        return self
 
     def _is_scanning(self, port: int) -> bool:
         """Whether the first scan is running. Raises RuntimeError if the server has another obstacle."""
@@ -147,13 +155,16 @@ class Server(Rehearsing):
         self._end_rehearsal()
         if client := vars(self).pop("_client", None):
             client.close()
-        self._process.kill()
-        self._process.communicate()
-        rmtree(self._folder, ignore_errors=True)  # a server that could not start has removed it already
+        with real_files():
+            self._process.kill()
+            self._process.communicate()
+            rmtree(self._folder, ignore_errors=True)  # a server that could not start has removed it already
 
     def environment(self) -> Environment:
         """Variables with which SDKs and the AWS CLI find the server and its keys."""
+        of_other_keys = os.environ.keys() & {"AWS_SECURITY_TOKEN", "AWS_CREDENTIAL_EXPIRATION"}
         return Environment(
+            dict.fromkeys(of_other_keys, ""),
             AWS_ENDPOINT_URL=self.endpoint,
             AWS_ENDPOINT_URL_S3=self.endpoint,
             AWS_ACCESS_KEY_ID=self.access_key,
@@ -326,15 +337,24 @@ class Environment(dict[str, str]):
     """Environment variables for ``subprocess``. A ``with`` statement also sets them in this process."""
 
     def __enter__(self) -> Self:
-        """Set the variables."""
+        """Set the variables, and reset the default session of boto3, which keeps the keys it has found."""
         from unittest.mock import patch  # the process of the server does not need it and would start later
 
         self._patch = patch.dict(os.environ, self)
         self._patch.start()
+        self._session = _replace_default_session(None)
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """Restore the earlier values."""
+        """Restore the earlier values and the earlier session."""
         self._patch.stop()
+        _replace_default_session(self._session)
+
+
+def _replace_default_session(session: object) -> object:
+    """Returns the earlier default session of boto3. If boto3 is not imported, there is none."""
+    names = getattr(sys.modules.get("boto3"), "__dict__", {})
+    earlier, names["DEFAULT_SESSION"] = names.get("DEFAULT_SESSION"), session
+    return earlier

@@ -1,0 +1,40 @@
+"""``python -P _launcher.py ARGUMENTS``: runs ``testing.process`` with a search path for the server.
+
+A project can have a ``secrets.py`` or a ``yaml.py`` in the current folder or on ``PYTHONPATH``. These folders
+can also have a plugin or a library that the server needs, so they move to the end of the search path.
+"""
+
+# An import of pathlib could still find a module of the project.
+# ruff: noqa: PTH100, PTH112, PTH120, PTH208
+
+import os
+import sys
+
+
+def _has_our_code(folder: str) -> bool:
+    """Whether BleepStore or a plugin is in a folder. It then still replaces an installed version."""
+    names = os.listdir(folder) if os.path.isdir(folder) and os.access(folder, os.R_OK) else ()
+    return any(name == "bleepstore" or name.startswith("bleepstore_") for name in names)
+
+
+def _search_path() -> list[str]:
+    """The standard library, folders with our code, the installed packages, and the folders of the project."""
+    library = os.path.dirname(os.__file__)
+    standard = [entry for entry in sys.path if entry == library or entry.endswith("lib-dynload")]
+    try:
+        given = [
+            os.path.abspath(entry) for entry in ("", *os.environ.get("PYTHONPATH", "").split(os.pathsep))
+        ]
+    except FileNotFoundError:  # a test has deleted the current folder
+        given = []
+    installed = [entry for entry in sys.path if entry not in given]
+    return list(dict.fromkeys([*standard, *filter(_has_our_code, given), *installed, *given]))
+
+
+if __name__ == "__main__":
+    sys.path[:] = _search_path()
+    os.environ["PYTHONPATH"] = os.pathsep.join(sys.path)  # for workers and other child processes
+
+    from bleepstore.testing.process import main
+
+    sys.exit(main(*sys.argv[1:]))
