@@ -56,6 +56,7 @@ help:
 	@echo "make fill-disks                                fill three disks of one server (needs root)"
 	@echo "make torture [MINUTES=30] [SEED=...] [LOG=postgres]   test failures of cluster nodes under load"
 	@echo "make torture-log                               test a damaged log in each order of starts"
+	@echo "make instructions [OLD=COMMIT] [NEW=COMMIT]    compare the instructions of a start and of small requests"
 	@echo "make bench [QUICK=1] [PEERS=\"--peer N=URL\"]    compare the speed with other servers"
 	@echo "make bench-large [QUICK=1]                     compare it for objects of 10 MiB and more"
 	@echo
@@ -146,7 +147,7 @@ $(error SUITE=$(SUITE) is none of: core $(filter-out __pycache__,$(notdir $(SUIT
 endif
 endif
 
-test-full: $(VENV)/.development $(CI_TOOLS) client-environments $(SPHINX)/.installed
+test-full: $(VENV)/.development $(CI_TOOLS) client-environments $(SPHINX)/.installed $(MISSING_VALGRIND)
 	@export TEST_SEED=$(or $(SEED),$(NEW_SEED)); echo "seed of the property tests: $$TEST_SEED"; \
 		$(BIN)/python $(PYTEST) $(PARALLEL) $(if $(SUITE),$(SUITE_FOLDERS)) $(OPTIONS)
 
@@ -171,7 +172,7 @@ test-newest:
 	@$(NEWEST_PYTHON) $(PYTEST) $(PARALLEL) --levels=quick $(OPTIONS)
 	@$(NEWEST_PYTHON) $(PYTEST) $(PARALLEL) --levels=ci,full -m "not system" $(NEWEST_SUITES) $(OPTIONS)
 
-test-system: $(VENV)/.development $(CI_TOOLS) $(CLIENTS)/go/.installed $(SPHINX)/.installed
+test-system: $(VENV)/.development $(CI_TOOLS) $(CLIENTS)/go/.installed $(SPHINX)/.installed $(MISSING_VALGRIND)
 	@$(BIN)/python $(PYTEST) $(PARALLEL) -m "system and not repeated" --ignore=tests/protocol/clients $(OPTIONS)
 
 test-asgi: $(VENV)/.tests

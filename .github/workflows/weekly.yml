@@ -41,3 +41,22 @@ jobs:
           python-version: "3.x" # a new version of a dependency may need a new Python
           check-latest: true
       - run: make test-newest PYTHON=python
+
+  # The summary of the run compares this commit with the last release.
+  instructions:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: make instructions PYTHON=python | tee instructions.log
+        shell: bash # with pipefail
+      - run: grep '^|' instructions.log >> "$GITHUB_STEP_SUMMARY"

@@ -52,7 +52,7 @@ $(SDK_LOAD): $(GO_CLIENTS)/go.mod $(GO_CLIENTS)/go.sum $(wildcard $(GO_CLIENTS)/
 	cd $(GO_CLIENTS) && CGO_ENABLED=0 go build -buildvcs=false -o $(abspath $@) ./load
 	@touch $@
 
-.PHONY: bench bench-large bench-scale bench-folders bench-backups bench-snapshots bench-peers sdk-load
+.PHONY: instructions bench bench-large bench-scale bench-folders bench-backups bench-snapshots bench-peers sdk-load
 sdk-load: $(SDK_LOAD)
 bench-peers: $(BENCH_PEERS)/.installed $(EMULATORS)/moto/.installed $(EMULATORS)/seaweedfs/.installed
 
@@ -84,3 +84,7 @@ bench-backups: $(BENCH_ENVIRONMENT)/.installed
 bench-snapshots: $(BENCH_ENVIRONMENT)/.installed system-tools
 	$(BENCH_PYTHON) $(BENCH)/bench_snapshots.py $(BENCH_OPTIONS) $(BENCH_snapshots)
 	$(BENCH_PYTHON) $(BENCH)/summary.py $(BENCH_OUTPUT)
+
+# Without OLD and NEW, it compares the last release with HEAD.
+instructions: $(VENV)/.runtime $(MISSING_VALGRIND)
+	@$(BIN)/python -m tests.performance.instructions $(OLD:%=--old '%') $(NEW:%=--new '%')

@@ -31,3 +31,10 @@ ACTIONLINT := .tools/actionlint
 $(ACTIONLINT)/.installed: tests/support/system.mk
 	$(call from_conda_forge,$(@D),actionlint shellcheck)
 	@touch $@
+
+# It counts instructions. The one on the PATH is used, if there is one.
+VALGRIND := .tools/valgrind
+MISSING_VALGRIND := $(if $(shell command -v valgrind),,$(VALGRIND)/.installed)
+$(VALGRIND)/.installed:
+	$(call from_conda_forge,$(@D),valgrind)
+	@touch $@

@@ -24,7 +24,7 @@ def export(commit: str, folder: Path) -> dict[str, str] | None:
     if code is None:
         return None
     _list_plugins(code, folder)
-    paths = [folder, code / "core" / "src", *code.glob("plugins/*/src")]
+    paths = [folder, code / "core" / "src", *sorted(code.glob("plugins/*/src"))]
     return {"PYTHONPATH": os.pathsep.join(map(str, paths)), "PYTHONDONTWRITEBYTECODE": ""}
 
 
