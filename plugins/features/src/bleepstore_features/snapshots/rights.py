@@ -17,6 +17,7 @@ from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.commands import CreateBucket
 from bleepstore.s3.authorization import MAY_LIST
 from bleepstore.s3.bucket.creation_rights import authorize_creation, authorize_name
+from bleepstore.turns import next_turn
 
 
 def _of_owner(action: str) -> Permission:
@@ -36,6 +37,7 @@ async def authorize_fork(
     Writing to the new bucket needs no allow, but a deny refuses it.
     Returns the documents that a new bucket of this account must get.
     """
+    await next_turn()  # policies can be long, and many forks can arrive at once
     account = x.identity.account
     if account is None or account.id != source.owner:
         raise S3Error("AccessDenied", "Only the account that owns a bucket, and its users, can fork it.")
