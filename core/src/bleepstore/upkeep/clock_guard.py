@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 from bleepstore.exchange import Services
 from bleepstore.http.dates import iso_time
-from bleepstore.metadata import MetadataFull, MetadataUnavailable, Refused
+from bleepstore.metadata import BucketRecord, MetadataFull, MetadataUnavailable, Refused
 from bleepstore.metadata.commands import PutIamDocuments
 from bleepstore.problems import Problem
 
@@ -117,7 +117,8 @@ class ClockGuard:
     async def _write_first(self, assumed: ClockRecord, new: ClockRecord, now: int) -> None:
         """A jump needs a record even in a new store, because the next writes have the wrong time."""
         metadata = self._services.metadata
-        buckets = (await metadata.all_buckets(after="", limit=1)).entries
+        listing = await metadata.all_buckets(after="", limit=1)
+        buckets = [entry for entry in listing.entries if isinstance(entry, BucketRecord)]
         if not buckets:  # nothing can expire
             self._assumed = ClockRecord(now)
         elif new != assumed or new.pauses(now) or now - buckets[0].created >= DAY:
