@@ -36,7 +36,6 @@ from bleepstore.config.data_directory import (
 from bleepstore.config.loader import Configuration
 from bleepstore.config.run_file import run_file
 from bleepstore.config.server_address import note_address
-from bleepstore.config.setting_values import COMMAND_LINE
 from bleepstore.server import logs, startup
 from bleepstore.server.heap_trimmer import use_one_heap
 from bleepstore.server.sockets import BindFailed, PortRefused, bind_with_retries
@@ -159,7 +158,7 @@ def _bind(settings: Settings, option: str) -> list[socket.socket]:
         return bind_with_retries(settings.server.host, settings.server.port, option)
     except BindFailed as error:
         name = "server.port" if isinstance(error, PortRefused) else "server.host"
-        if settings.sources.get(name, COMMAND_LINE) != COMMAND_LINE:
+        if ":" in settings.sources.get(name, ""):  # FILE:LINE
             error.args = (f"{name}: {error}",)
         raise
 
