@@ -40,7 +40,7 @@ def choose_calls(manager: Manager, specs: Sequence[tuple[str, CallSpec]]) -> Cho
     foreign = [(plugin, spec) for plugin, spec in specs if plugin not in manager.built_ins]
     _check(built_in)
     _check(foreign)
-    older, newer, shared, notices = [], [], set(), []
+    older, newer, shared, notices = list[CallSpec](), list[CallSpec](), set[str](), list[str]()
     for owner, spec in built_in:
         is_replaced, is_disabled = False, owner in manager.disabled_features
         for plugin, other in foreign:
