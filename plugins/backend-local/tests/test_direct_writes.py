@@ -13,7 +13,7 @@ from bleepstore.plugin import Context
 from bleepstore.settings import MetadataSettings, Settings
 from bleepstore.storage import BackendFailed, OutOfSpace
 from bleepstore.testing.storage import MIB, random_bytes
-from bleepstore_backend_local.backup import file_systems
+from bleepstore_backend_local.blobs import mount_table
 from bleepstore_backend_local.blobs import direct_writes, write_buffers
 from bleepstore_backend_local.blobs.direct_writes import MIN_PIECE, PAGE
 from bleepstore_backend_local.blobs.format import BlockSums
@@ -189,7 +189,7 @@ def test_setting_reaches_the_backend_unless_durability_is_relaxed(durability, si
 async def test_btrfs_gets_direct_writes_only_if_they_are_set(
     storage, root, writes, tmp_path, monkeypatch, is_set, direct
 ):
-    monkeypatch.setattr(file_systems, "MOUNTS", mounts := tmp_path / "mountinfo")
+    monkeypatch.setattr(mount_table, "MOUNTS", mounts := tmp_path / "mountinfo")
     mounts.write_text(f"2 1 0:40 / {root.resolve()} rw - btrfs /dev/sdb rw,compress=zstd:3\n")
     storage.direct_on_btrfs = is_set
     await store(storage, PIECES)

@@ -16,7 +16,7 @@ from time import monotonic
 
 import pytest
 from bleepstore.storage import BackendFailed, OutOfSpace, Target, Unavailable
-from bleepstore_backend_local.backup import file_systems
+from bleepstore_backend_local.blobs import mount_table
 from bleepstore_backend_local.blobs import direct_writes, staging
 from bleepstore_backend_local.disks import disk_file, free_space
 from bleepstore_backend_local.disks.choosing import choose_target, least_for_database
@@ -271,7 +271,7 @@ async def test_failed_direct_write_continues_on_next_disk(storage, direct, disks
 async def test_each_disk_avoids_direct_writes_only_if_it_has_btrfs(
     storage, direct, disks, monkeypatch, btrfs, is_set, is_direct
 ):
-    monkeypatch.setattr(file_systems, "type_of", lambda path: "btrfs" if disks.name_of(path) == btrfs else "")
+    monkeypatch.setattr(mount_table, "type_of", lambda path: "btrfs" if disks.name_of(path) == btrfs else "")
     storage.direct_on_btrfs = is_set
     calls = disks.fail_directly(errno.ENOSPC, after=0)
     await send(await stage(storage))

@@ -86,7 +86,7 @@ from bleepstore.s3.router import OperationTable, RouteConflict
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.storage import StorageBackend, StorageFault
 from bleepstore.terminal import NO_STORE, CommandFailed
-from bleepstore.upkeep.clock_guard import guard_clock
+from bleepstore.monitoring.clock_guard import guard_clock
 from bleepstore.upkeep.event_delivery import NewSinks, delivery
 
 if TYPE_CHECKING:

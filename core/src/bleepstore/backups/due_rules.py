@@ -14,7 +14,7 @@ from bleepstore.settings import LifecycleSettings
 from bleepstore.sqlite.newest_write import newest_write
 from bleepstore.sqlite.schema import connect
 from bleepstore.sqlite.snapshot import SnapshotEngine
-from bleepstore.upkeep.clock_guard import DOCUMENT, MAX_DAYS, ClockRecord
+from bleepstore.monitoring.clock_guard import DOCUMENT, MAX_DAYS, ClockRecord
 from bleepstore.upkeep.stored_rules import DOCUMENTS, aged_versions, stored_rules, uploads
 
 SHOWN = 20

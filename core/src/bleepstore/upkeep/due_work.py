@@ -15,7 +15,7 @@ from weakref import WeakValueDictionary
 
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
-from bleepstore.upkeep.clock_guard import ClockGuard
+from bleepstore.monitoring.clock_guard import ClockGuard
 
 Work: TypeAlias = Callable[[Services, BucketRecord, int], Awaitable[Mapping[str, int]]]
 """Gets the aged bucket, and by how many milliseconds it was aged. Returns counts of its actions, by name."""

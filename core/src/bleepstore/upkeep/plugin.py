@@ -15,7 +15,7 @@ from bleepstore.plugin import API_VERSION, BackgroundTask, CommandSpec, Context,
 from bleepstore.problems import Problem
 from bleepstore.settings import Settings, UpkeepSettings
 from bleepstore.storage import ENDINGS
-from bleepstore.upkeep.clock_guard import ClockGuard
+from bleepstore.monitoring.clock_guard import ClockGuard
 
 if TYPE_CHECKING:
     from bleepstore.upkeep.rescanning.scanner import Scanner

@@ -15,7 +15,7 @@ from bleepstore.storage import Unavailable
 from bleepstore.storage.measures import Measure
 from bleepstore.testing.metadata.kit_store import OWNER, START
 from bleepstore.upkeep.cleanup import expire_uploads
-from bleepstore.upkeep.clock_guard import ClockGuard, guard_clock
+from bleepstore.monitoring.clock_guard import ClockGuard, guard_clock
 from bleepstore.xml.shapes import (
     AbortIncompleteMultipartUpload,
     LifecycleConfiguration,

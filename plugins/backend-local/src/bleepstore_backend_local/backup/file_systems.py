@@ -15,7 +15,8 @@ from typing import NamedTuple
 
 from bleepstore.storage.disk_files import is_present
 
-MOUNTS = Path("/proc/self/mountinfo")
+from bleepstore_backend_local.blobs.mount_table import MOUNTS, mount_of
+
 BLOCK_DEVICES = Path("/sys/dev/block")
 TRANSIENT = ("tmpfs", "ramfs", "overlay")
 """Types of file systems that end with a restart or with their container."""
@@ -35,7 +36,7 @@ def file_system_of(folder: Path) -> FileSystem:
     existing = next(path for path in (real, *real.parents) if is_present(path))
     device = existing.stat().st_dev
     mount_point = next(path for path in (existing, *existing.parents) if os.path.ismount(path))
-    kind, source = _mount_of(existing)
+    kind, source = mount_of(existing, MOUNTS)
     disks = {f"device {device}", *_disks_below(device)}
     if kind == "zfs":
         disks.add(f"pool {re.split('[/@]', source)[0]}")
@@ -46,23 +47,6 @@ def file_system_of(folder: Path) -> FileSystem:
         if kind == "btrfs":
             disks.add(source)
     return FileSystem(device, mount_point, frozenset(disks), kind in TRANSIENT)
-
-
-def type_of(folder: Path) -> str:
-    """The type of the file system of a folder, such as ``ext4``. It is empty except on Linux."""
-    return _mount_of(Path(os.path.realpath(folder)))[0]
-
-
-def _mount_of(folder: Path) -> tuple[str, str]:
-    """The type and the source of the last mount at the longest part of the path. Empty except on Linux."""
-    mounts = {}
-    with contextlib.suppress(OSError):
-        for line in MOUNTS.read_bytes().splitlines():
-            before, _, after = line.partition(b" - ")
-            point = re.sub(rb"\\([0-3][0-7]{2})", lambda code: bytes([int(code[1], 8)]), before.split()[4])
-            kind, source, *_ = map(os.fsdecode, after.split(b" "))
-            mounts[Path(os.fsdecode(point))] = kind, source
-    return next((mounts[path] for path in (folder, *folder.parents) if path in mounts), ("", ""))
 
 
 def _disks_below(device: int) -> set[str]:

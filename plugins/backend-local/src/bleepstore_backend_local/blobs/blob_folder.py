@@ -107,7 +107,7 @@ class BlobFolder:
         if self.direct_on_btrfs:
             return False
         if self._is_btrfs is None:
-            from bleepstore_backend_local.backup.file_systems import type_of
+            from bleepstore_backend_local.blobs.mount_table import type_of
 
             self._is_btrfs = type_of(self._root) == "btrfs"
         return self._is_btrfs
