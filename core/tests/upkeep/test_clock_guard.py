@@ -6,11 +6,11 @@ from dataclasses import replace
 
 import pytest
 from bleepstore.metadata.commands import PutIamDocuments
+from bleepstore.monitoring.clock_guard import DAY, DOCUMENT, ClockGuard, guard_clock
 from bleepstore.settings import ServerSettings, Settings
 from bleepstore.sqlite.unused_store import is_unused
 from bleepstore.testing.metadata.kit_store import START
 from bleepstore.upkeep.cleanup import expire_uploads
-from bleepstore.monitoring.clock_guard import DAY, DOCUMENT, ClockGuard, guard_clock
 from bleepstore.upkeep.due_work import is_expiry_paused
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]

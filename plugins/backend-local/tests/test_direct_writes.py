@@ -13,8 +13,7 @@ from bleepstore.plugin import Context
 from bleepstore.settings import MetadataSettings, Settings
 from bleepstore.storage import BackendFailed, OutOfSpace
 from bleepstore.testing.storage import MIB, random_bytes
-from bleepstore_backend_local.blobs import mount_table
-from bleepstore_backend_local.blobs import direct_writes, write_buffers
+from bleepstore_backend_local.blobs import direct_writes, mount_table, write_buffers
 from bleepstore_backend_local.blobs.direct_writes import MIN_PIECE, PAGE
 from bleepstore_backend_local.blobs.format import BlockSums
 from bleepstore_backend_local.plugin import LocalSettings, build

@@ -16,8 +16,7 @@ from time import monotonic
 
 import pytest
 from bleepstore.storage import BackendFailed, OutOfSpace, Target, Unavailable
-from bleepstore_backend_local.blobs import mount_table
-from bleepstore_backend_local.blobs import direct_writes, staging
+from bleepstore_backend_local.blobs import direct_writes, mount_table, staging
 from bleepstore_backend_local.disks import disk_file, free_space
 from bleepstore_backend_local.disks.choosing import choose_target, least_for_database
 from bleepstore_backend_local.disks.commands.adding import add_disk

@@ -13,9 +13,9 @@ from bleepstore.admin.processes import Processes
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataBusy, MetadataUnavailable
+from bleepstore.monitoring.clock_guard import ClockGuard
 from bleepstore.monitoring.protection import served_folder
 from bleepstore.storage import Measure, StorageFault
-from bleepstore.monitoring.clock_guard import ClockGuard
 
 LEVELS = {"debug": 10, "info": 20, "warning": 30, "error": 40}
 

@@ -65,6 +65,7 @@ from bleepstore.metadata import (
     MetadataUnavailable,
 )
 from bleepstore.monitoring.alert_settings import configured_alerts
+from bleepstore.monitoring.clock_guard import guard_clock
 from bleepstore.monitoring.metric_registry import MetricRegistry
 from bleepstore.monitoring.problem_monitor import ProblemMonitor
 from bleepstore.objects.encryption.keyring import Keyring
@@ -86,7 +87,6 @@ from bleepstore.s3.router import OperationTable, RouteConflict
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.storage import StorageBackend, StorageFault
 from bleepstore.terminal import NO_STORE, CommandFailed
-from bleepstore.monitoring.clock_guard import guard_clock
 from bleepstore.upkeep.event_delivery import NewSinks, delivery
 
 if TYPE_CHECKING:

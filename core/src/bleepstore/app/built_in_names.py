@@ -71,6 +71,7 @@ ADDED: dict[Version, dict[str, str]] = {
             GetSnapshot ListSnapshots ReadSnapshot RemoveSnapshot RestoreSnapshot SetLeniency TestAlerts
         """,
     },
+    (2, 7): {"admin call": "ConfirmClock"},
 }
 """By version and kind, the names that came with it. The version of a name is that of its first release.
 

@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Literal, cast
 
 from bleepstore.admin.readiness import Scans
 from bleepstore.exchange import ExchangeWrapper, Services
+from bleepstore.monitoring.clock_guard import ClockGuard
 from bleepstore.monitoring.failing_work import FailingWork
 from bleepstore.plugin import API_VERSION, BackgroundTask, CommandSpec, Context, ProblemCheck, hookimpl
 from bleepstore.problems import Problem
 from bleepstore.settings import Settings, UpkeepSettings
 from bleepstore.storage import ENDINGS
-from bleepstore.monitoring.clock_guard import ClockGuard
 
 if TYPE_CHECKING:
     from bleepstore.upkeep.rescanning.scanner import Scanner

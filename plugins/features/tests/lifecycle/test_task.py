@@ -9,13 +9,13 @@ from bleepstore import turns, xml
 from bleepstore.metadata import Attributes, ObjectProperties
 from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.metadata.lifecycle_rules import DAY, LIFECYCLE, Rules
+from bleepstore.monitoring.clock_guard import ClockGuard, guard_clock
 from bleepstore.pacer import Pacer
 from bleepstore.settings import Duration, LifecycleSettings, Settings
 from bleepstore.storage import Unavailable
 from bleepstore.storage.measures import Measure
 from bleepstore.testing.metadata.kit_store import OWNER, START
 from bleepstore.upkeep.cleanup import expire_uploads
-from bleepstore.monitoring.clock_guard import ClockGuard, guard_clock
 from bleepstore.xml.shapes import (
     AbortIncompleteMultipartUpload,
     LifecycleConfiguration,
