@@ -21,6 +21,7 @@ from tests.support.wire.signed_wire import Wire
 
 EVERYTHING, NAMED = allow("*"), allow(["s3:*", "bleepstore:DeleteSnapshot"])
 KEEP_BUCKET = deny("s3:DeleteBucket")
+WITH_VERSION_ID = {"Null": {"s3:versionid": "false"}}
 TLS = httpx.create_ssl_context(trust_env=False)
 
 
@@ -90,6 +91,13 @@ def may_remove(server, keys, bucket, *, everywhere=False):
     status, offered = admin_call(server, "GET", f"/buckets/{bucket}/rights", account=keys)
     assert status == 403 or ("bleepstore:DeleteSnapshot" in offered["actions"]) is result
     return result
+
+
+def is_explained_as_allowed(server, user, action, bucket):
+    arn = server.iam.get_user(UserName=user)["User"]["Arn"]
+    question = {"PolicySourceArn": arn, "ActionNames": [action], "ResourceArns": [f"arn:aws:s3:::{bucket}"]}
+    (result,) = server.iam.simulate_principal_policy(**question)["EvaluationResults"]
+    return result["EvalDecision"] == "allowed"
 
 
 def may_fork(server, keys, source, name, *, everywhere=False):
@@ -163,6 +171,7 @@ def test_bucket_policy_gives_no_right_to_snapshots(server, statement, own):
         ([EVERYTHING, deny("s3:*")], False),
         ([EVERYTHING, deny("s3:DeleteObjectVersion", "*/secret/*")], False),
         ([EVERYTHING, deny(["s3:DeleteBucket", "s3:DeleteObjectVersion"], "other", "other/*")], True),
+        ([EVERYTHING, deny("s3:DeleteObjectVersion") | {"Condition": WITH_VERSION_ID}], False),
         ([EVERYTHING, deny("s3:DeleteObject")], True),
         ([EVERYTHING, KEEP_BUCKET | {"Condition": {"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}}}], True),
         ([allow(["*", "bleepstore:Get*"]), KEEP_BUCKET], False),
@@ -172,7 +181,9 @@ def test_bucket_policy_gives_no_right_to_snapshots(server, statement, own):
     ],
 )
 def test_deny_of_deletions_refuses_a_removal_that_no_allow_names(server, statements, expected):
-    assert may_remove(server, keys_with(server, "user", *statements), server.bucket()) is expected
+    (user, keys), bucket = add_user(server, *statements), server.bucket()
+    assert may_remove(server, keys, bucket) is expected
+    assert is_explained_as_allowed(server, user, "bleepstore:DeleteSnapshot", bucket) is expected
 
 
 @pytest.mark.parametrize("place", PLACES)
@@ -239,6 +250,18 @@ def test_fork_needs_no_allow_of_put_object_but_a_deny_for_one_folder_refuses_it(
     assert not may_fork(server, keys, source, name)
 
 
+@pytest.mark.parametrize(
+    ("condition", "expected"),
+    [
+        ({"StringEquals": {"s3:x-amz-acl": "public-read"}}, True),
+        ({"Null": {"s3:x-amz-server-side-encryption": "true"}}, False),
+    ],
+)
+def test_conditional_deny_of_put_object_refuses_a_fork_if_it_could_apply(server, condition, expected):
+    keys = keys_with(server, "user", allow("s3:*"), deny("s3:PutObject") | {"Condition": condition})
+    assert may_fork(server, keys, server.bucket(), new_name()) is expected
+
+
 def may_create_minio(server, keys, *, everywhere=False):
     source = new_name()
     server.client(keys).create_bucket(Bucket=source)
@@ -265,6 +288,7 @@ def test_other_keys_cannot_create_the_bucket_minio(server, place):
 def test_only_own_key_of_the_first_account_creates_the_bucket_minio(server):
     assert server.log_lines(f"{SECOND.access_key}/minio is not created")
     assert not may_create_minio(server, request_session(server.url, FIRST))
+    assert not is_explained_as_allowed(server, add_user(server, EVERYTHING)[0], "s3:CreateBucket", "minio")
     assert may_create_minio(server, FIRST, everywhere=True)
     try:
         assert by_headers(server, keys_with(server, "user", EVERYTHING), "PUT", "/minio") == 200  # it exists

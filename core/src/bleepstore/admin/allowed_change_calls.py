@@ -5,13 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from bleepstore.access import AclRight, Decision, Permission, Scope
-from bleepstore.admin.bucket_rights import (
-    CREATE_SNAPSHOT,
-    DELETE_SNAPSHOT,
-    LIST_BUCKET,
-    READ_SNAPSHOT,
-    snapshot_refusal,
-)
+from bleepstore.admin.bucket_rights import LIST_BUCKET, SNAPSHOT_RIGHTS, snapshot_refusal
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json
 from bleepstore.auth.policies.decision import decide
 from bleepstore.auth.policy_terms import ARN
@@ -62,7 +56,6 @@ PROPERTY_CHANGES = tuple(
     for action in actions
 )
 """Of existing objects. Policies often allow them only for certain tags, ACLs or periods."""
-SNAPSHOT_RIGHTS = (CREATE_SNAPSHOT, DELETE_SNAPSHOT, READ_SNAPSHOT)
 OF_FOLDERS = frozenset(
     f"s3:{action}"
     for action in ("CreateBucket", "DeleteBucket", "PutObject", "DeleteObject", "DeleteObjectVersion")

@@ -22,6 +22,7 @@ LIST_VERSIONS = Permission(action="s3:ListBucketVersions", right=AclRight.READ, 
 CREATE_SNAPSHOT = Permission(action="bleepstore:CreateSnapshot", right=AclRight.OWNER, on=Scope.BUCKET)
 DELETE_SNAPSHOT = Permission(action=SNAPSHOT_REMOVAL, right=AclRight.OWNER, on=Scope.BUCKET)
 READ_SNAPSHOT = Permission(action="bleepstore:ReadSnapshot", right=AclRight.OWNER, on=Scope.BUCKET)
+SNAPSHOT_RIGHTS = (CREATE_SNAPSHOT, DELETE_SNAPSHOT, READ_SNAPSHOT)
 UNSIGNED = "Sign the request by Signature Version 4, for the service s3."
 _REQUESTER_PAYS = "requester-pays"
 

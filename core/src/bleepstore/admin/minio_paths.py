@@ -30,6 +30,14 @@ def name_refusal(services: Services, name: str, *, is_first_account: bool) -> st
     return None if is_first_account else f"{reason}, so only the first account's own key can create it"
 
 
+def creation_refusal(x: Exchange, name: str) -> str | None:
+    """The same for the sender of a request."""
+    identity = x.identity
+    is_own_key = identity.user is None and identity.session is None and not identity.is_restricted
+    is_first = identity.account is not None and identity.account.id == x.services.accounts.first.id
+    return name_refusal(x.services, name, is_first_account=is_first and is_own_key)
+
+
 async def is_from_admin_client(x: Exchange) -> bool:
     """Only admin clients sign without a region. They would take a stored object for a success."""
     return "//s3/aws4_" in x.headers.get("authorization", "")

@@ -20,6 +20,8 @@ from bleepstore.access import (
     Scope,
     User,
 )
+from bleepstore.admin.bucket_rights import SNAPSHOT_RIGHTS
+from bleepstore.admin.minio_paths import creation_refusal
 from bleepstore.auth.policies.actions import OF_VERSIONS
 from bleepstore.auth.policies.condition_keys import ELSEWHERE, KEYS, normalized
 from bleepstore.auth.policies.decision import decide, decide_by_policies, refusal
@@ -215,6 +217,8 @@ async def _request(
     operation = next(
         (row for row in call.operations if row.permission.action == needed and not row.per_key), None
     )
+    if of_snapshots := next((right for right in SNAPSHOT_RIGHTS if right.action == action), None):
+        operation = replace(call.x.operation, scope=Scope.BUCKET, permission=of_snapshots, loads=Load.BUCKET)
     if operation is None:
         raise IamError("InvalidInput", f"{action[:128]} is not an action on buckets or objects.")
     access = await _access(call, identity, operation, resource)
@@ -231,6 +235,9 @@ async def _request(
     elif needed != action:
         latest = access.object.version if access.object else None
         access.version = facts.get("s3:versionid") or latest or NULL_VERSION
+    x, is_new = access.exchange, action == "s3:CreateBucket" and access.bucket is None
+    if is_new and (reason := creation_refusal(x, x.bucket_name or "")):
+        return _DECISIONS[Decision.DENY], reason
     decision = await decide(access)
     if decision is Decision.ALLOW:
         return _DECISIONS[decision], access.rule or "the owner has all rights, or an ACL grants this"

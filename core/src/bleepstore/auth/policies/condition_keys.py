@@ -85,7 +85,8 @@ def is_unknown(key: str, access: Access) -> bool:
 
     When the handler has read the body, it authorizes the request again with ``access.facts``.
     """
-    names = _OF_BODIES.get(access.exchange.operation.name) if access.key_prefix is None else _OF_OBJECTS
+    operation = access.exchange.operation.name
+    names = _OF_BODIES.get(operation) if access.key_prefix is None else _OF_WORK.get(operation, _OF_OBJECTS)
     if names is None or access.facts is not None:
         return False
     name = key.partition("/")[0]
@@ -431,6 +432,9 @@ OF_PROPERTIES = frozenset(
 """Condition keys for the headers that set the properties of a new object."""
 _OF_OBJECTS = OF_ENTRIES | OF_PROPERTIES | {OBJECT_TAG, _OBJECT_TAG_KEYS}
 """Condition keys that describe an object, and not the request."""
+_NOT_IN_FORKS = ("s3:x-amz-acl", "s3:x-amz-grant-", "s3:object-lock-")
+_OF_WORK = {"AddFork": frozenset(name for name in _OF_OBJECTS if not name.startswith(_NOT_IN_FORKS))}
+"""The same for work that is known to set fewer properties."""
 _OF_SERVICE: dict[str, Callable[[ServiceCaller], Value]] = {
     "aws:sourcearn": lambda service: ARN + service.bucket,
     "aws:sourceaccount": lambda service: account_number(service.owner),

@@ -36,7 +36,7 @@ async def decide_removal(
     general = [policy for policy in policies if _allows_without_naming(policy, access)]
     for deletion in (
         replace(access, permission=_DELETE_BUCKET, exchange=x),
-        replace(access, permission=_DELETE_VERSION, exchange=x, key="*", key_prefix=""),
+        replace(access, permission=_DELETE_VERSION, exchange=x, key="*", key_prefix="", facts=None),
     ):
         needed, related = await required_actions(deletion, access.bucket)
         if any(policy.decide(deletion, (), [*needed, *related]) is Decision.DENY for policy in general) or (

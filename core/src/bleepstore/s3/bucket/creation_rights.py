@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from bleepstore.access import AclRight, Permission, Scope
-from bleepstore.admin.minio_paths import name_refusal
+from bleepstore.admin.minio_paths import creation_refusal
 from bleepstore.auth.policies.acl import asks_for_private, has_acl_headers
 from bleepstore.auth.policies.controls import OWNERSHIP
 from bleepstore.auth.policy_terms import LOCATION, RESOURCE_TAG, request_tag_facts
@@ -46,10 +46,7 @@ async def authorize_creation(x: Exchange, command: CreateBucket) -> None:
 
 def authorize_name(x: Exchange, name: str) -> None:
     """Authorize the name of a bucket or a fork that does not exist yet. Raises S3Error AccessDenied."""
-    identity = x.identity
-    is_own_key = identity.user is None and identity.session is None and not identity.is_restricted
-    is_first = identity.account is not None and identity.account.id == x.services.accounts.first.id
-    if reason := name_refusal(x.services, name, is_first_account=is_first and is_own_key):
+    if reason := creation_refusal(x, name):
         raise S3Error("AccessDenied", f"Choose another name: {reason}.")
 
 

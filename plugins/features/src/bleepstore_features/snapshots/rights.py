@@ -58,7 +58,8 @@ async def authorize_fork(
     await _require_all_keys(copying, source, _READS, "A fork")
     await _require(_all_keys(copying, source, "s3:ListObjectAnnotations"), "A fork", needs_allow=False)
     target = BucketRecord(id=0, name=name, owner=account.id, region=region, created=command.at)
-    await _require(_all_keys(copying, target, "s3:PutObject"), "A fork", needs_allow=False)
+    writing = _all_keys(implied_request(x, "AddFork"), target, "s3:PutObject")
+    await _require(writing, "A fork", needs_allow=False)
     return documents_of_owner(account)
 
 
