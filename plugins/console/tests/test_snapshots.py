@@ -6,6 +6,7 @@ import re
 
 import pytest
 
+from tests.access.iam.guarded_scene import admin_call
 from tests.support.accounts import FIRST
 from tests.support.held_copies import held_copies, server_that_holds_copies
 from tests.support.query_calls import connect
@@ -190,6 +191,16 @@ def test_fork_with_a_taken_name_shows_the_form_again(console, bucket, snapshot):
     page = text(console.post(f"/buckets/{bucket}/forks", data=fields), 409)
     assert "No fork was created." in page
     assert all(f'name="{name}" value="{value}"' in page for name, value in fields.items())
+
+
+def test_fork_above_the_quota_is_not_shown_as_a_missing_right(console, server, bucket, snapshot):
+    path = f"/accounts/{FIRST.access_key}/quota"
+    assert admin_call(server, "PUT", path, {"max_bytes": None, "max_objects": 1})[0] == 200
+    try:
+        page = text(console.post(f"/buckets/{bucket}/forks", data={"name": f"{bucket}-fork"}), 403)
+    finally:
+        admin_call(server, "PUT", path, {"max_bytes": None, "max_objects": None})
+    assert ("The quota is exceeded" in page, "can give you the right" in page) == (True, False)
 
 
 def test_bucket_with_snapshots_is_not_emptied_by_a_deletion(console, sign_in_with, s3, bucket, snapshot):
