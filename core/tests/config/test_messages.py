@@ -131,13 +131,30 @@ def test_error_never_contains_a_secret(load_text, text):
             "c.yaml:2: invalid YAML (could not determine a constructor",
         ),
         ("server:\n  host: 2020-99-99\n", "c.yaml:2: month must be in 1..12"),
-        ("a: \x07\n", "c.yaml: unacceptable character"),
+        ("a: \x07\n", "c.yaml: unacceptable character 0x07 in line 1"),
         ("? [a]\n: 2\n", "c.yaml:1: ['a']: unknown key"),
         ("server:\n\tport: 1\n", "c.yaml:2: invalid YAML (found character '\\t' that cannot start any token"),
     ],
 )
 def test_unreadable_file_is_reported_in_one_line(load_text, text, message):
     assert refused(load_text, text).startswith(message)
+
+
+@pytest.mark.parametrize(
+    ("text", "hint"),
+    [
+        ('server:\n  region: "eu\n  port: 1\n', "; a quote or bracket begins in line 2"),
+        ("server:\n  domains: [a\n  port: 1\n", "; a quote or bracket begins in line 2"),
+        ('data_dir: "C:\\Users\\me"\n', "; write a path with backslashes in single quotes"),
+    ],
+)
+def test_mistake_of_syntax_gets_a_hint(load_text, text, hint):
+    assert refused(load_text, text).endswith(hint)
+
+
+def test_error_about_the_parent_of_the_data_directory_names_its_line(load_text):
+    error = "/srv: Permission denied for the user 1:1: run `mkdir -p /srv/new && chown 1:1 /srv/new`"
+    assert "c.yaml:2: data_dir: /srv: " in load_text("\ndata_dir: /srv/new").with_source(error)
 
 
 def test_missing_configuration_file_is_reported_in_one_line(tmp_path):

@@ -9,6 +9,8 @@ from bleepstore.cli.main import main
 from bleepstore.config.named_files import check_files
 from bleepstore.objects.encryption.root_keys import new_key
 
+from tests.support.dated_certificates import write_certificate
+
 TARGET = "replication: {targets: {b: {endpoint: 'https://s3.example', access_key: a, secret_key: s, %s}}}"
 
 
@@ -37,6 +39,15 @@ def test_config_check_warns_of_missing_file_and_fails_for_unreadable_one(capsys,
     file.touch(0o600)
     file.write_text(new_key())
     assert main(["config", "check", "c.yaml", "--strict"]) == 0
+
+
+def test_config_check_warns_of_a_key_that_the_server_cannot_load(capsys, tmp_path):
+    certificate, key = write_certificate(tmp_path, 100, 50)
+    Path("c.yaml").write_text(f"server:\n  tls:\n    certificate: {certificate}\n    key: {key}")
+    assert main(["config", "check", "c.yaml", "--strict"]) == 0
+    key.write_bytes(certificate.read_bytes())
+    assert main(["config", "check", "c.yaml", "--strict"]) == 2
+    assert f"c.yaml:4: server.tls.key: {key}: contains no private key" in capsys.readouterr().out
 
 
 def test_strict_config_check_with_warning_prints_it_and_fails(capsys):

@@ -78,5 +78,5 @@ def _subjects(
 
 
 def _is_about(text: str, subject: str) -> bool:
-    """The text of an OSError has its file at the end, in quotes."""
-    return re.search(rf"(?:^|\[Errno \d+\] [^:]*: '){subject}[:/ ']", text) is not None
+    """The text of an OSError has its file at the end, in quotes. A missing folder is in the remedy."""
+    return re.search(rf"(?:^|\[Errno \d+\] [^:]*: '|`mkdir -p '?){subject}[:/ ']", text) is not None

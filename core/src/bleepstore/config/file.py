@@ -178,6 +178,7 @@ def _hint(text: str, line: int) -> str:
         ("[=:]\\s*\\[?[\u2018\u201c\u201e]", '; replace the curly quotes with "'),
         (r"rights: +[a-z-]+: ", "; write rights without a space, such as read-write:lake"),
         (r"^ *\t", "; indent with spaces"),
+        (r'"[A-Za-z]:\\', "; write a path with backslashes in single quotes"),
     )
     return next((hint for pattern, hint in hints if re.search(pattern, content)), "")
 
@@ -217,9 +218,14 @@ def _yaml(path: Path, text: str, *, is_value: bool = False) -> ConfigFile:
         # YAML reads a secret that begins with * or ! as an alias or a tag, and the parser quotes it.
         reason = re.sub(r"(alias|tag|tag handle) ['\"].*", r"\1", str(error.problem or error.context))
         hint = _hint(text, mark.line + 1) if mark is not None else ""
+        if error.context_mark and re.search("quoted scalar|flow (seq|map)", error.context or "") and not hint:
+            hint = f"; a quote or bracket begins in line {error.context_mark.line + 1}"
         raise ConfigError(
             f"{path}{line}: invalid YAML ({reason}): check indentation, colons, quotes and brackets{hint}"
         ) from None
+    except yaml.reader.ReaderError as error:
+        number = text.count("\n", 0, error.position) + 1
+        raise ConfigError(f"{path}: unacceptable character {error.character:#04x} in line {number}") from None
     except yaml.YAMLError as error:
         raise ConfigError(f"{path}: {' '.join(str(error).split())}") from None
     except (ValueError, TypeError) as error:  # an invalid date, or a list as key

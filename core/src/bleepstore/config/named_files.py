@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import errno
 import os
+import ssl
 import stat
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import is_dataclass
@@ -17,6 +18,7 @@ from typing import Any
 from bleepstore.config.data_directory import FILES, database_path, is_located
 from bleepstore.config.file import KeyPath, dotted
 from bleepstore.config.served_folder import check_store
+from bleepstore.http.outgoing_tls import UnusableFile, load_certificate
 from bleepstore.kms import KeyUnavailable
 from bleepstore.objects.encryption.root_keys import read_key_file
 from bleepstore.settings import ConfigError, Settings, TargetSettings, settable
@@ -62,7 +64,22 @@ def check_files(
             )
     if errors:
         raise ConfigError("; ".join(map(with_source, errors)))
-    return [*map(with_source, warnings)]
+    return [*map(with_source, (*warnings, *_unusable_certificate(settings)))]
+
+
+def _unusable_certificate(settings: Settings) -> Iterator[str]:
+    """A warning, because CI may check a configuration with placeholders."""
+    certificate, key = settings.server.tls.certificate, settings.server.tls.key
+    if certificate is None or key is None or not (certificate.is_file() and key.is_file()):
+        return
+    if b"ENCRYPTED" in key.read_bytes():  # OpenSSL would ask for the passphrase
+        yield f"server.tls.key: {settings.shown(key)}: is encrypted; decrypt it with `openssl pkey`"
+        return
+    try:
+        load_certificate(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), certificate, key)
+    except UnusableFile as error:
+        name, path = ("certificate", certificate) if error.filename == certificate else ("key", key)
+        yield f"server.tls.{name}: {settings.shown(path)}: {error.strerror}; the server cannot use it"
 
 
 def check_folder(settings: Settings) -> list[str]:
