@@ -24,13 +24,17 @@ SnapshotUndo._change = _change
 """
 
 
-@pytest.mark.parametrize("killed", ["server", "command"])
-def test_printed_way_back_returns_all_objects(tmp_path, killed):
+@pytest.mark.parametrize(
+    ("killed", "has_versions"), [("server", False), ("command", False), ("command", True)]
+)
+def test_printed_way_back_returns_all_objects(tmp_path, killed, has_versions):
     held = tmp_path / "held"
     held.touch()
     server = ServerProcess(tmp_path, prelude=HOLD_SECOND_HALF.format(path=str(held)))
     try:
         bucket = server.start().bucket()
+        if has_versions:
+            server.s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
         take(server, bucket)
         for key in KEYS:
             server.s3.put_object(Bucket=bucket, Key=key)
@@ -50,7 +54,8 @@ def test_printed_way_back_returns_all_objects(tmp_path, killed):
             wait_for(lambda: server.log_lines("has restored the snapshot"))
         printed = command(server, "undo", bucket, "--snapshot", "monday")
         way_back = printed.partition("to undo this, use ")[2].split()
-        assert (server.keys(bucket), snapshot_names(server, bucket)) == ([], ["monday", way_back[1]])
+        assert server.keys(bucket) == []
+        assert snapshot_names(server, bucket)[1:] == ([] if has_versions else [way_back[1]])
         command(server, "undo", bucket, *way_back)
         assert server.keys(bucket) == KEYS
     finally:

@@ -45,6 +45,7 @@ def run(options: Namespace) -> int:
             place = f"{bucket}/{prefix}" if prefix else bucket
             print_shown(f"{place} {goal}:", *_show(reply, done=False))
         if not options.dry_run:
+            planned_at = reply["before"]
             reply = server.call("POST", *path, content={**content, "dry_run": False})
             if not options.json:
                 print_shown("", *_show(reply, done=True))
@@ -53,7 +54,8 @@ def run(options: Namespace) -> int:
                     print_shown(f"this continues an unfinished undo; the state between the runs is {state}")
                 if reply.get("kept_as"):
                     print_shown(f"to undo this, use --snapshot {reply['kept_as']}")
-                elif reply["restored"] or reply["deleted"]:
+                elif reply["restored"] or reply["deleted"] or (reply["before"] or "") < (planned_at or ""):
+                    # An earlier time is that of a run that the server finished after its command was killed.
                     print_shown(f"to undo this, use --to {reply['before']}")
     if options.json:
         print_json(reply, indent=2)
