@@ -152,8 +152,9 @@ def test_restore_follows_own_link_at_objects(linked_blob, run, command, store):
     content = ("data" / linked_blob).read_bytes()
     ("data" / linked_blob).unlink()
     code, output = run(command)
-    assert code == 0, output
+    assert (code, "symbolic link" in output) == (0, False), output
     assert (store / linked_blob).read_bytes() == content
+    assert run("scrub")[0] == 0
 
 
 @pytest.mark.ci

@@ -49,7 +49,7 @@ def check_backup_files(folder: Path, *, with_blobs: bool = False, to_restore: bo
     """Raises MetadataFailed with the path of the first odd file, and OSError. Files may be missing.
 
     ``with_blobs``: also check the type of each blob's file. Otherwise the caller must do that.
-    ``to_restore``: the caller only reads the blobs, so ``objects`` may be a link of root or of this user.
+    ``to_restore``: the caller writes no backup there, so ``objects`` may be a link of root or of this user.
     """
     for entry in _entries(folder):
         if entry.name in _SMALL_FILES or entry.name.startswith(f".{BACKUP_MARKER}-claim-"):

@@ -92,7 +92,7 @@ class SnapshotEngine(SqliteReads):
             from bleepstore.sqlite.backup_files import check_backup_files
             from bleepstore.sqlite.foreign_schema import check_schema
 
-            check_backup_files(self._path.parent, with_blobs=True)
+            check_backup_files(self._path.parent, with_blobs=True, to_restore=True)
             check_schema(self._path)
 
     def _hold(self) -> None:
