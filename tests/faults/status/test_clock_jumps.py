@@ -66,6 +66,22 @@ def test_start_with_a_wrong_clock_deletes_nothing_until_the_remedy_is_run(tmp_pa
     assert server.log_lines("Traceback") == []
 
 
+def test_import_with_a_wrong_clock_does_not_hide_the_jump(tmp_path):
+    (tmp_path / "files/other").mkdir(parents=True)
+    server = ServerProcess(tmp_path, settings={"upkeep": {"interval": 1}})
+    try:
+        fill(server.start().s3)
+        server.stop()
+        (tmp_path / "files/other/a").write_text("a")
+        ahead("import", server.data, tmp_path / "files", "--config", server.configure())
+        server.prelude = AHEAD
+        server.start()
+        wait_for(lambda: "clock has jumped" in ahead("admin", "tasks", "--endpoint", server.url))
+        assert left(server) == (2, 1)
+    finally:
+        server.kill()
+
+
 @pytest.mark.full
 def test_restore_of_an_old_backup_says_that_rules_are_paused(tmp_path):
     server = ServerProcess(tmp_path)

@@ -65,7 +65,7 @@ from bleepstore.metadata import (
     MetadataUnavailable,
 )
 from bleepstore.monitoring.alert_settings import configured_alerts
-from bleepstore.monitoring.clock_guard import guard_clock
+from bleepstore.monitoring.clock_guard import guard_clock, record_jump
 from bleepstore.monitoring.metric_registry import MetricRegistry
 from bleepstore.monitoring.problem_monitor import ProblemMonitor
 from bleepstore.objects.encryption.keyring import Keyring
@@ -265,7 +265,9 @@ class App:
             # record=False: the shell of a command may lack the environment variables of the server.
             self.services = await self._open_engines(claim=claim, shared=shared, record=False)
             # The workers of a running server would not notice a new dialect.
-            await self._open_dialect(record=create and not self.services.metadata.attached)
+            await self._open_dialect(record=(writes := create and not self.services.metadata.attached))
+            if writes:
+                await record_jump(self.services)
 
     async def stop(self) -> None:
         """Stop background work, call the plugins' stop hooks, close the engines. Idempotent."""

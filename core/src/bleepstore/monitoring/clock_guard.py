@@ -171,6 +171,15 @@ def guard_clock(services: Services) -> None:
         services.shared[ClockGuard] = ClockGuard(services)
 
 
+async def record_jump(services: Services) -> None:
+    """Call it before a command writes objects. Without a record, their dates would hide a jump."""
+    guard_clock(services)
+    guard = services.shared.pop(ClockGuard, None)
+    with contextlib.suppress(MetadataFull, MetadataUnavailable, Refused):  # the command meets the same fault
+        if guard is not None and await guard.is_paused(services.clock()):
+            await guard.update()
+
+
 def _problem(record: ClockRecord, now: int) -> Problem:
     confirm = "run `bleepstore admin confirm-clock`"
     if record.is_jump(now):
@@ -180,14 +189,16 @@ def _problem(record: ClockRecord, now: int) -> Problem:
             f"({_date(record.time)})"
         )
         remedy = (
-            f"If the clock is wrong, correct it. If it is right, for example after a long stop, {confirm}."
+            "If the clock is wrong, correct it. If it is right, for example after a long stop, see what would "
+            f"expire with `bleepstore lifecycle BUCKET`, and {confirm}."
         )
     else:
         date = _date((record.behind or 0) + HOUR)
         cause = f"the clock showed {date} for a while, and objects may have this date"
         remedy = (
-            "See what would expire with `bleepstore lifecycle BUCKET`, and upload the objects with a wrong "
-            f"date again. Then {confirm}."
+            "See what would expire with `bleepstore lifecycle BUCKET`. Objects, older versions, deletions "
+            "and locks of that time look old: upload or restore those that you need, and extend their "
+            f"retentions. Then {confirm}."
         )
     text = f"Expiry is paused, because {cause}. No objects, older versions, uploads or waiting events expire."
     return Problem(kind="clock-jumped", severity="warning", text=text, remedy=remedy)
