@@ -189,8 +189,8 @@ def _problem(record: ClockRecord, now: int) -> Problem:
             f"({_date(record.time)})"
         )
         remedy = (
-            "If the clock is wrong, correct it. If it is right, for example after a long stop, see what would "
-            f"expire with `bleepstore lifecycle BUCKET`, and {confirm}."
+            "If the clock is wrong, correct it. If it is right, for example after a long stop, see what "
+            f"would expire with `bleepstore lifecycle BUCKET`, and {confirm}."
         )
     else:
         date = _date((record.behind or 0) + HOUR)
