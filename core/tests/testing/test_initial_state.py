@@ -246,10 +246,11 @@ WITHOUT_RESET = {
     "it depends on iam_seq, or on ids of buckets, which are not used again": (
         "DailySchedule OrphanedRules ReplicationCounts Witnesses _UsedDocuments"
     ),
-    "it belongs to running requests": "Pacer _Listeners _Pending _Turns",
+    "it belongs to running requests": "Pacer _Beginnings _Listeners _Pending _Turns",
     "it is computed again in each round": ("KeyCheck ProblemMonitor Scans WaitingGarbage _WatchHolder"),
     "it is a metric or limits log lines": "FilterCounts ReplyBatches RequestCounters _Logged",
     "only clusters have it": "RepairSchedule",
+    "servers for tests do not have it": "ClockGuard",
 }
 """The classes in ``Services.shared`` that need no method ``reset_for_tests``, by the reason."""
 

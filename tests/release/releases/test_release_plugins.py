@@ -55,7 +55,7 @@ def installed(release: str, tmp_path: Path) -> Callable[[str], tuple[Path, dict[
 
 @pytest.mark.system  # the kits take half a minute for each release
 @pytest.mark.parametrize("name", ["shelf", "cloud"])
-def test_generated_plugin_of_a_release_passes_its_tests(installed, name):
+def test_generated_plugin_of_a_release_passes_its_tests(installed, release, name):
     source, environ = installed(name)
     done = subprocess.run(
         [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"],
@@ -66,8 +66,12 @@ def test_generated_plugin_of_a_release_passes_its_tests(installed, name):
         check=False,
     )
     assert done.returncode == 0, done.stdout[-8000:] + done.stderr[-2000:]
-    assert ", 2 skipped" in done.stdout.splitlines()[-1]  # its tests do not damage blobs
-    assert "the backend may serve damaged bytes with status 200" in done.stdout
+    assert "not published" not in done.stdout
+    if release in ("f5aed7d", "e4efe20", "d012972", "bc53116"):  # their tests do not damage blobs
+        assert ", 2 skipped" in done.stdout.splitlines()[-1]
+        assert "the backend may serve damaged bytes with status 200" in done.stdout
+    else:
+        assert "skipped" not in done.stdout.splitlines()[-1]
 
 
 def ask(

@@ -1,6 +1,6 @@
 """``python -P _launcher.py ARGUMENTS``: runs ``testing.process`` with a search path for the server.
 
-A project can have a ``secrets.py`` or a ``yaml.py`` in the current folder or on ``PYTHONPATH``. These folders
+A project can have a module ``secrets`` or ``yaml`` in the current folder or on ``PYTHONPATH``. These folders
 can also have a plugin or a library that the server needs, so they move to the end of the search path.
 """
 

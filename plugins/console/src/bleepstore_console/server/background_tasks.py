@@ -12,6 +12,7 @@ PURPOSES = {
     "abandoned": "Remove data of interrupted uploads",
     "access-log": "Write access logs into buckets",
     "analytics": "Write storage class analyses",
+    "clock": "Record the time, to notice a wrong clock",
     "console": "Serve this console",
     "copies": "Finish copying and deleting snapshots and forks",
     "disk-stamps": "Notice disks that were rolled back",
