@@ -38,6 +38,7 @@ from bleepstore.sqlite.apply.machine import APPLY, State
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD
 from bleepstore.sqlite.apply.usage_counters import COUNT
 from bleepstore.sqlite.rows import OVERHEAD, USAGE, dump_attributes, load_attributes, usage_values
+from bleepstore.sqlite.seal_filling import FillSeals
 from bleepstore.sqlite.shrinking import Shrink
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
@@ -403,8 +404,9 @@ def test_apply_reads_no_clock_and_no_random_number(
         replica = Replica(connection)
         replica.run(script)
         assert not [answer for answer in replica.answers if isinstance(answer, tuple)]
-    assert {type(command) for script in scripts for command in script} == set(APPLY) - {Shrink}
-    aggregates = {"sum", "max", "min", "count"}
+    assert {type(command) for script in scripts for command in script} == set(APPLY) - {Shrink, FillSeals}
+    aggregates = {"sum", "max", "min", "count", "total"}
+    functions -= {"seal", "changes", "rtrim", "char"}  # for the checksums of rows
     assert functions <= aggregates | {"coalesce", "iif", "json_extract", "json_valid", "length", "glob"}
 
 
@@ -651,7 +653,7 @@ def test_bucket_with_many_uploads_is_deleted_in_short_transactions(
     )
     before = connection.total_changes
     replica.run([c.DeleteBucket(id="2", at=2, bucket=1)])
-    assert connection.total_changes - before < 1200
+    assert connection.total_changes - before < 2400  # with their seals
     while left := connection.execute("SELECT id FROM uploads LIMIT 500").fetchall():
         for (upload,) in left:
             replica.run([c.AbortUpload(id="3", at=3, bucket=1, key="k", upload=upload)])

@@ -43,6 +43,7 @@ from bleepstore.metadata.commands import (
 )
 from bleepstore.sqlite.apply.machine import APPLY
 from bleepstore.sqlite.packing import pack, unpack
+from bleepstore.sqlite.seal_filling import FillSeals
 from bleepstore.sqlite.shrinking import Shrink
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
@@ -109,7 +110,7 @@ any_value = st.one_of([records_of(kind) for kind in (*COMMANDS, *RESULTS)])
 
 def test_every_command_can_be_encoded_and_applied() -> None:
     assert set(COMMANDS) <= set(_RECORDS.values())
-    assert {*COMMANDS, Shrink} == set(APPLY)
+    assert {*COMMANDS, Shrink, FillSeals} == set(APPLY)
 
 
 @patient

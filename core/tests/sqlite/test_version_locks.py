@@ -26,6 +26,7 @@ from bleepstore.metadata.watch_commands import ExpireWatches, WatchBucket
 from bleepstore.metadata.write_times import RecordWriteTimes
 from bleepstore.sqlite.apply import key_versions, version_locks
 from bleepstore.sqlite.apply.machine import APPLY, State
+from bleepstore.sqlite.seal_filling import FillSeals
 from bleepstore.sqlite.shrinking import Shrink
 
 NewDatabase = Callable[[], sqlite3.Connection]
@@ -179,7 +180,7 @@ def check(connection: sqlite3.Connection, lock: Lock) -> None:
 
 
 @pytest.mark.parametrize("lock", LOCKS.values(), ids=LOCKS)
-@pytest.mark.parametrize("kind", sorted(set(APPLY) - {Shrink}, key=lambda kind: kind.__name__))
+@pytest.mark.parametrize("kind", sorted(set(APPLY) - {Shrink, FillSeals}, key=lambda kind: kind.__name__))
 def test_no_command_removes_a_locked_version(
     new_database: NewDatabase, kind: type[Command], lock: Lock
 ) -> None:

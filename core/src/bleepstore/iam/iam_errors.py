@@ -8,7 +8,8 @@ from __future__ import annotations
 import logging
 
 from bleepstore.errors import S3Error
-from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable, Refused
+from bleepstore.metadata import MetadataBusy, MetadataDamaged, MetadataFull, MetadataUnavailable, Refused
+from bleepstore.s3.error_replies import DAMAGED_METADATA
 from bleepstore.xml.document_writer import escape
 
 CODES: dict[str, tuple[int, str]] = {
@@ -57,6 +58,8 @@ def iam_error(fault: Exception) -> IamError:
     """Convert an error from authentication, the reader of policies or the metadata."""
     if isinstance(fault, IamError):
         return fault
+    if isinstance(fault, MetadataDamaged):
+        return IamError("ServiceFailure", DAMAGED_METADATA)
     if isinstance(fault, OUTAGES):
         return IamError("ServiceUnavailable", str(fault) or None if isinstance(fault, MetadataBusy) else None)
     if isinstance(fault, S3Error):

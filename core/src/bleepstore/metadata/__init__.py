@@ -4,6 +4,7 @@ from bleepstore.metadata.encryption import DataKey, Encryption
 from bleepstore.metadata.engine import Intent, MetadataEngine
 from bleepstore.metadata.errors import (
     MetadataBusy,
+    MetadataDamaged,
     MetadataFailed,
     MetadataFull,
     MetadataOutage,
@@ -67,6 +68,7 @@ __all__ = [
     "Listing",
     "Lock",
     "MetadataBusy",
+    "MetadataDamaged",
     "MetadataEngine",
     "MetadataFailed",
     "MetadataFull",

@@ -70,6 +70,10 @@ class MetadataOutage(MetadataUnavailable):
     """The process that applies commands died or does not answer: the outcome of this one is unknown."""
 
 
+class MetadataDamaged(MetadataUnavailable):
+    """The read or command needs damaged metadata. Nothing was changed, and other rows may still work."""
+
+
 class MetadataFull(Exception):
     """The disk is full. The command changed nothing."""
 

@@ -12,6 +12,7 @@ from bleepstore.exchange import Exchange, Reply
 from bleepstore.kms import KeyUnavailable
 from bleepstore.metadata import (
     MetadataBusy,
+    MetadataDamaged,
     MetadataFull,
     MetadataOutage,
     MetadataUnavailable,
@@ -48,6 +49,10 @@ NOT_MOUNTED = (
     "The served folder, or a folder in it, seems not to be mounted. Nothing was changed. Ask the operator of "
     "the server to look at `bleepstore status`."
 )
+DAMAGED_METADATA = (
+    "The metadata that this request needs is damaged. Nothing was changed. Ask the operator of the server to "
+    "look at `bleepstore status`, and to run `bleepstore salvage DIR NEW --backup BACKUP`."
+)
 READ_ONLY = "Access Denied because the folder is served read-only."
 TRIAL = "Access Denied because this store is a trial (restore --trial), which only reads its folder or cloud."
 FILE_REFUSED = (
@@ -79,6 +84,8 @@ def s3_error(fault: Exception, x: Exchange) -> S3Error:
         return S3Error("SlowDown")
     if isinstance(fault, KeyUnavailable):  # the keyring has logged the cause
         return S3Error("InternalError", "The encryption key is not available: see the log of the server.")
+    if isinstance(fault, MetadataDamaged):
+        return _noted(S3Error("InternalError", DAMAGED_METADATA), fault)
     if isinstance(fault, MetadataOutage):
         log.warning("%s failed with status 503, request %s: %s", x.operation.name, x.request_id, fault)
         return S3Error("ServiceUnavailable")

@@ -16,6 +16,7 @@ from bleepstore.auth.users.iam_records import key_document
 from bleepstore.metadata.job_records import CANCELLABLE, DRY_RUN, NEW, PREPARING, RESTORED, SUSPENDED
 from bleepstore.sqlite.restore_notes import LAST_RESTORE, note_name
 from bleepstore.sqlite.schema import migrate
+from bleepstore.sqlite.seals import keep_seals, trust_restore
 from bleepstore.sqlite.tables import NOTES_TABLE
 from bleepstore.sqlite.trial_mark import mark_as_trial
 
@@ -78,10 +79,13 @@ def after_restore(
     now = time.time_ns() // 1_000_000 if now is None else now
     if as_trial:
         migrate(database)  # readers conclude from the feature level which tables exist
+    has_seals = keep_seals(database)
     database.execute("SAVEPOINT after_restore")
     jobs = _suspend_jobs(database, now)
     _end_sessions_of_users(database, now)
     is_clock_behind = _record_restore(database, _jump_ahead(database, now), now) > now
+    if has_seals:
+        trust_restore(database)
     if as_trial:
         mark_as_trial(database, now)
     database.execute("RELEASE after_restore")

@@ -28,6 +28,7 @@ class SqliteAnnotationReads(AnnotationReads):
 
     async def get(self, version: ObjectRecord, name: str) -> tuple[Annotation, bytes] | None:
         rows = await self._rows(_VALUE, version.bucket, version.key.encode(), version.seq, name)
+        self._reader.check("annotations", version.bucket, version.key.encode(), version.seq, name)
         if not rows:
             return None
         *columns, crc, data = rows[0]

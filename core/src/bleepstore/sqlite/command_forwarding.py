@@ -32,6 +32,7 @@ from typing import IO, Any, cast
 
 from bleepstore.metadata import (
     MetadataBusy,
+    MetadataDamaged,
     MetadataFailed,
     MetadataFull,
     MetadataOutage,
@@ -64,7 +65,8 @@ MAX_HOLD = LONGEST_HOLD = 1.0  # with its old name
 late."""
 STOP_TIMEOUT = 5.0
 """Seconds that a worker has to close its connection after the writer announced that it stops."""
-DONE, REFUSED, UNAVAILABLE, FULL, BUSY, OUTAGE = range(6)
+DONE, REFUSED, UNAVAILABLE, FULL, BUSY, OUTAGE, DAMAGED = range(7)
+FAULTS = {FULL: MetadataFull, BUSY: MetadataBusy, OUTAGE: MetadataOutage, DAMAGED: MetadataDamaged}
 
 log = logging.getLogger("bleepstore.sqlite")
 
@@ -398,8 +400,7 @@ class CommandClient(_End):
 def _failure(error: BaseException) -> bytes:
     if isinstance(error, Refused):
         return bytes((REFUSED,)) + pack((error.reason.name, error.detail))
-    kinds = ((MetadataFull, FULL), (MetadataBusy, BUSY), (MetadataOutage, OUTAGE))
-    status = next((status for kind, status in kinds if isinstance(error, kind)), UNAVAILABLE)
+    status = next((status for status, kind in FAULTS.items() if isinstance(error, kind)), UNAVAILABLE)
     return bytes((status,)) + pack(str(error))
 
 
@@ -410,7 +411,4 @@ def _settle(future: asyncio.Future[Any], payload: memoryview) -> None:
     elif status == REFUSED:
         future.set_exception(Refused(Reason[value[0]], value[1]))
     else:
-        fault = {FULL: MetadataFull, BUSY: MetadataBusy, OUTAGE: MetadataOutage}.get(
-            status, MetadataUnavailable
-        )
-        future.set_exception(fault(value))
+        future.set_exception(FAULTS.get(status, MetadataUnavailable)(value))

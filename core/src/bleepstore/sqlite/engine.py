@@ -47,6 +47,7 @@ from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.reads import SqliteReads
 from bleepstore.sqlite.scan import Scan
 from bleepstore.sqlite.schema import connect, open_writer
+from bleepstore.sqlite.seal_filling import fill_in_background
 from bleepstore.sqlite.shrinking import Shrinking
 from bleepstore.sqlite.statement_threads import in_thread
 from bleepstore.sqlite.writer import Writer
@@ -96,8 +97,8 @@ class SqliteEngine(SqliteReads):
         self._unsent = 0
         """Commands that wait for a writer."""
         self._watch: asyncio.Task[None] | None = None
-        self._shrinking: asyncio.Task[None] | None = None
-        self._counting: asyncio.Task[None] | None = None
+        self._upkeep: list[asyncio.Task[None]] = []
+        """The tasks of the process with the writer role."""
         self._scan = Scan(path, records_damage=True)
         self._stopped = False
         self._place = DatabasePath(path)
@@ -168,7 +169,7 @@ class SqliteEngine(SqliteReads):
 
     async def _release(self) -> None:
         self._stopped = True
-        for task in (self._watch, self._search, self._shrinking, self._counting):
+        for task in (self._watch, self._search, *self._upkeep):
             if task is not None:
                 task.cancel()
                 await asyncio.wait((task,))
@@ -362,10 +363,16 @@ class SqliteEngine(SqliteReads):
     async def _keep_writer(self) -> None:
         """Check that there is a writer and that it answers, also while there are no commands."""
         while True:
-            if self._writer is not None and self._shrinking is None:
-                self._shrinking = asyncio.create_task(self._shrink(), name="shrinking")
-                counting = count_overhead(self._reader, self._scan, self.apply)
-                self._counting = asyncio.create_task(counting, name="overhead")
+            if self._writer is not None and not self._upkeep:
+                self._upkeep = [
+                    asyncio.create_task(self._shrink(), name="shrinking"),
+                    asyncio.create_task(
+                        count_overhead(self._reader, self._scan, self.apply), name="overhead"
+                    ),
+                    asyncio.create_task(
+                        fill_in_background(self._path, self._reader, self.apply), name="seals"
+                    ),
+                ]
             if self._client is not None and self._client.open:
                 await asyncio.wait((self._client.closed,), timeout=ROLE_WATCH)
             else:

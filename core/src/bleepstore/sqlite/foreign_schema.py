@@ -22,6 +22,7 @@ from bleepstore.metadata import MetadataFailed
 from bleepstore.sqlite.file_uri import file_uri
 from bleepstore.sqlite.integrity import is_damage
 from bleepstore.sqlite.schema import FEATURE_LEVEL
+from bleepstore.sqlite.seal_tables import seal_statements
 from bleepstore.sqlite.tables import DDL, LATER_COLUMNS
 
 MAX_STATEMENT = 16 * 1024
@@ -137,7 +138,7 @@ def drop_objects(database: sqlite3.Connection, foreign: Sequence[ForeignObject])
 @cache
 def _statements() -> Mapping[str, str]:
     with contextlib.closing(sqlite3.connect(":memory:")) as database:
-        database.executescript(DDL)
+        database.executescript(DDL + ";".join(seal_statements()))
         rows = database.execute("SELECT name, sql FROM sqlite_master WHERE sql IS NOT NULL").fetchall()
     return {name: " ".join(statement.split()) for name, statement in rows}
 

@@ -1,15 +1,17 @@
-"""Checks the structure of a database: https://www.sqlite.org/pragma.html#pragma_integrity_check.
+"""Finds and reports damage of a database: https://www.sqlite.org/pragma.html#pragma_integrity_check.
 
-``quick_check`` is not enough, because it does not compare indexes with their tables. Rows have no checksum,
-so neither finds a changed value that leaves the order of the keys intact.
+``quick_check`` is not enough, because it does not compare indexes with their tables. Neither finds a changed
+value that leaves the order of the keys intact, so the rows are also compared with their ``seals``.
 """
 
 from __future__ import annotations
 
+import contextlib
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from bleepstore.metadata import MetadataDamaged, MetadataUnavailable
 from bleepstore.problems import Problem, Problems
 from bleepstore.storage import Damaged
 
@@ -17,6 +19,15 @@ MAX_FINDINGS = 10
 DAMAGED_METADATA = "damaged-metadata"
 """The kind of the problem."""
 SALVAGE = "`bleepstore salvage DIR NEW` builds a new store from the rows that can be read"
+MISMATCH = "a row of the table {} does not match its checksum"
+
+
+class DamagedRow(sqlite3.DatabaseError):
+    """A row differs from its seal. It is not a refusal, because other replicas would accept the command."""
+
+    def __init__(self, table: str) -> None:
+        super().__init__(MISMATCH.format(table))
+        self.sqlite_errorcode = sqlite3.SQLITE_CORRUPT
 
 
 class DamagedInline(Damaged):
@@ -50,26 +61,50 @@ def with_remedy(error: BaseException) -> str:
     return f"{error}; {SALVAGE}" if is_damage(error) else str(error)
 
 
+def unreadable(error: BaseException) -> MetadataUnavailable:
+    """The exception for a read that has failed."""
+    kind = MetadataDamaged if is_damage(error) else MetadataUnavailable
+    return kind(f"the metadata cannot be read: {with_remedy(error)}")
+
+
 def is_damage(error: BaseException) -> bool:
     """Whether an error of SQLite means a damaged file, and not a busy file or a failing disk."""
-    if isinstance(error, sqlite3.OperationalError) and str(error).startswith("Could not decode to UTF-8"):
+    invalid_text = ("Could not decode to UTF-8", "user-defined function raised exception")
+    if isinstance(error, sqlite3.OperationalError) and str(error).startswith(invalid_text):
         return True
+    if isinstance(error, sqlite3.IntegrityError) and str(error).endswith(MISMATCH.partition("{}")[2]):
+        return True  # from a trigger
     code = getattr(error, "sqlite_errorcode", 0) & 0xFF
     return isinstance(error, sqlite3.Error) and code in (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
 
 
-def find_damage(database: sqlite3.Connection) -> Sequence[str]:
-    """SQLite's first findings; empty if there is no damage. Reads the whole file. Raises sqlite3.Error."""
-    text_factory, database.text_factory = database.text_factory, bytes  # findings can quote damaged text
+@contextlib.contextmanager
+def any_text(database: sqlite3.Connection) -> Iterator[None]:
+    """In this block, a text that is not UTF-8 is read with replacement characters."""
+    before, database.text_factory = database.text_factory, lambda text: text.decode(errors="replace")
     try:
-        rows = database.execute(f"PRAGMA integrity_check({MAX_FINDINGS})").fetchall()
+        yield
+    finally:
+        database.text_factory = before
+
+
+def find_damage(database: sqlite3.Connection) -> Sequence[str]:
+    """The first findings; empty if there is no damage. Reads the whole file. Raises sqlite3.Error."""
+    from bleepstore.sqlite.seal_comparison import find_damaged_rows
+
+    return find_broken_structure(database) or find_damaged_rows(database)
+
+
+def find_broken_structure(database: sqlite3.Connection) -> Sequence[str]:
+    """SQLite's part of :func:`find_damage`, which needs no interpreter lock."""
+    try:
+        with any_text(database):  # findings can quote damaged text
+            rows = database.execute(f"PRAGMA integrity_check({MAX_FINDINGS})").fetchall()
     except UnicodeDecodeError:  # so can the message of an error
         return ["the schema is malformed"]
     except sqlite3.Error as error:
         if not is_damage(error):
             raise
         return [str(error)]
-    finally:
-        database.text_factory = text_factory
-    findings = [" ".join(row[0].decode(errors="replace").split()) for row in rows]
+    findings = [" ".join(row[0].split()) for row in rows]
     return [] if findings == ["ok"] else findings

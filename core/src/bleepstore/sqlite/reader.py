@@ -31,7 +31,7 @@ from bleepstore.metadata.bucket_copies import HIDDEN, HiddenName
 from bleepstore.metadata.commands import REPLICATION_LEVEL
 from bleepstore.metadata.version_ids import NULL_VERSION, version_seq
 from bleepstore.shares import SharedThreads
-from bleepstore.sqlite.integrity import DamagedInline, record_damage, with_remedy
+from bleepstore.sqlite.integrity import DamagedInline, record_damage, unreadable
 from bleepstore.sqlite.page_cache import NOTICEABLE, PagePrefetcher
 from bleepstore.sqlite.read_horizon import ReadHorizon
 from bleepstore.sqlite.rows import (
@@ -41,6 +41,7 @@ from bleepstore.sqlite.rows import (
     KEPT_SEQ,
     LOCK,
     OBJECT_COLUMNS,
+    OF_KEPT_ID,
     REPLICA_SEQ,
     UPLOAD_COLUMNS,
     bucket_record,
@@ -51,13 +52,16 @@ from bleepstore.sqlite.rows import (
     upload_record,
 )
 from bleepstore.sqlite.schema import connect
+from bleepstore.sqlite.seal_tables import SEALED, seal
+from bleepstore.sqlite.seals import NEWEST, OLDEST, check, check_where, has_seal_tables
 
 T = TypeVar("T")
 
-_OBJECT = f"SELECT {OBJECT_COLUMNS} FROM current c WHERE c.bucket_id = ? AND c.key = ?"
+_SEAL = "(SELECT seal FROM current_seals WHERE bucket_id = ?1 AND key = ?2)"
+_OBJECT = f"SELECT {OBJECT_COLUMNS}, {_SEAL} FROM current c WHERE c.bucket_id = ?1 AND c.key = ?2"
 _OBJECT_DATA = (
-    f"SELECT {OBJECT_COLUMNS}, i.crc, i.data FROM current c "
-    "LEFT JOIN inline i ON c.inline AND i.blob = c.blob WHERE c.bucket_id = ? AND c.key = ?"
+    f"SELECT {OBJECT_COLUMNS}, {_SEAL}, i.crc, i.data FROM current c "
+    "LEFT JOIN inline i ON c.inline AND i.blob = c.blob WHERE c.bucket_id = ?1 AND c.key = ?2"
 )
 _VERSION = f"SELECT {OBJECT_COLUMNS}, c.marker FROM ({{}}) c"
 _VERSION_DATA = (
@@ -66,7 +70,7 @@ _VERSION_DATA = (
 )
 _VERSION_COLUMNS = OBJECT_COLUMNS.replace("c.", "")
 _IN_BOTH_TABLES = (
-    f"SELECT {_VERSION_COLUMNS}, 0 AS marker FROM current WHERE bucket_id = ?1 AND key = ?2 AND {{0}} "
+    f"SELECT {_VERSION_COLUMNS}, NULL AS marker FROM current WHERE bucket_id = ?1 AND key = ?2 AND {{0}} "
     f"UNION ALL SELECT {_VERSION_COLUMNS}, marker FROM history WHERE bucket_id = ?1 AND key = ?2 AND {{0}}"
 )
 # One statement: between two statements, a version could move from one table to the other.
@@ -76,7 +80,7 @@ _LATEST_MARKER = (
     "SELECT version, modified, marker AND since IS NULL FROM history WHERE bucket_id = ? AND key = ? "
     "ORDER BY seq DESC LIMIT 1"
 )
-_MARKER = "SELECT version, modified FROM history WHERE bucket_id = ? AND key = ? AND marker"
+_MARKER = "SELECT version, modified, seq FROM history WHERE bucket_id = ? AND key = ? AND marker"
 _BUCKET = f"SELECT {BUCKET_COLUMNS} FROM buckets b WHERE name = ?"
 _UPLOAD = (
     f"SELECT {BUCKET_COLUMNS}, {UPLOAD_COLUMNS} FROM buckets b "
@@ -90,6 +94,7 @@ _QUOTA = (
 INTENTS = f"SELECT {INTENT_COLUMNS} FROM intents i JOIN buckets b ON b.id = i.bucket_id"
 _BUCKET_WIDTH = len(BUCKET_COLUMNS.split(", "))
 _OBJECT_WIDTH = len(OBJECT_COLUMNS.split(", "))
+_SEQ = OBJECT_COLUMNS.split(", ").index("c.seq")
 _INLINE = OBJECT_COLUMNS.split(", ").index("c.inline")
 MAX_BUCKETS = MOST_BUCKETS = 16_384  # with its old name
 """Maximum number of cached buckets. Each user may have a bucket."""
@@ -112,6 +117,9 @@ class Reader:
         self._connection = connect(path, read_only=True)
         self._long = connect(path, read_only=True)
         self._thread = SharedThreads(1, "bleepstore-reader")
+        if not has_seal_tables(self._connection):  # an older backup
+            for connection, table in ((self._connection, "current"), (self._long, "segments")):
+                connection.execute(f"CREATE TEMP TABLE {table}_seals ({SEALED[table].keys}, seal)")
 
     def close(self) -> None:
         """Close the connections after the running reads. Idempotent."""
@@ -132,7 +140,7 @@ class Reader:
     def _unavailable(self, error: sqlite3.Error) -> MetadataUnavailable:
         if self._records_damage:
             record_damage(self._path, error)
-        return MetadataUnavailable(f"the metadata cannot be read: {with_remedy(error)}")
+        return unreadable(error)
 
     async def rows(self, sql: str, values: Any = ()) -> list[Any]:
         """All rows of a query, read in the thread."""
@@ -156,6 +164,20 @@ class Reader:
         except sqlite3.Error as error:
             raise self._unavailable(error) from error
 
+    def check(self, table: str, *key: Any) -> None:
+        """Raises MetadataDamaged. See :func:`seals.check`. Call it after the read, for few rows."""
+        try:
+            check(self._connection, table, *key)
+        except sqlite3.Error as error:
+            raise self._unavailable(error) from error
+
+    def check_where(self, table: str, where: str, values: Any) -> None:
+        """The same for :func:`seals.check_where`."""
+        try:
+            check_where(self._connection, table, where, values)
+        except sqlite3.Error as error:
+            raise self._unavailable(error) from error
+
     # --- point reads ------------------------------------------------------------------------------------
 
     def bucket(self, name: str) -> BucketRecord | None:
@@ -166,7 +188,10 @@ class Reader:
             self._buckets_of = now
         found = known.get(name)
         if found is None:
-            row = None if _is_concealed(name) else self._one(_BUCKET, (name,))
+            if _is_concealed(name):
+                return None
+            row = self._one(_BUCKET, (name,))
+            self.check_where("buckets", "name = ?1", (name,))
             if row is None:
                 return None
             if HIDDEN in name:  # in the cache, a request would find it
@@ -180,10 +205,12 @@ class Reader:
 
     def bucket_document(self, bucket: int, name: str) -> bytes | None:
         row = self._one("SELECT body FROM bucket_documents WHERE bucket_id = ? AND name = ?", (bucket, name))
+        self.check("bucket_documents", bucket, name)
         return None if row is None else row[0]
 
     def lock(self, bucket: int, key: str, seq: int) -> Lock | None:
         row = self._one(LOCK, (bucket, key.encode(), seq))
+        self.check("locks", bucket, key.encode(), seq)
         return None if row is None else lock_record(row)
 
     def object(
@@ -196,15 +223,15 @@ class Reader:
                 return None, None
             if version is None:
                 row = self._one(_OBJECT_DATA if data else _OBJECT, (found.id, key.encode()))
+                if row is None or seal(*row[:_OBJECT_WIDTH]) != row[_OBJECT_WIDTH]:
+                    self.check("current", found.id, key.encode())
             else:
                 row = self._version(found.id, key, version, data=data)
             if self._horizon.bucket_seq == self._buckets_of:
                 break  # else the bucket's permissions may have changed before this object was written
         if row is None:
             return found, None
-        if not data:
-            return found, object_record(row)
-        content = checked_inline(row[-2], row[-1], key) if row[_INLINE] == 1 else None
+        content = checked_inline(row[-2], row[-1], key) if data and row[_INLINE] == 1 else None
         return found, object_record(row[:_OBJECT_WIDTH], content)
 
     def _version(self, bucket: int, key: str, version: str, *, data: bool) -> Any:
@@ -214,9 +241,19 @@ class Reader:
             row = self._one(query.format(_BY_NULL), (bucket, key.encode()))
         else:
             row = self._by_id(query.format(_BY_ID), bucket, key, version)
-        if row is None or row[_OBJECT_WIDTH]:
-            return None
-        return row[:_OBJECT_WIDTH] + row[_OBJECT_WIDTH + 1 :]
+        if row is None or row[_OBJECT_WIDTH] is None:
+            self.check("current", bucket, key.encode())
+        if row is None or row[_OBJECT_WIDTH] is not None:
+            self._check_older(bucket, key, version, None if row is None else row[_SEQ])
+        return None if row is None or row[_OBJECT_WIDTH] else row
+
+    def _check_older(self, bucket: int, key: str, version: str, seq: int | None) -> None:
+        """Check the row of a version id in ``history``. ``seq``: that of the row, if it was found."""
+        if seq is None and version == NULL_VERSION:
+            self.check_where("history", OLDEST, (bucket, key.encode()))
+        else:
+            seq = seq or self.kept_seq(bucket, key, version) or version_seq(version)
+            self.check("history", bucket, key.encode(), seq)
 
     def _by_id(self, query: str, bucket: int, key: str, version: str) -> Any:
         """The row of a query with the parameters bucket, key, seq and version id."""
@@ -230,18 +267,21 @@ class Reader:
         if self.feature_level() < REPLICATION_LEVEL:  # a backup of an older store lacks the table
             return None
         row = self._one(KEPT_SEQ if imported else REPLICA_SEQ, (bucket, key.encode(), version))
+        self.check_where("replicas", OF_KEPT_ID, (bucket, key.encode(), version))
         return None if row is None else int(row[0])
 
     def delete_marker(self, bucket: int, key: str, version: str | None) -> DeleteMarker | None:
         """A delete marker by its version id; without an id the latest version, if it is a delete marker."""
         if version is None:
             row = self._one(_LATEST_MARKER, (bucket, key.encode()))
+            self.check_where("history", NEWEST, (bucket, key.encode()))
             return DeleteMarker(row[0], row[1]) if row is not None and row[2] else None
         if version == NULL_VERSION:
             row = self._one(f"{_MARKER} AND version IS NULL", (bucket, key.encode()))
         else:
             row = self._by_id(f"{_MARKER} AND seq = ? AND version = ?", bucket, key, version)
-        return None if row is None else DeleteMarker(*row)
+        self._check_older(bucket, key, version, None if row is None else row[2])
+        return None if row is None else DeleteMarker(*row[:2])
 
     async def fetch_object(self, bucket: str, key: str, *, data: bool) -> None:
         """Prefetch the database pages that :meth:`object` needs, so that it does not wait for the disk."""
@@ -254,7 +294,11 @@ class Reader:
         return None if row is None else checked_inline(row[0], row[1], blob)
 
     def upload(self, bucket: str, key: str, upload: str) -> tuple[BucketRecord | None, UploadRecord | None]:
-        row = None if _is_concealed(bucket) else self._one(_UPLOAD, (upload, key.encode(), bucket))
+        if _is_concealed(bucket):
+            return None, None
+        row = self._one(_UPLOAD, (upload, key.encode(), bucket))
+        self.check_where("buckets", "name = ?1", (bucket,))
+        self.check("uploads", upload)
         if row is None:
             return None, None
         found = bucket_record(row[:_BUCKET_WIDTH])
@@ -273,10 +317,12 @@ class Reader:
 
     def intent(self, bucket: int, key: str) -> Intent | None:
         row = self._one(f"{INTENTS} WHERE i.bucket_id = ? AND i.key = ?", (bucket, key.encode()))
+        self.check("intents", bucket, key.encode())
         return None if row is None else intent_record(row)
 
     def iam_document(self, name: str) -> IamDocument | None:
         row = self._one("SELECT name, seq, body FROM iam WHERE name = ?", (name,))
+        self.check("iam", name)
         return None if row is None else IamDocument(*row)
 
     async def garbage(self, oldest: int, limit: int, after: tuple[int, str]) -> Sequence[Garbage]:

@@ -72,6 +72,7 @@ from bleepstore.sqlite.rows import (
     usage_values,
 )
 from bleepstore.sqlite.scan import Scan
+from bleepstore.sqlite.seals import check, checked_rows
 from bleepstore.sqlite.version_listing import versions_page
 from bleepstore.sqlite.watch_reads import SqliteWatchReads
 from bleepstore.storage import ENDINGS, Blob
@@ -82,10 +83,8 @@ if TYPE_CHECKING:
 # Names are ASCII: those with the prefix sort below the prefix followed by the last code point.
 _NAMES_PAGE = "name > ?1 AND name >= ?2 AND name < ?2 || char(0x10FFFF) ORDER BY name LIMIT ?3"
 _IS_OPEN = f"NOT instr(name, '{HIDDEN}')"
-# The segments of a part say where it begins, but an empty part and an object of native layout have none.
 _PART = f"""
-    SELECT coalesce((SELECT start FROM segments WHERE list = ?1 AND part = ?2 ORDER BY n LIMIT 1),
-                    (SELECT sum(size) FROM parts WHERE list = ?1 AND number < ?2), 0), {PART_COLUMNS}
+    SELECT (SELECT start FROM segments WHERE list = ?1 AND part = ?2 ORDER BY n LIMIT 1), {PART_COLUMNS}
     FROM parts WHERE list = ?1 AND number = ?2"""
 _PART_SEGMENTS = """
     SELECT blob, blob_size, offset, length, inline, token, number, size, etag, modified, checksum
@@ -200,8 +199,9 @@ class SqliteReads(MetadataEngine):
         return self._reader.iam_document(name)
 
     async def iam_documents(self, prefix: str, *, after: str = "", limit: int = 1000) -> Listing[IamDocument]:
-        rows = await self._reader.rows(
-            f"SELECT name, seq, body FROM iam WHERE {_NAMES_PAGE}", (after, prefix, limit + 1)
+        page = after, prefix, limit + 1
+        rows = await self._reader.long(
+            lambda db: checked_rows(db, "name, seq, body", "iam", _NAMES_PAGE, page)
         )
         return Listing(entries=[IamDocument(*row) for row in rows[:limit]], truncated=len(rows) > limit)
 
@@ -274,17 +274,21 @@ class SqliteReads(MetadataEngine):
         ]
 
     async def parts(self, segments: int, *, after: int = 0, limit: int = 10_000) -> Sequence[PartRecord]:
-        query = f"SELECT {PART_COLUMNS} FROM parts WHERE list = ? AND number > ? ORDER BY number LIMIT ?"
+        page = "list = ?1 AND number > ?2 ORDER BY number LIMIT ?3"
         return await self._reader.long(
-            lambda db: [part_record(row) for row in db.execute(query, (segments, after, limit))]
+            lambda db: [
+                part_record(row)
+                for row in checked_rows(db, PART_COLUMNS, "parts", page, (segments, after, limit))
+            ]
         )
 
     async def part(self, segments: int, number: int) -> tuple[int, PartRecord] | None:
-        row = await self._reader.long(lambda db: db.execute(_PART, (segments, number)).fetchone())
-        return None if row is None else (row[0], part_record(row[1:]))
+        return await self._reader.long(lambda db: _part(db, segments, number))
 
     async def part_segments(self, segments: int, number: int) -> tuple[PartRecord, Sequence[Segment]] | None:
         rows = await self._reader.rows(_PART_SEGMENTS, (segments, number))
+        self._reader.check("parts", segments, number)
+        await self._reader.long(lambda db: check(db, "segments", segments, number))
         spans = [
             Segment(blob=blob, blob_size=size, offset=offset, length=length, inline=inline == 1, token=token)
             for blob, size, offset, length, inline, token, *_ in rows
@@ -315,6 +319,7 @@ class SqliteReads(MetadataEngine):
     # --- native layout ----------------------------------------------------------------------------------
 
     async def part_blobs(self, segments: int) -> Mapping[int, Blob]:
+        await self._reader.long(lambda db: check(db, "segments", segments))
         rows = await self._reader.rows(
             "SELECT part, blob, blob_size, token FROM segments WHERE list = ? "
             "GROUP BY part HAVING count(*) = 1",
@@ -434,6 +439,17 @@ def _buckets_page(
         (after, prefix, limit + 1, *([] if owner is None else [owner])),
     ).fetchall()
     return Listing(entries=[bucket_record(row) for row in rows[:limit]], truncated=len(rows) > limit)
+
+
+def _part(db: sqlite3.Connection, segments: int, number: int) -> tuple[int, PartRecord] | None:
+    row = db.execute(_PART, (segments, number)).fetchone()
+    check(db, "segments", segments, number)
+    if row is None or row[0] is not None:
+        check(db, "parts", segments, number)
+        return None if row is None else (row[0], part_record(row[1:]))
+    # The segments of a part say where it begins, but an empty part and an object of native layout have none.
+    ((start,),) = checked_rows(db, "sum(size)", "parts", "list = ?1 AND number <= ?2", (segments, number))
+    return None if start is None else (start - row[2], part_record(row[1:]))
 
 
 def _usage(db: sqlite3.Connection, owner: str, bucket: int) -> Usage:

@@ -37,7 +37,7 @@ from bleepstore.metadata.search import FoundObject, search_slices
 from bleepstore.shares import Slots
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD, LIMITED, without_annotations
 from bleepstore.sqlite.apply.usage_counters import COUNT
-from bleepstore.sqlite.integrity import find_damage, is_damage, record_damage, with_remedy
+from bleepstore.sqlite.integrity import find_broken_structure, is_damage, record_damage, unreadable
 from bleepstore.sqlite.rows import IS_ENCRYPTED, OVERHEAD, UPLOAD_COLUMNS, USAGE, upload_record, usage_values
 from bleepstore.sqlite.schema import connect
 from bleepstore.sqlite.statement_threads import in_thread
@@ -157,15 +157,17 @@ class Scan:
         except (sqlite3.Error, ValueError) as error:  # ValueError: the engine has been stopped
             if self._records_damage:
                 record_damage(self._path, error)
-            raise MetadataUnavailable(f"the metadata cannot be read: {with_remedy(error)}") from error
+            raise unreadable(error) from error
 
     async def find_damage(self) -> Sequence[str]:
         """The findings of a check of the whole database. Raises MetadataUnavailable."""
         from bleepstore.sqlite.row_checks import find_broken_versions
+        from bleepstore.sqlite.seal_comparison import find_damaged_rows_in_steps
 
         try:
             with closing(self._connect()) as connection:
-                findings = await in_thread(connection, find_damage, connection)
+                findings = await in_thread(connection, find_broken_structure, connection)
+                findings = findings or await find_damaged_rows_in_steps(connection)
                 return findings or await in_thread(connection, find_broken_versions, connection)
         except sqlite3.Error as error:
             if is_damage(error):

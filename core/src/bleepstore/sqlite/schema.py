@@ -12,6 +12,8 @@ from bleepstore.sqlite.apply.usage_counters import count_all
 from bleepstore.sqlite.file_modes import keep_private
 from bleepstore.sqlite.file_uri import file_uri
 from bleepstore.sqlite.integrity import SALVAGE, with_remedy
+from bleepstore.sqlite.seal_tables import seal
+from bleepstore.sqlite.seals import begin_seals
 from bleepstore.sqlite.tables import ADDED_COLUMNS, ADDITIONS, DDL, MIGRATIONS
 from bleepstore.sqlite.wal_mismatch import FoldedNote
 
@@ -43,6 +45,7 @@ def connect(path: Path, *, read_only: bool) -> sqlite3.Connection:
         timeout=10.0,
     )
     try:
+        connection.create_function("seal", -1, seal, deterministic=True)
         connection.execute("PRAGMA mmap_size = 0")
         connection.execute(f"PRAGMA cache_size = {-2048 if read_only else -4096}")
     except BaseException:
@@ -84,6 +87,7 @@ def open_writer(path: Path, *, durable: bool, new_store_id: Callable[[], str]) -
             _create(connection, new_store_id())
         else:
             migrate(connection)
+        begin_seals(connection)
         if not durable:
             connection.execute("PRAGMA synchronous = NORMAL")
     except (sqlite3.Error, UnicodeDecodeError) as error:

@@ -22,6 +22,7 @@ from pathlib import Path
 
 from bleepstore.metadata import (
     MetadataBusy,
+    MetadataDamaged,
     MetadataFull,
     MetadataUnavailable,
     Refused,
@@ -33,7 +34,7 @@ from bleepstore.sqlite.apply.machine import State
 from bleepstore.sqlite.command_queue import QUEUE_BYTES, CommandQueue, QueuedCommand
 from bleepstore.sqlite.disk_reserve import DiskReserve, spends
 from bleepstore.sqlite.feature_levels import log_level
-from bleepstore.sqlite.integrity import record_damage
+from bleepstore.sqlite.integrity import is_damage, record_damage, with_remedy
 from bleepstore.sqlite.moved_database import identity
 from bleepstore.sqlite.shrinking import SPARE_PAGES, free_pages
 
@@ -299,6 +300,8 @@ def _refuse(jobs: list[QueuedCommand], fault: Exception) -> None:
 
 
 def _translated(error: Exception) -> Exception:
+    if is_damage(error):
+        return MetadataDamaged(f"the metadata cannot be changed: {with_remedy(error)}")
     if isinstance(error, sqlite3.OperationalError):
         if error.sqlite_errorcode == sqlite3.SQLITE_FULL:
             return MetadataFull(str(error))

@@ -10,6 +10,7 @@ from bleepstore.sqlite.apply.rehearsal_mark import FOR_TESTS, require_mark
 from bleepstore.sqlite.apply.transaction import REFUSED_PREFIX, Transaction
 from bleepstore.sqlite.apply.upkeep_commands import FIRST_ACCOUNT
 from bleepstore.sqlite.restore_notes import note_name
+from bleepstore.sqlite.seals import trust_restore
 
 KEPT_NOTES = (FOR_TESTS, FIRST_ACCOUNT, DIALECT, REFUSED_PREFIX)
 """The notes that the first start of a server writes."""
@@ -24,7 +25,8 @@ DELETED_ROWS = {
 _END_OF_SESSIONS = note_name((1 << 63) - 1)
 """Sessions are not stored, and a note of a restore ends those that began before its time. This note follows
 all sequence numbers, so the sequencers of events keep their form."""
-_TABLES = "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT GLOB 'sqlite_*'"
+_TABLES = """SELECT name FROM sqlite_master
+    WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '*seal*'"""
 _RELEASE_BLOBS = """INSERT INTO garbage (seq, blob) SELECT ?, blob FROM (
     SELECT blob FROM current WHERE NOT inline UNION SELECT blob FROM history WHERE NOT inline
     UNION SELECT blob FROM segments) WHERE blob IS NOT NULL"""
@@ -55,6 +57,7 @@ def clear_store(transaction: Transaction, command: ClearStore) -> bool:
         db.execute(statement, {"sinks": command.sinks})
     db.execute("UPDATE sinks SET cursor = ?", (seq,))
     db.execute("INSERT INTO notes VALUES (?, ?)", (_END_OF_SESSIONS, str(command.at + 1)))
+    trust_restore(db)
     transaction.usage.load("[]", transaction.level)
     transaction.save()
     transaction.load()

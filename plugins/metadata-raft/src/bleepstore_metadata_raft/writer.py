@@ -31,6 +31,7 @@ from bleepstore.metadata import MetadataBusy, MetadataFailed, MetadataFull
 from bleepstore.metadata.commands import Barrier, Command
 from bleepstore.sqlite.command_queue import CommandQueue, QueuedCommand
 from bleepstore.sqlite.disk_reserve import DiskReserve
+from bleepstore.sqlite.seal_filling import FillSeals
 from bleepstore.sqlite.shrinking import Shrink
 from bleepstore.turns import is_set_within
 
@@ -227,7 +228,7 @@ class LogWriter(CommandQueue):
 
     def submit(self, command: Command, submitted: float | None = None) -> asyncio.Future[Any]:
         """Queue a command. Raises MetadataBusy, MetadataFull, MetadataUnavailable."""
-        if isinstance(command, Shrink):
+        if isinstance(command, Shrink | FillSeals):
             return asyncio.ensure_future(self.follower.execute_here(command))
         if self.halt and not self.has_failed:
             raise MetadataBusy(self.halt)

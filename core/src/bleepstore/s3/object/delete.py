@@ -22,7 +22,7 @@ from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.conditions import etags, write_condition
 from bleepstore.http.object_headers import reject_mfa
-from bleepstore.metadata import Deleted
+from bleepstore.metadata import Deleted, MetadataDamaged
 from bleepstore.metadata.commands import Condition, DeleteObject
 from bleepstore.metadata.replication import Replica
 from bleepstore.metadata.version_ids import VERSIONING
@@ -142,6 +142,8 @@ async def _attempt(x: Exchange, entry: ObjectIdentifier, work: Awaitable[T]) -> 
         return await work
     except S3Error as error:
         return _failed(entry, error)
+    except MetadataDamaged as fault:
+        return _failed(entry, s3_error(fault, x))
     except (*OUTAGES, ReadOnly):
         raise
     except FAULTS as fault:

@@ -17,6 +17,7 @@ from bleepstore.sqlite.apply.annotation_rows import COLUMNS, OF_VERSION, Place, 
 from bleepstore.sqlite.apply.references import INLINE, release
 from bleepstore.sqlite.apply.transaction import Transaction
 from bleepstore.sqlite.rows import REPLICA_SEQ, dump_attributes
+from bleepstore.sqlite.seals import check
 
 PURGED_VALUES = 8
 """Values that one PurgeAnnotations deletes. Each has up to 1 MiB."""
@@ -110,6 +111,7 @@ def _changed(
 
 def _existing(transaction: Transaction, place: Place, name: str) -> tuple[str | None, int]:
     """The name of the value and the overhead of an annotation; ``None`` and 0 if it does not exist."""
+    check(transaction.connection, "annotations", *place, name)
     query = f"SELECT blob, {overhead.OF_ANNOTATION} FROM annotations WHERE {OF_VERSION} AND name = ?"
     blob, size = transaction.connection.execute(query, (*place, name)).fetchone() or (None, 0)
     return blob, size

@@ -11,6 +11,7 @@ from bleepstore.metadata.object_annotations import ANNOTATED
 from bleepstore.sqlite.apply.overhead import OF_ANNOTATION
 from bleepstore.sqlite.apply.references import INLINE, release
 from bleepstore.sqlite.apply.transaction import Transaction
+from bleepstore.sqlite.seals import check
 
 Place = tuple[int, bytes, int]
 """Bucket id, key and seq of a version."""
@@ -36,6 +37,7 @@ def overhead_of(transaction: Transaction, place: Place) -> int:
 def copy(transaction: Transaction, source: Place, target: Place) -> None:
     """Give a new version the annotations of another one. Call it before that one is deleted."""
     db = transaction.connection
+    check(db, "annotations", *source)
     copied = db.execute(
         f"INSERT INTO annotations (bucket_id, key, seq, {COLUMNS}) "
         f"SELECT ?, ?, ?, {COLUMNS} FROM annotations WHERE {OF_VERSION}",
@@ -56,6 +58,7 @@ def copy(transaction: Transaction, source: Place, target: Place) -> None:
 def drop(transaction: Transaction, place: Place) -> None:
     """Delete the annotations of a version."""
     db = transaction.connection
+    check(db, "annotations", *place)
     values = db.execute(
         f"SELECT blob, size <= {SMALL} OR blob IN (SELECT id FROM blobs) FROM annotations WHERE {OF_VERSION}",
         place,
@@ -68,5 +71,6 @@ def drop(transaction: Transaction, place: Place) -> None:
         if is_cheap:
             release(db, transaction.seq, blob, None, INLINE)
         else:
+            check(db, "blobs", blob)
             db.execute("INSERT INTO annotation_garbage (blob) VALUES (?)", (blob,))
     db.execute(f"DELETE FROM annotations WHERE {OF_VERSION}", place)

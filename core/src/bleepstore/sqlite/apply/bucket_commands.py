@@ -13,6 +13,7 @@ from bleepstore.sqlite.apply import replication_progress, upload_parts, version_
 from bleepstore.sqlite.apply.transaction import Facts, Transaction
 from bleepstore.sqlite.copy_tables import IS_SNAPSHOT_OF
 from bleepstore.sqlite.rows import BUCKET_COLUMNS, bucket_record
+from bleepstore.sqlite.seals import checked_rows
 
 
 def create_bucket(transaction: Transaction, command: c.CreateBucket) -> BucketRecord:
@@ -26,9 +27,9 @@ def create_bucket(transaction: Transaction, command: c.CreateBucket) -> BucketRe
 
 def check_free(transaction: Transaction, name: str) -> None:
     """Raises Refused BUCKET_EXISTS if a bucket has the name, or an unfinished fork will get it."""
-    query = "SELECT owner FROM buckets WHERE name IN (?, ?)"
-    if row := transaction.connection.execute(query, (name, name + HIDDEN)).fetchone():
-        raise Refused(Reason.BUCKET_EXISTS, row[0])
+    names = name, name + HIDDEN
+    if rows := checked_rows(transaction.connection, "owner", "buckets", "name IN (?1, ?2)", names):
+        raise Refused(Reason.BUCKET_EXISTS, rows[0][0])
 
 
 def insert_bucket(transaction: Transaction, command: c.CreateBucket) -> int:
@@ -52,7 +53,7 @@ def delete_bucket(transaction: Transaction, command: c.DeleteBucket) -> None:
     db, bucket = transaction.connection, command.bucket
     facts = transaction.facts(bucket)
     for table in ("current", "history", "intents"):
-        if db.execute(f"SELECT 1 FROM {table} WHERE bucket_id = ? LIMIT 1", (bucket,)).fetchone():
+        if checked_rows(db, "1", table, "bucket_id = ?1 LIMIT 1", (bucket,)):
             raise Refused(Reason.BUCKET_NOT_EMPTY)
     check_no_snapshots(transaction, facts.name)
     if bucket in transaction.copied_buckets:
@@ -64,8 +65,8 @@ def delete_bucket(transaction: Transaction, command: c.DeleteBucket) -> None:
 
 def check_no_snapshots(transaction: Transaction, name: str) -> None:
     """Raises Refused BUCKET_NOT_EMPTY."""
-    query = f"SELECT 1 FROM buckets b WHERE {IS_SNAPSHOT_OF} LIMIT 1"
-    if transaction.connection.execute(query, {"source": name}).fetchone():
+    first = f"{IS_SNAPSHOT_OF.replace('b.', '')} ORDER BY name LIMIT 1"
+    if checked_rows(transaction.connection, "1", "buckets", first, {"source": name}):
         text = "The bucket has snapshots. Delete them first, with `bleepstore snapshot remove`."
         raise Refused(Reason.BUCKET_NOT_EMPTY, text)
 

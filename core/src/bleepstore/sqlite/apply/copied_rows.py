@@ -16,6 +16,7 @@ from bleepstore.metadata.encryption import BLOCK, TAG
 from bleepstore.sqlite.apply import annotation_rows, overhead
 from bleepstore.sqlite.apply.references import LIST_COLUMNS
 from bleepstore.sqlite.apply.transaction import Transaction
+from bleepstore.sqlite.seals import check, check_where
 
 _ROWS = """FROM current c WHERE bucket_id = :source AND key BETWEEN :first AND :last
     AND NOT EXISTS (SELECT 1 FROM copied_keys WHERE target = :target AND key = c.key)"""
@@ -31,7 +32,7 @@ _PAGE = f"""
     SELECT max(key), max(rows) FROM page"""
 _STORED_SIZE = f"""size + CASE WHEN json_valid(attributes) AND json_extract(attributes, '$[4][1]')
     THEN {TAG} * ((size + {BLOCK - 1}) / {BLOCK}) ELSE 0 END"""
-"""The same as :func:`bleepstore.metadata.encryption.stored_size`. A damaged row must not stop the copy."""
+"""The same as :func:`bleepstore.metadata.encryption.stored_size`."""
 _SHARE = f"""INSERT INTO blobs (id, size, kind, refs) SELECT blob, {_STORED_SIZE}, inline, 2 {_ROWS}
     AND blob IS NOT NULL ON CONFLICT (id) DO UPDATE SET refs = refs + 1"""
 _OWNER_MAY_READ = """json_valid(CAST(acl AS TEXT))
@@ -64,6 +65,7 @@ _ANNOTATED = f"SELECT key, seq {_ROWS} AND EXISTS (SELECT 1 {_ANNOTATIONS}) ORDE
 def copy_page(transaction: Transaction, target: int, rows: int) -> bool:
     """Copy the next rows, and move the cursor. Returns whether it has passed the last key."""
     db = transaction.connection
+    check(db, "bucket_copies", target)
     query = "SELECT source, cursor, last FROM bucket_copies WHERE target = ?"
     source, cursor, last = db.execute(query, (target,)).fetchone()
     values = {"source": source, "cursor": cursor, "last": last, "rows": rows}
@@ -79,6 +81,8 @@ def copy_page(transaction: Transaction, target: int, rows: int) -> bool:
 def keep_key(transaction: Transaction, source: int, key: bytes) -> None:
     """Give the running copies of a bucket their row of a key, because a command may change it."""
     db = transaction.connection
+    check_where(db, "bucket_copies", "TRUE", ())
+    check_where(db, "copied_keys", "target IN (SELECT target FROM bucket_copies) AND key = ?1", (key,))
     waiting = db.execute(
         "SELECT target FROM bucket_copies c WHERE source = ?1 AND ?2 > cursor AND ?2 <= last "
         "AND NOT EXISTS (SELECT 1 FROM copied_keys WHERE target = c.target AND key = ?2) ORDER BY target",
@@ -94,6 +98,9 @@ def _copy(transaction: Transaction, source: int, target: int, first: bytes, last
     """Copy the rows from ``first`` to ``last``, except those in ``copied_keys``."""
     db, usage = transaction.connection, transaction.usage
     values: dict[str, Any] = {"source": source, "target": target, "first": first, "last": last}
+    # Else the copy of a damaged row would get a right seal.
+    check_where(db, "current", "bucket_id = :source AND key BETWEEN :first AND :last", values)
+    check_where(db, "copied_keys", "target = :target AND key BETWEEN :first AND :last", values)
     query = f"SELECT count(*), coalesce(sum(size), 0), count(segments) {_ROWS}"
     objects, size, lists = db.execute(query, values).fetchone()
     if not objects:
@@ -104,6 +111,8 @@ def _copy(transaction: Transaction, source: int, target: int, first: bytes, last
         db.execute(_INTO_SNAPSHOT, values)
     db.execute(_SHARE, values)
     if lists:
+        for table in LIST_COLUMNS:
+            check_where(db, table, f"list IN (SELECT segments {_ROWS})", values)
         for statement in _COPY_LISTS:
             db.execute(statement, {**values, "seq": transaction.seq})
         transaction.seq += lists
@@ -113,6 +122,7 @@ def _copy(transaction: Transaction, source: int, target: int, first: bytes, last
         (more,) = db.execute(query, {**values, "source": target}).fetchone()
     usage.add(target, objects, size, overhead=more)
     if transaction.facts(source).annotated:
+        check_where(db, "annotations", "bucket_id = :source AND key BETWEEN :first AND :last", values)
         for key, seq in db.execute(_ANNOTATED, values).fetchall():
             annotation_rows.copy(transaction, (source, key, seq), (target, key, seq))
             more += annotation_rows.overhead_of(transaction, (target, key, seq)) if counts_overhead else 0

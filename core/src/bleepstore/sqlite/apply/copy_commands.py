@@ -26,6 +26,7 @@ from bleepstore.metadata.watch_commands import BUCKET_CREATED
 from bleepstore.sqlite.apply import bucket_commands, copied_rows, overhead
 from bleepstore.sqlite.apply.transaction import Transaction
 from bleepstore.sqlite.copy_tables import IS_SNAPSHOT_OF
+from bleepstore.sqlite.seals import check, check_where
 
 INHERITED = (ENCRYPTION, "ownership", "public-access", TIERING_BY_DEFAULT)
 """The documents that a fork gets from its source."""
@@ -80,6 +81,8 @@ def begin_copy(transaction: Transaction, command: BeginCopy) -> int:
     objects, size = _reserve(transaction, source)
 
     documents = {COPY_OF: json.dumps(origin._asdict(), sort_keys=True).encode()}
+    check_where(db, "buckets", "name = ?1", (bucket,))
+    check_where(db, "current", "bucket_id = ?1 ORDER BY key DESC LIMIT 1", (source,))  # the copy ends there
     live, owner, region = db.execute(
         "SELECT id, owner, region FROM buckets WHERE name = ?", (bucket,)
     ).fetchone()
@@ -155,6 +158,7 @@ def has_ample_room(account: Usage, objects: int, size: int) -> bool:
 
 def is_running(transaction: Transaction, target: int) -> bool:
     """Whether the rows of a snapshot or a fork are still being copied."""
+    check(transaction.connection, "bucket_copies", target)
     query = "SELECT 1 FROM bucket_copies WHERE target = ?"
     return transaction.connection.execute(query, (target,)).fetchone() is not None
 

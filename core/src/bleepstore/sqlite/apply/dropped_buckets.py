@@ -9,6 +9,8 @@ from bleepstore.sqlite.apply import bucket_commands, key_versions
 from bleepstore.sqlite.apply.copy_commands import is_running, rename_bucket
 from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow
 from bleepstore.sqlite.apply.transaction import Transaction
+from bleepstore.sqlite.seal_tables import SEALED
+from bleepstore.sqlite.seals import check
 
 _NEXT_VERSION = f"""SELECT key, {{marker}},
         1 + max(parts, (SELECT count(*) FROM segments WHERE list = v.segments))
@@ -48,6 +50,7 @@ def drop_bucket(transaction: Transaction, command: DropBucket) -> None:
 
 def drop_rows(transaction: Transaction, command: DropRows) -> bool:
     db, target = transaction.connection, command.target
+    check(db, "buckets", target)
     name = db.execute("SELECT name FROM buckets WHERE id = ?", (target,)).fetchone()
     if name is None:
         return True
@@ -57,13 +60,16 @@ def drop_rows(transaction: Transaction, command: DropRows) -> bool:
         raise Refused(Reason.BUCKET_STATE, "A running copy still reads the bucket.")
     seq, left = transaction.next(), max(command.rows, 1)
     write = DeleteObject(id=command.id, at=command.at, bucket=target, key="")
-    for query in (_NEXT_OLDER, _NEXT_CURRENT):  # a key never has older versions without its latest one
+    # A key never has older versions without its latest one.
+    for table, query in (("history", _NEXT_OLDER), ("current", _NEXT_CURRENT)):
         while left > 0 and (row := db.execute(query, (target,)).fetchone()):
             key, marker, rows, *columns = row
+            check(db, table, *(target, key, columns[0])[: SEALED[table].width])
             version = key_versions.Found(CurrentRow(*columns), marker == 1, query is _NEXT_CURRENT)
             key_versions.remove(transaction, write, key, version, seq)
             left -= rows
-    if left <= 0:
-        return False
+        if left <= 0:
+            return False
+        check(db, table, target)  # finds a seal without a row
     bucket_commands.remove_bucket(transaction, target)
     return True

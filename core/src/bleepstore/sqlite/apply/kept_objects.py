@@ -10,6 +10,7 @@ import sqlite3
 
 from bleepstore.metadata import Reason, Refused
 from bleepstore.sqlite.apply.transaction import Transaction
+from bleepstore.sqlite.seals import check
 
 NOT_VERSIONED = "Versioning is not enabled for the bucket."
 
@@ -35,6 +36,8 @@ _IS_KEPT = f"""SELECT {IS_SAME} FROM state
 def check_kept(transaction: Transaction, bucket: int, key: bytes, kept_in: int) -> None:
     """Raises Refused unless the present state of a key can be restored after a change."""
     db = transaction.connection
+    for holder in (bucket, kept_in):
+        check(db, "current", holder, key)
     if kept_in == bucket:
         if transaction.facts(bucket).versioning != "Enabled":
             raise Refused(Reason.BUCKET_STATE, NOT_VERSIONED)

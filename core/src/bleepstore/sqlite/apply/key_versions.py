@@ -13,7 +13,7 @@ Only :func:`drop` releases the bytes of a version, and it checks the object lock
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from bleepstore.metadata import Attributes, Deleted, ObjectProperties, Reason, Refused
 from bleepstore.metadata import commands as c
@@ -32,11 +32,13 @@ from bleepstore.sqlite.apply.replication_queue import Version
 from bleepstore.sqlite.apply.transaction import Transaction, Write
 from bleepstore.sqlite.rows import (
     KEPT_SEQ,
+    OF_KEPT_ID,
     PROPERTY_COLUMNS,
     dump_attributes,
     dump_properties,
     load_properties,
 )
+from bleepstore.sqlite.seals import NEWEST, OLDEST, check, check_where, checked_rows
 
 _COLUMNS = f"bucket_id, key, {CURRENT_COLUMNS}, {PROPERTY_COLUMNS}, parts"
 _VALUES = ", ".join("?" * len(_COLUMNS.split(", ")))
@@ -74,10 +76,17 @@ def find(transaction: Transaction, bucket: int, key: bytes, version: str) -> Fou
     if row is not None and (row.version or NULL_VERSION) == version:
         return Found(row, marker=False, is_current=True)
     if version == NULL_VERSION:
-        return _older(transaction, bucket, key, "version IS NULL")
+        null = _older(transaction, bucket, key, "version IS NULL")
+        if null is None:
+            check_where(transaction.connection, "history", OLDEST, (bucket, key))
+        else:
+            check(transaction.connection, "history", bucket, key, null.row.seq)
+        return null
     seq = version_seq(version)
     if transaction.facts(bucket).tracked:
+        check_where(transaction.connection, "replicas", OF_KEPT_ID, (bucket, key, version))
         (seq,) = transaction.connection.execute(KEPT_SEQ, (bucket, key, version)).fetchone() or (seq,)
+    check(transaction.connection, "history", bucket, key, seq)
     return _older(transaction, bucket, key, "seq = ? AND version = ?", seq, version)
 
 
@@ -86,6 +95,7 @@ def find_state(transaction: Transaction, bucket: int, key: bytes, seq: int) -> F
     row = transaction.current(bucket, key)
     if row is not None and row.seq == seq:
         return Found(row, marker=False, is_current=True)
+    check(transaction.connection, "history", bucket, key, seq)
     return _older(transaction, bucket, key, "seq = ?", seq)
 
 
@@ -101,10 +111,13 @@ def latest_seq(transaction: Transaction, bucket: int, key: bytes, row: CurrentRo
     """The ``seq`` of the latest version or delete marker; 0 if the key has none. ``row``: its current row."""
     if row is not None:
         return row.seq
-    (seq,) = transaction.connection.execute(
-        "SELECT max(seq) FROM history WHERE bucket_id = ? AND key = ?", (bucket, key)
-    ).fetchone()
-    return seq or 0
+    newest = _newest(transaction, "seq", bucket, key)
+    return 0 if newest is None else int(newest[0])
+
+
+def _newest(transaction: Transaction, columns: str, bucket: int, key: bytes) -> Any:
+    """The newest row of a key in ``history``, or ``None``."""
+    return next(iter(checked_rows(transaction.connection, columns, "history", NEWEST, (bucket, key))), None)
 
 
 def properties(
@@ -201,14 +214,7 @@ def next_version(transaction: Transaction, write: Write, old: CurrentRow | None)
     """
     if not transaction.facts(write.bucket).tracked:
         return transaction.next(), write.at
-    previous = (
-        (old.modified,)
-        if old
-        else transaction.connection.execute(
-            "SELECT modified FROM history WHERE bucket_id = ? AND key = ? ORDER BY seq DESC LIMIT 1",
-            (write.bucket, write.key.encode()),
-        ).fetchone()
-    )
+    previous = (old.modified,) if old else _newest(transaction, "modified", write.bucket, write.key.encode())
     transaction.seq += GAP
     return transaction.next(), write.at if previous is None else max(write.at, previous[0] + 1)
 
@@ -388,10 +394,7 @@ def remove(transaction: Transaction, write: Write, key: bytes, found: Found, seq
 def _restore_newest(transaction: Transaction, bucket: int, key: bytes) -> None:
     """Make the newest version in ``history`` the latest one."""
     db = transaction.connection
-    newest = db.execute(
-        "SELECT seq, marker FROM history WHERE bucket_id = ? AND key = ? ORDER BY seq DESC LIMIT 1",
-        (bucket, key),
-    ).fetchone()
+    newest = _newest(transaction, "seq, marker", bucket, key)
     if newest is None:
         return
     seq, marker = newest

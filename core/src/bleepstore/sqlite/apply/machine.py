@@ -44,6 +44,7 @@ from bleepstore.sqlite.apply import (
     write_intents,
 )
 from bleepstore.sqlite.apply.transaction import Transaction
+from bleepstore.sqlite.seal_filling import FillSeals, fill_seals
 from bleepstore.sqlite.shrinking import Shrink, shrink
 
 APPLY: dict[type[c.Command], Callable[[Transaction, Any], Any]] = {
@@ -107,6 +108,7 @@ APPLY: dict[type[c.Command], Callable[[Transaction, Any], Any]] = {
     DropBucket: dropped_buckets.drop_bucket,
     DropRows: dropped_buckets.drop_rows,
     Shrink: lambda transaction, command: shrink(transaction.connection, command),
+    FillSeals: lambda transaction, command: fill_seals(transaction.connection, command),
 }
 
 REMEMBERED_ENTRIES = 1_000_000

@@ -13,9 +13,11 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from bleepstore.metadata.encryption import Encryption, stored_size
+from bleepstore.sqlite.seal_tables import SEALED, fits
+from bleepstore.sqlite.seals import check, check_where
 
 INLINE, STORED = 1, 0
 """Kinds of blobs."""
@@ -24,6 +26,13 @@ LIST_COLUMNS = {
     "parts": "number, size, etag, modified, checksum",
 }
 """The tables of a list, with their columns after ``list``."""
+_REFS = "SELECT refs FROM blobs WHERE id = ?1 UNION ALL SELECT NULL FROM blobs_seals WHERE id = ?1 LIMIT 1"
+_SPANS = f"""SELECT {SEALED["segments"].columns},
+        (SELECT seal FROM segments_seals WHERE list = ?1 AND part = s.part AND n = s.n)
+    FROM segments s WHERE list = ?1 AND start < ?3
+        AND start >= (SELECT max(start) FROM segments WHERE list = ?1 AND start <= ?2) ORDER BY start"""
+_SPANS_WITHOUT_INDEX = f"""SELECT {SEALED["segments"].columns}, NULL FROM segments
+    WHERE list = ?1 AND +start < ?3 AND start + length > ?2 ORDER BY part, n"""
 
 
 class Span(NamedTuple):
@@ -48,9 +57,12 @@ def share(connection: sqlite3.Connection, span: Span) -> None:
 
 def release(connection: sqlite3.Connection, seq: int, blob: str, token: str | None, inline: int) -> None:
     """Remove a reference to a blob. ``inline``: its bytes are in the database and are deleted at once."""
-    row = connection.execute("SELECT refs FROM blobs WHERE id = ?", (blob,)).fetchone()
+    row = connection.execute(_REFS, (blob,)).fetchone()
+    if row is not None and row[0] is None:  # a seal without a row: the blob may be shared
+        check(connection, "blobs", blob)
+        row = None
     if row is not None:
-        if row[0] > 2:
+        if row[0] != 2:
             connection.execute("UPDATE blobs SET refs = refs - 1 WHERE id = ?", (blob,))
         else:
             connection.execute("DELETE FROM blobs WHERE id = ?", (blob,))
@@ -80,14 +92,20 @@ def segment_spans(connection: sqlite3.Connection, segments: int, start: int, end
     """The spans of a finished list that cover bytes ``start`` to ``end``, clipped to them."""
     if end <= start:
         return []
-    rows = connection.execute(
-        "SELECT blob, blob_size, token, inline, offset, length, start FROM segments "
-        "WHERE list = ?1 AND start < ?3 AND start >= "
-        "(SELECT max(start) FROM segments WHERE list = ?1 AND start <= ?2) ORDER BY start",
-        (segments, start, end),
-    )
+    rows = connection.execute(_SPANS, (segments, start, end)).fetchall()
+    if all(fits(row[:-1], row[-1]) for row in rows):
+        found = _clipped(rows, start, end)
+        if sum(span.length for span in found) == end - start:
+            return found
+    # A row or the index may be damaged, or the list is shorter, deleted or not sealed yet.
+    rows = connection.execute(_SPANS_WITHOUT_INDEX, (segments, start, end)).fetchall()
+    check(connection, "segments", segments)
+    return _clipped(rows, start, end)
+
+
+def _clipped(rows: Iterable[Any], start: int, end: int) -> list[Span]:
     found = []
-    for blob, blob_size, token, inline, offset, length, at in rows:
+    for _, _, _, blob, blob_size, token, inline, offset, length, at, _ in rows:
         skip = max(start - at, 0)
         found.append(Span(blob, blob_size, token, inline, offset + skip, min(length, end - at) - skip))
     return found
@@ -109,6 +127,8 @@ def add_segments(
 
 def copy_list(connection: sqlite3.Connection, segments: int, copy: int) -> None:
     """Copy a finished list with its parts, and add a reference to each of its blobs."""
+    for table in LIST_COLUMNS:
+        check(connection, table, segments)
     connection.execute(
         "INSERT INTO blobs (id, size, kind, refs) SELECT blob, blob_size, inline, 2 FROM segments "
         "WHERE list = ? ON CONFLICT (id) DO UPDATE SET refs = refs + 1",
@@ -138,6 +158,7 @@ def shared_row(
 
 def drop_part(connection: sqlite3.Connection, seq: int, segments: int, number: int) -> None:
     """Release and remove one part of a list."""
+    check(connection, "segments", segments, number)
     rows = connection.execute(
         "SELECT blob, token FROM segments WHERE list = ? AND part = ?", (segments, number)
     ).fetchall()
@@ -155,6 +176,7 @@ def drop_list(connection: sqlite3.Connection, seq: int, segments: int) -> None:
 
 def drop_bytes(connection: sqlite3.Connection, seq: int, segments: int) -> None:
     """Release and remove the spans of a list. The rows in ``parts`` stay."""
+    check_where(connection, "blobs", "id IN (SELECT blob FROM segments WHERE list = ?1)", (segments,))
     # One statement for all blobs that are not shared, because a list can have 10,000 parts.
     connection.execute(
         "INSERT INTO garbage (seq, blob) SELECT ?, blob FROM segments "
@@ -168,6 +190,7 @@ def drop_bytes(connection: sqlite3.Connection, seq: int, segments: int) -> None:
     for blob, token in shared:
         release(connection, seq, blob, token, STORED)
     connection.execute("DELETE FROM segments WHERE list = ?", (segments,))
+    check(connection, "segments", segments)  # finds a seal without a row
 
 
 def drop_upload(

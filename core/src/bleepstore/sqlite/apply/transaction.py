@@ -20,12 +20,20 @@ from bleepstore.metadata.watch_commands import ALL_BUCKETS, MAX_WATCHED_EVENTS, 
 from bleepstore.sqlite.apply.event_headers import event_headers
 from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow
 from bleepstore.sqlite.apply.usage_counters import UsageCounters
+from bleepstore.sqlite.seal_tables import SEALED
+from bleepstore.sqlite.seals import begin_seals, check
 from bleepstore.sqlite.watch_tables import LAST_NUMBER
 
 MAX_BUCKETS = MOST_BUCKETS = 10_000  # with its old name
 """Maximum number of buckets whose facts are cached."""
 REFUSED_PREFIX = "dialect/refused_key_prefix"
 """Name of the row in ``notes`` with :attr:`Transaction.refused_key_prefix`."""
+_CURRENT = f"""SELECT seal({SEALED["current"].columns})
+        = (SELECT seal FROM current_seals WHERE bucket_id = ?1 AND key = ?2), {CURRENT_COLUMNS}
+    FROM current WHERE bucket_id = ?1 AND key = ?2
+    UNION ALL SELECT FALSE{", NULL" * len(CurrentRow._fields)} FROM current_seals
+    WHERE bucket_id = ?1 AND key = ?2 LIMIT 1"""
+"""Whether the row fits its seal, and the row. A seal without a row gives NULLs."""
 
 
 class Facts(NamedTuple):
@@ -67,6 +75,7 @@ class Transaction:
     """
 
     def __init__(self, connection: sqlite3.Connection) -> None:
+        begin_seals(connection)
         self.connection = connection
         self.seq = 0
         """Sequence number of the last command that changed the database."""
@@ -161,6 +170,8 @@ class Transaction:
             return False
 
     def _read_facts(self, bucket: int) -> Facts:
+        check(self.connection, "buckets", bucket)
+        check(self.connection, "bucket_documents", bucket, "versioning")
         row = self.connection.execute(
             "SELECT b.name, b.documents, CAST(d.body AS TEXT) FROM buckets b LEFT JOIN bucket_documents d "
             "ON d.bucket_id = b.id AND d.name = 'versioning' WHERE b.id = ?",
@@ -184,6 +195,7 @@ class Transaction:
 
     def document(self, bucket: int, name: str) -> bytes | None:
         """One document of a bucket."""
+        check(self.connection, "bucket_documents", bucket, name)
         row = self.connection.execute(
             "SELECT body FROM bucket_documents WHERE bucket_id = ? AND name = ?", (bucket, name)
         ).fetchone()
@@ -192,6 +204,7 @@ class Transaction:
     def put_document(self, bucket: int, name: str, body: bytes | None) -> None:
         """Set a document of a bucket; ``None`` removes it. Call it after :meth:`next`."""
         db = self.connection
+        check(db, "bucket_documents", bucket)  # the list of names must not lose one
         if body is None:
             db.execute("DELETE FROM bucket_documents WHERE bucket_id = ? AND name = ?", (bucket, name))
         else:
@@ -216,11 +229,12 @@ class Transaction:
         self._facts.pop(bucket, None)
 
     def current(self, bucket: int, key: bytes) -> CurrentRow | None:
-        row = self.connection.execute(
-            f"SELECT {CURRENT_COLUMNS} FROM current WHERE bucket_id = ? AND key = ?",
-            (bucket, key),
-        ).fetchone()
-        return None if row is None else CurrentRow(*row)
+        row = self.connection.execute(_CURRENT, (bucket, key)).fetchone()
+        if row is None:
+            return None
+        if not row[0]:
+            check(self.connection, "current", bucket, key)
+        return None if row[1] is None else CurrentRow(*row[1:])
 
     def event(
         self,

@@ -29,6 +29,7 @@ from bleepstore.sqlite.rows import (
     dump_properties,
     upload_record,
 )
+from bleepstore.sqlite.seals import check, checked_rows
 
 MAX_DELETED_UPLOADS = MOST_UPLOADS = 100  # with its old name
 MAX_NUMBER = 10_000
@@ -62,6 +63,7 @@ def create(connection: sqlite3.Connection, seq: int, command: c.CreateUpload) ->
 
 def find(connection: sqlite3.Connection, bucket: int, key: str, upload: str) -> UploadRecord:
     """An upload, also a completed one. Raises Refused NO_SUCH_UPLOAD."""
+    check(connection, "uploads", upload)
     row = connection.execute(
         f"SELECT {UPLOAD_COLUMNS} FROM uploads u WHERE id = ? AND bucket_id = ? AND key = ?",
         (upload, bucket, key.encode()),
@@ -82,10 +84,8 @@ def pending(connection: sqlite3.Connection, bucket: int, key: str, upload: str) 
 def held(connection: sqlite3.Connection, upload: UploadRecord, number: int | None = None) -> tuple[int, int]:
     """Number and total size of an upload's parts, or of the part with this number."""
     first, last = (0, MAX_NUMBER) if number is None else (number, number)
-    count, size = connection.execute(
-        "SELECT count(*), coalesce(sum(size), 0) FROM parts WHERE list = ? AND number BETWEEN ? AND ?",
-        (upload.segments, first, last),
-    ).fetchone()
+    where, values = "list = ?1 AND number BETWEEN ?2 AND ?3", (upload.segments, first, last)
+    ((count, size),) = checked_rows(connection, "count(*), coalesce(sum(size), 0)", "parts", where, values)
     return count, size
 
 
@@ -136,6 +136,7 @@ def adopt(
         if number not in kept:
             drop_part(connection, seq, segments, number)
     _renumber(connection, segments, sorted(kept.intersection(numbers)))
+    check(connection, "segments", segments)  # a missing one would shift the others
     connection.execute(
         "UPDATE segments SET start = placed.start FROM (SELECT part, n, "
         "sum(length) OVER (ORDER BY part, n) - length AS start FROM segments WHERE list = ?1) AS placed "

@@ -15,6 +15,7 @@ from bleepstore.metadata.commands import COPY_LEVEL, QUOTA_LEVEL
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD, LIMITED
 from bleepstore.sqlite.copy_tables import RESERVED
 from bleepstore.sqlite.rows import OVERHEAD, USAGE, usage_record, usage_values
+from bleepstore.sqlite.seals import check
 
 GAINING = 8
 """Maximum number of buckets with gains in ``state``. One more, and all gains are added to the rows in
@@ -63,8 +64,8 @@ class UsageCounters:
             self.forget_quotas()
 
     def gains(self) -> str:
-        """The gains of all buckets as JSON, for the row of ``state``."""
-        return repr([*self._gains.values()])
+        """The gains of all buckets as JSON, for the row of ``state``. For its last space, see ``seals``."""
+        return f"{[*self._gains.values()]} "
 
     def limited(self, bucket: int) -> tuple[Usage, ...]:
         """The usage of a bucket and that of its owner, each only if it has a quota."""
@@ -196,6 +197,7 @@ class UsageCounters:
         )
 
     def owner(self, bucket: int) -> str:
+        check(self._connection, "buckets", bucket)
         (owner,) = self._connection.execute("SELECT owner FROM buckets WHERE id = ?", (bucket,)).fetchone()
         return str(owner)
 
@@ -222,6 +224,7 @@ class UsageCounters:
         return used
 
     def _read(self, owner: str, bucket: int) -> Usage:
+        check(self._connection, "usage", owner, bucket)
         self._connection.execute("UPDATE state SET gains = ?", (self.gains(),))
         row = self._connection.execute(USAGE, usage_values(owner, bucket)).fetchone()
         used = usage_record(owner, bucket, row)
@@ -257,5 +260,5 @@ def count_all(connection: sqlite3.Connection) -> None:
     counters = UsageCounters(connection)
     for (bucket,) in connection.execute("SELECT id FROM buckets").fetchall():
         counters.recount(bucket)
-    connection.execute("UPDATE state SET counted = seq, gains = ?", (counters.gains(),))
+    connection.execute("UPDATE state SET counted = seq, gains = ?", (counters.gains().rstrip(),))
     connection.execute("COMMIT")

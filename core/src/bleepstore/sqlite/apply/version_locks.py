@@ -14,6 +14,7 @@ from bleepstore.metadata import commands as c
 from bleepstore.metadata.default_retention import COMPLIANCE, OBJECT_LOCK, load_default
 from bleepstore.sqlite.apply.transaction import Facts, Transaction
 from bleepstore.sqlite.rows import LOCK, lock_record
+from bleepstore.sqlite.seals import check
 
 ENABLED = b"Enabled"
 
@@ -38,6 +39,7 @@ def check_bucket_document(facts: Facts, name: str, body: bytes | None) -> None:
 
 def find(transaction: Transaction, bucket: int, key: bytes, seq: int) -> Lock:
     """The lock of a version; an empty one if it has none."""
+    check(transaction.connection, "locks", bucket, key, seq)
     row = transaction.connection.execute(LOCK, (bucket, key, seq)).fetchone()
     return Lock() if row is None else lock_record(row)
 
@@ -52,10 +54,7 @@ def put(transaction: Transaction, bucket: int, key: bytes, seq: int, lock: Lock)
 def lock_new(transaction: Transaction, bucket: int, key: bytes, seq: int, lock: Lock | None, at: int) -> None:
     """Lock a new version in a bucket with object lock, by the request or the default of the bucket."""
     if lock is None or lock.mode is None:
-        ((document,),) = transaction.connection.execute(
-            "SELECT body FROM bucket_documents WHERE bucket_id = ? AND name = ?", (bucket, OBJECT_LOCK)
-        )
-        default = load_default(document)
+        default = load_default(transaction.document(bucket, OBJECT_LOCK) or b"")
         if default is not None:
             own = default.lock(at)
             lock = own if lock is None else Lock(mode=own.mode, until=own.until, hold=lock.hold)

@@ -150,4 +150,4 @@ def _count_usage(rows: Import, recorded: Counter[int]) -> None:
         db.execute(
             "INSERT INTO overhead SELECT owner, id, ?, NULL FROM buckets WHERE id = ?", (overhead, bucket)
         )
-    db.execute("UPDATE state SET counted = seq, gains = '[]'")
+    db.execute("UPDATE state SET counted = seq, gains = '[] '")  # with the space that ``seals`` needs

@@ -1,0 +1,111 @@
+"""Seals the rows that an older release has written, in short steps between the writes of clients."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import sqlite3
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable
+from bleepstore.metadata.commands import Command
+from bleepstore.sqlite.integrity import any_text
+from bleepstore.sqlite.reader import Reader
+from bleepstore.sqlite.schema import connect
+from bleepstore.sqlite.seal_tables import SEALED, key_order
+from bleepstore.sqlite.statement_threads import in_thread
+
+ROWS = 300
+"""Rows of one step."""
+PAUSE = 0.01
+"""Seconds between two steps."""
+INTERVAL = 1.0
+"""Seconds between two checks for missing seals. A node may get the database of an older release."""
+UNFINISHED = f"SELECT done, total FROM seal_progress WHERE tables < {len(SEALED)}"
+"""The rows that were sealed, and their number at the beginning or NULL. No row: all tables are sealed."""
+
+log = logging.getLogger("bleepstore.sqlite")
+
+
+@dataclass(slots=True, kw_only=True)
+class FillSeals(Command):
+    """Seal the next rows. It changes no row of the store, and so it is never in a replicated log."""
+
+    is_short = True  # in a thread, each seal would wait for the interpreter lock
+
+    total: int | None = None
+    """The number of rows in all tables, if it has been counted."""
+
+
+def fill_seals(database: sqlite3.Connection, command: FillSeals) -> None:
+    tables, *cursor = database.execute("SELECT tables, k1, k2, k3, k4 FROM seal_progress").fetchone()
+    left, done = ROWS, 0
+    for table in [*SEALED][tables:]:
+        sealed = SEALED[table]
+        if cursor[0] is None and (left := left - _delete_old_seals(database, table, left)) == 0:
+            break
+        with any_text(database):
+            rows = _next_rows(database, table, cursor[: sealed.width], left)
+        marks = [f"?{number}" for number in range(1, sealed.columns.count(",") + 2)]
+        # The triggers have sealed the rows that were written in the meantime.
+        values = f"{', '.join(marks[: sealed.width])}, seal({', '.join(marks)})"
+        database.executemany(f"INSERT OR IGNORE INTO {table}_seals VALUES ({values})", rows)
+        left, done = left - len(rows), done + len(rows)
+        if left == 0:
+            cursor = [*rows[-1][: sealed.width], None, None, None][:4]
+            break
+        tables, cursor = tables + 1, [None] * 4
+    database.execute(
+        "UPDATE seal_progress SET tables = ?, done = done + ?, total = coalesce(?, total), "
+        "k1 = ?, k2 = ?, k3 = ?, k4 = ?",
+        (tables, done, command.total, *cursor),
+    )
+
+
+def _delete_old_seals(database: sqlite3.Connection, table: str, limit: int) -> int:
+    keys = SEALED[table].keys
+    return database.execute(
+        f"DELETE FROM {table}_seals WHERE ({keys}) IN (SELECT {keys} FROM {table}_seals LIMIT ?)", (limit,)
+    ).rowcount
+
+
+def _next_rows(database: sqlite3.Connection, table: str, cursor: list[Any], limit: int) -> list[Any]:
+    sealed = SEALED[table]
+    ranges: list[tuple[str, list[Any]]]
+    if cursor[0] is None:
+        ranges = [("TRUE", [])]
+    elif table == "history":  # its last key column descends
+        ranges = [
+            ("bucket_id = ? AND key = ? AND seq < ?", cursor),
+            ("(bucket_id, key) > (?, ?)", cursor[:2]),
+        ]
+    else:
+        ranges = [(f"({sealed.keys}) > ({', '.join('?' * sealed.width)})", cursor)]
+    rows: list[Any] = []
+    for where, values in ranges:
+        query = f"SELECT {sealed.columns} FROM {table} WHERE {where} ORDER BY {key_order(table)} LIMIT ?"
+        rows += database.execute(query, (*values, limit - len(rows)))
+    return rows
+
+
+async def fill_in_background(path: Path, reader: Reader, apply: Callable[..., Awaitable[Any]]) -> None:
+    """Runs until it is cancelled. ``apply`` runs a command."""
+    while True:
+        try:
+            for done, total in (unfinished := reader.few_rows(UNFINISHED, ())):
+                counted = await _count_rows(path) if done and total is None else None
+                await apply(FillSeals(id="", at=0, total=counted))
+        except (MetadataBusy, MetadataFull, MetadataUnavailable, sqlite3.Error) as error:
+            log.debug("rows could not get their checksums, next attempt later: %s", error)
+            unfinished = []
+        await asyncio.sleep(PAUSE if unfinished else INTERVAL)
+
+
+async def _count_rows(path: Path) -> int:
+    query = "SELECT " + " + ".join(f"(SELECT count(*) FROM {table})" for table in SEALED)
+    with contextlib.closing(connect(path, read_only=True)) as connection:
+        return int(await in_thread(connection, lambda: connection.execute(query).fetchone()[0]))

@@ -1,0 +1,156 @@
+"""Keeps the seals of rows up to date, and compares rows with them. See ``seal_tables``.
+
+Temporary triggers of the writing connection seal each new row, and refuse to change or delete a damaged one.
+Code that decides something by a row, or by the absence of a row, calls :func:`check`.
+
+Older releases change rows without their seals. So seals are trusted only while ``state.gains`` ends with a
+space, which each commit of an older release removes, and while no older release has restored the store.
+"""
+
+from __future__ import annotations
+
+import logging
+import sqlite3
+from collections.abc import Iterator
+from functools import cache
+from typing import Any
+
+from bleepstore.sqlite.integrity import MISMATCH, DamagedRow
+from bleepstore.sqlite.restore_notes import LAST_RESTORE
+from bleepstore.sqlite.seal_tables import SEALED, seal, seal_statements
+
+_FORM = f"seal({seal(repr(SEALED))}, NULL, -1, 0.5, x'00ff', 'é' || char(0) || 'a')"
+"""Changes if another release seals other columns, or if Python gives another seal to the same row."""
+_RESTORED = f"coalesce(({LAST_RESTORE}), 0)"
+_TRUSTED = f"""SELECT tables FROM seal_progress, state WHERE form = {_FORM} AND restored = {_RESTORED}
+    AND tables BETWEEN 0 AND {len(SEALED)} AND gains GLOB '* ' AND counted = seq"""
+NEWEST = "bucket_id = ?1 AND key = ?2 ORDER BY seq DESC LIMIT 1"
+"""The condition for the newest row of a key in ``history``."""
+OLDEST = "bucket_id = ?1 AND key = ?2 ORDER BY seq LIMIT 20"
+"""The condition for the rows in ``history`` where the version ``null`` of a key usually is."""
+
+log = logging.getLogger("bleepstore.sqlite")
+
+
+def sealed_tables(database: sqlite3.Connection) -> list[str]:
+    """The tables in which each row must fit its seal. Raises sqlite3.Error."""
+    return [*SEALED][: _trusted(database) or 0]
+
+
+def _trusted(database: sqlite3.Connection) -> int | None:
+    """The number of sealed tables; ``None`` if no seal can be trusted."""
+    row = database.execute(_TRUSTED).fetchone() if has_seal_tables(database) else None
+    return None if row is None else int(row[0])
+
+
+def has_seal_tables(database: sqlite3.Connection) -> bool:
+    return database.execute("SELECT 1 FROM sqlite_master WHERE name = 'seal_progress'").fetchone() is not None
+
+
+def check(database: sqlite3.Connection, table: str, *key: Any) -> None:
+    """Raises DamagedRow if a row whose key begins with these values is changed, missing or foreign."""
+    check_where(database, table, _key_condition(table, len(key)), key)
+
+
+def check_where(database: sqlite3.Connection, table: str, where: str, values: Any) -> None:
+    """Like :func:`check`, for a condition on key columns with numbered or named parameters.
+
+    It may end with ORDER BY and LIMIT. A table that is not sealed yet passes.
+    """
+    query = _comparison(table, where)
+    try:
+        if database.execute(query, values).fetchone()[0]:
+            return
+    except sqlite3.OperationalError:  # an older backup lacks tables and columns
+        if table in sealed_tables(database):
+            raise
+        return
+    # The table may have got its last seals since the first comparison.
+    if table in sealed_tables(database) and not database.execute(query, values).fetchone()[0]:
+        raise DamagedRow(table)
+
+
+def checked_rows(
+    database: sqlite3.Connection, columns: str, table: str, where: str, values: Any
+) -> list[Any]:
+    """Select rows by a condition for :func:`check_where`. Raises DamagedRow."""
+    rows = database.execute(f"SELECT {columns} FROM {table} WHERE {where}", values).fetchall()
+    check_where(database, table, where, values)
+    return rows
+
+
+@cache
+def _key_condition(table: str, length: int) -> str:
+    names = SEALED[table].keys.split(", ")[:length]
+    return " AND ".join(f"{name} = ?{number}" for number, name in enumerate(names, 1))
+
+
+@cache
+def _comparison(table: str, where: str) -> str:
+    """A seal also covers the key. So equal sums mean equal rows, and no join is needed."""
+    rows = f"SELECT seal({SEALED[table].columns}) AS seal FROM {table} WHERE {where}"
+    seals = f"SELECT seal FROM {table}_seals WHERE {where}"
+    return f"SELECT (SELECT total(seal) FROM ({rows})) = (SELECT total(seal) FROM ({seals}))"
+
+
+def begin_seals(database: sqlite3.Connection) -> None:
+    """Like :func:`keep_seals`, but it starts again if the seals are missing or not trusted."""
+    if keep_seals(database):
+        return
+    is_new = database.execute("SELECT seq FROM state").fetchone() == (0,)
+    if has_seal_tables(database) and not is_new:
+        log.warning(
+            "another release has changed or restored the metadata, so its rows get new checksums; "
+            "damage from before now is not found"
+        )
+    with database:
+        database.execute("BEGIN IMMEDIATE")
+        for statement in seal_statements():
+            database.execute(statement)
+        database.execute("DELETE FROM seal_progress")
+        database.execute(
+            f"INSERT INTO seal_progress (form, restored, tables, done) VALUES ({_FORM}, {_RESTORED}, ?, 0)",
+            (len(SEALED) if is_new else 0,),
+        )
+        database.execute("UPDATE state SET gains = rtrim(gains) || ' '")
+    keep_seals(database)
+
+
+def keep_seals(database: sqlite3.Connection) -> bool:
+    """Make this connection seal its changes, if the database has trusted seals. Returns whether it has.
+
+    Call it before the first change. Raises sqlite3.Error.
+    """
+    if database.execute("SELECT 1 FROM sqlite_temp_master WHERE name = 'current_inserted'").fetchone():
+        return True
+    database.create_function("seal", -1, seal, deterministic=True)
+    if _trusted(database) is None:
+        return False
+    database.execute("PRAGMA recursive_triggers = ON")  # else REPLACE deletes a row without the trigger
+    database.execute("SAVEPOINT triggers")
+    for statement in _triggers():
+        database.execute(statement)
+    database.execute("RELEASE triggers")
+    return True
+
+
+def _triggers() -> Iterator[str]:
+    for number, (table, sealed) in enumerate(SEALED.items()):
+        columns, is_sealed = sealed.columns.split(", "), f"(SELECT tables > {number} FROM seal_progress)"
+        new, old = [f"NEW.{name}" for name in columns], ", ".join(f"OLD.{name}" for name in columns)
+        fail = f"RAISE(ABORT, '{MISMATCH.format(table)}')"
+        add = f"""INSERT INTO {table}_seals VALUES ({", ".join(new[: sealed.width])}, seal({", ".join(new)}))
+            ON CONFLICT ({sealed.keys}) DO UPDATE SET seal = iif({is_sealed}, {fail}, excluded.seal);"""
+        remove = f"""DELETE FROM {table}_seals WHERE {sealed.same_key("OLD")} AND seal = seal({old});
+            SELECT {fail} WHERE changes() = 0 AND {is_sealed};"""
+        for name, event, body in (
+            ("inserted", "INSERT", add),
+            ("updated", f"UPDATE OF {sealed.columns}", remove + add),
+            ("deleted", "DELETE", remove),
+        ):
+            yield f"CREATE TEMP TRIGGER {table}_{name} AFTER {event} ON main.{table} BEGIN {body} END"
+
+
+def trust_restore(database: sqlite3.Connection) -> None:
+    """Record that the last restore was sealed: its connection has called :func:`keep_seals`."""
+    database.execute(f"UPDATE seal_progress SET restored = {_RESTORED}")
