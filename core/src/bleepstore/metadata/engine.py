@@ -414,7 +414,10 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
 
     @abstractmethod
     async def known(self, blobs: Sequence[str]) -> set[str]:
-        """Which of these blobs are referenced by any row, also as garbage. May scan: for recovery only."""
+        """Which of these blobs are referenced by any row, also as garbage. May scan: for recovery only.
+
+        Callers remove the other blobs. So it raises MetadataDamaged if a damaged row may reference one.
+        """
 
     @abstractmethod
     async def expired_uploads(self, before: int, limit: int) -> Sequence[UploadRecord]:

@@ -21,6 +21,7 @@ from bleepstore.metadata import (
     Encryption,
     Garbage,
     MetadataBusy,
+    MetadataDamaged,
     MetadataEngine,
     MetadataFull,
     ObjectRecord,
@@ -57,7 +58,7 @@ from bleepstore.storage import Blob, BlobMissing, StagedBlob, StorageBackend, Ta
 
 Copy = TypeVar("Copy", CopyObject, CopyPart)
 
-UNCHANGED = (Refused, MetadataBusy, MetadataFull)
+UNCHANGED = (Refused, MetadataBusy, MetadataDamaged, MetadataFull)
 """A command that raises one of these changed nothing."""
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import aclosing
 
-from bleepstore.metadata import MetadataBusy, MetadataFull, ObjectRecord, Refused
+from bleepstore.metadata import MetadataBusy, MetadataDamaged, MetadataFull, ObjectRecord, Refused
 from bleepstore.metadata.commands import RekeyVersion
 from bleepstore.metadata.write_times import TIME_DIGITS, time_in_name
 from bleepstore.objects.encryption.ciphers import ObjectKey
@@ -59,7 +59,7 @@ async def rekey_version(
     )
     try:
         await objects.metadata.apply(command)
-    except (Refused, MetadataBusy, MetadataFull):  # after other errors, the command may have been applied
+    except (Refused, MetadataBusy, MetadataDamaged, MetadataFull):  # else the command may have been applied
         await _discard(written)
         raise
     for one in written:

@@ -356,7 +356,7 @@ class SqliteReads(MetadataEngine):
         return await self._reader.garbage(self._horizon.oldest(), limit, after)
 
     async def known(self, blobs: Sequence[str]) -> set[str]:
-        return await self._scan.known(blobs) if blobs else set()
+        return await self._scan.known_for_certain(blobs) if blobs else set()
 
     async def expired_uploads(self, before: int, limit: int) -> Sequence[UploadRecord]:
         if not await self._reader.long(lambda db: db.execute("SELECT 1 FROM uploads LIMIT 1").fetchall()):

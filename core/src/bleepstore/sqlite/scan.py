@@ -37,7 +37,13 @@ from bleepstore.metadata.search import FoundObject, search_slices
 from bleepstore.shares import Slots
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD, LIMITED, without_annotations
 from bleepstore.sqlite.apply.usage_counters import COUNT
-from bleepstore.sqlite.integrity import find_broken_structure, is_damage, record_damage, unreadable
+from bleepstore.sqlite.integrity import (
+    DamagedRow,
+    find_broken_structure,
+    is_damage,
+    record_damage,
+    unreadable,
+)
 from bleepstore.sqlite.rows import IS_ENCRYPTED, OVERHEAD, UPLOAD_COLUMNS, USAGE, upload_record, usage_values
 from bleepstore.sqlite.schema import connect
 from bleepstore.sqlite.statement_threads import in_thread
@@ -155,9 +161,12 @@ class Scan:
             finally:
                 await self._end(connection)
         except (sqlite3.Error, ValueError) as error:  # ValueError: the engine has been stopped
-            if self._records_damage:
-                record_damage(self._path, error)
-            raise unreadable(error) from error
+            raise self._unavailable(error) from error
+
+    def _unavailable(self, error: Exception) -> MetadataUnavailable:
+        if self._records_damage:
+            record_damage(self._path, error)
+        return unreadable(error)
 
     async def find_damage(self) -> Sequence[str]:
         """The findings of a check of the whole database. Raises MetadataUnavailable."""
@@ -248,6 +257,22 @@ class Scan:
     async def known(self, blobs: Sequence[str]) -> set[str]:
         """Which blobs any row references. In one statement, for the same reason as in :meth:`holders`."""
         return {blob for (blob,) in await self.rows(_KNOWN, (json.dumps(list(blobs)),))}
+
+    async def known_for_certain(self, blobs: Sequence[str]) -> set[str]:
+        """:meth:`known`. Raises MetadataDamaged if a damaged row may reference one of the other blobs."""
+        from bleepstore.sqlite.seal_comparison import find_damaged_rows_in_steps
+
+        known = await self.known(blobs)
+        if known.issuperset(blobs):
+            return known
+        try:
+            with closing(self._connect()) as connection:
+                for table in _SIZES:
+                    if await find_damaged_rows_in_steps(connection, (table,)):
+                        raise DamagedRow(table)
+        except sqlite3.Error as error:
+            raise self._unavailable(error) from error
+        return known
 
     async def holders(self, blobs: Sequence[str]) -> Sequence[Holder]:
         """The references to these blobs.

@@ -9,7 +9,15 @@ import logging
 from collections.abc import Sequence
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, Garbage, MetadataUnavailable, Reason, Refused, UploadRecord
+from bleepstore.metadata import (
+    BucketRecord,
+    Garbage,
+    MetadataDamaged,
+    MetadataUnavailable,
+    Reason,
+    Refused,
+    UploadRecord,
+)
 from bleepstore.metadata._renumbered_uploads import delete_unused_notes
 from bleepstore.metadata.commands import AbortUpload, ForgetGarbage
 from bleepstore.metadata.document_names import LIFECYCLE
@@ -112,7 +120,10 @@ class AbandonedWrites:
         if not judged:
             return 0
         await services.metadata.current()
-        known = await services.metadata.known(sorted(judged))
+        try:
+            known = await services.metadata.known(sorted(judged))
+        except MetadataDamaged:  # the engine has recorded the problem, and the names stay in the journal
+            return 0
         removed, stuck = 0, set()
         for name in sorted(judged - known):
             try:

@@ -15,6 +15,7 @@ from bleepstore.metadata import (
     Committed,
     EndedUpload,
     MetadataBusy,
+    MetadataDamaged,
     MetadataFull,
     MetadataUnavailable,
     Reason,
@@ -36,7 +37,7 @@ from bleepstore.objects.gateway.writes import Gateway, discard, uninterrupted
 from bleepstore.storage import StorageFault, Target
 from bleepstore.storage.native import NativePart, NativeStaged, NativeUpload
 
-UNCHANGED = (Refused, MetadataBusy, MetadataFull)
+UNCHANGED = (Refused, MetadataBusy, MetadataDamaged, MetadataFull)
 """A command that raises one of these changed nothing."""
 
 log = logging.getLogger("bleepstore.objects")

@@ -13,10 +13,11 @@ from bleepstore.metadata import Reason, Refused, Reserved
 from bleepstore.metadata import commands as c
 from bleepstore.metadata._file_commands import ReserveRename
 from bleepstore.metadata.codec import encode
+from bleepstore.sqlite import seals
 from bleepstore.sqlite.apply import key_versions, upload_parts
 from bleepstore.sqlite.apply.overhead import of_upload
 from bleepstore.sqlite.apply.preconditions import check, check_deletion, only_version
-from bleepstore.sqlite.apply.references import CurrentRow
+from bleepstore.sqlite.apply.references import LIST_COLUMNS, CurrentRow
 from bleepstore.sqlite.apply.transaction import Transaction
 
 
@@ -56,6 +57,9 @@ def record(
     expected = Reserved(blob=None, token="", seq=0)
     if row is not None:
         expected = Reserved(blob=row.blob, token=row.token or "", seq=row.seq, size=row.size)
+        # The commit changes these rows. It would fail after the object has changed upstream.
+        for table in LIST_COLUMNS if row.segments is not None else ():
+            seals.check(db, table, row.segments)
     db.execute(
         "INSERT INTO intents (bucket_id, key, reservation, holder, fingerprint, token, seq, at, upload, "
         "command, growth) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",

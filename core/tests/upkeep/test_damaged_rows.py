@@ -1,0 +1,63 @@
+"""No file is removed because of a damaged row, and a scrub names each such row."""
+
+import sqlite3
+from contextlib import closing
+
+import pytest
+from bleepstore.metadata import MetadataDamaged, ObjectProperties
+from bleepstore.metadata.commands import CommitObject, Content
+from bleepstore.objects.local import LocalReceived
+from bleepstore.problems import Problems
+from bleepstore.sqlite.seals import keep_seals
+from bleepstore.upkeep.cleanup import AbandonedWrites
+
+from core.tests.upkeep.test_abandoned import Left
+
+pytestmark = [pytest.mark.anyio, pytest.mark.ci]
+
+
+@pytest.fixture
+def change(tmp_path):
+    """Changes rows. With ``is_old``, they get checksums, as damage from before an upgrade does."""
+
+    def change(statement, *, is_old=False):
+        with closing(sqlite3.connect(tmp_path / "metadata.db", isolation_level=None)) as database:
+            assert not is_old or keep_seals(database)
+            assert database.execute(statement).rowcount
+
+    return change
+
+
+@pytest.mark.parametrize(
+    "damage",
+    ["UPDATE current SET blob = 'mbject'", "DELETE FROM current", "UPDATE segments SET blob = 'qart'"],
+)
+async def test_abandoned_blob_of_damaged_row_is_kept(services_of, store, bucket, change, damage, tmp_path):
+    left, writes = Left(), AbandonedWrites()
+    services = services_of(storage=left)
+    left.leave("object", "part")
+    await store.put(bucket, "key", blob="object")
+    await store.part(await store.begin(bucket, "key"), 1, blob="part")
+    change(damage)
+    assert [await writes.round(services), await writes.round(services)] == [0, 0]
+    assert (set(left.memory.blobs), left.names) == ({"object", "part"}, ["object", "part"])
+    assert Problems(tmp_path).recorded("damaged-metadata")
+
+
+async def test_write_over_damaged_row_leaves_no_file(store, storage, bucket, put_blob, change):
+    existing = await put_blob("key")
+    change("UPDATE current SET size = 11")
+    staged = await storage.stage("new")
+    await staged.write(b"new")
+    await staged.publish()
+    content = Content(size=3, blob="new")
+    received = LocalReceived(
+        content=content, md5="", checksum=None, default=None, metadata=store.engine, staged=staged
+    )
+    properties = ObjectProperties(owner=bucket.owner)
+    command = CommitObject(
+        **store.stamp(), bucket=bucket.id, key="key", content=content, etag="", properties=properties
+    )
+    with pytest.raises(MetadataDamaged):
+        await received.commit(command)
+    assert set(storage.memory.blobs) == {existing}
