@@ -271,7 +271,10 @@ class SqliteEngine(SqliteReads):
 
             check_log(self._path, durable=self._durable)
         self._writing = connection = open_writer(
-            self._path, durable=self._durable, new_store_id=lambda: secrets.token_hex(16)
+            self._path,
+            durable=self._durable,
+            new_store_id=lambda: secrets.token_hex(16),
+            seals_can_wait=not self.replicated,
         )
         writer: CommandQueue | None = None
         try:

@@ -52,8 +52,8 @@ from bleepstore.sqlite.rows import (
     upload_record,
 )
 from bleepstore.sqlite.schema import connect
-from bleepstore.sqlite.seal_tables import SEALED, seal
-from bleepstore.sqlite.seals import NEWEST, OLDEST, check, check_where, has_seal_tables
+from bleepstore.sqlite.seal_tables import seal
+from bleepstore.sqlite.seals import NEWEST, OLDEST, attach_empty_seals, check, check_where, has_seal_tables
 
 T = TypeVar("T")
 
@@ -118,8 +118,8 @@ class Reader:
         self._long = connect(path, read_only=True)
         self._thread = SharedThreads(1, "bleepstore-reader")
         if not has_seal_tables(self._connection):  # an older backup
-            for connection, table in ((self._connection, "current"), (self._long, "segments")):
-                connection.execute(f"CREATE TEMP TABLE {table}_seals ({SEALED[table].keys}, seal)")
+            attach_empty_seals(self._connection)
+            attach_empty_seals(self._long)
 
     def close(self) -> None:
         """Close the connections after the running reads. Idempotent."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import sqlite3
 from collections.abc import Callable
@@ -13,7 +14,7 @@ from bleepstore.sqlite.file_modes import keep_private
 from bleepstore.sqlite.file_uri import file_uri
 from bleepstore.sqlite.integrity import SALVAGE, with_remedy
 from bleepstore.sqlite.seal_tables import seal
-from bleepstore.sqlite.seals import begin_seals
+from bleepstore.sqlite.seals import attach_empty_seals, begin_seals, has_seal_tables
 from bleepstore.sqlite.tables import ADDED_COLUMNS, ADDITIONS, DDL, MIGRATIONS
 from bleepstore.sqlite.wal_mismatch import FoldedNote
 
@@ -29,6 +30,10 @@ LOG_BYTES = 64 * 1024 * 1024
 
 OLDEST_SQLITE = (3, 33)
 """The first version with UPDATE FROM, see https://sqlite.org/lang_update.html."""
+ROOM_FOR_SEALS = 1024 * 1024
+"""With fewer free bytes, the tables of seals could take the space that deletions need."""
+
+log = logging.getLogger("bleepstore.sqlite")
 
 
 def connect(path: Path, *, read_only: bool) -> sqlite3.Connection:
@@ -54,9 +59,12 @@ def connect(path: Path, *, read_only: bool) -> sqlite3.Connection:
     return connection
 
 
-def open_writer(path: Path, *, durable: bool, new_store_id: Callable[[], str]) -> sqlite3.Connection:
+def open_writer(
+    path: Path, *, durable: bool, new_store_id: Callable[[], str], seals_can_wait: bool = False
+) -> sqlite3.Connection:
     """The writer's connection. Makes the database if it does not exist.
 
+    ``seals_can_wait``: on a full disk, the store of an older release gets no tables of seals.
     Raises :class:`MetadataFailed` if the file is not a BleepStore database of this version, or does not match
     its write-ahead log; OSError if it cannot be made.
     """
@@ -87,6 +95,9 @@ def open_writer(path: Path, *, durable: bool, new_store_id: Callable[[], str]) -
             _create(connection, new_store_id())
         else:
             migrate(connection)
+            if seals_can_wait and not has_seal_tables(connection) and not _add_seal_tables(connection, path):
+                log.warning("%s: the disk is full, so rows get no checksums until the next start", path)
+                attach_empty_seals(connection)
         begin_seals(connection)
         if not durable:
             connection.execute("PRAGMA synchronous = NORMAL")
@@ -99,6 +110,20 @@ def open_writer(path: Path, *, durable: bool, new_store_id: Callable[[], str]) -
             connection.close()
         raise
     return connection
+
+
+def _add_seal_tables(connection: sqlite3.Connection, path: Path) -> bool:
+    """Returns whether there was room for them."""
+    disk = os.statvfs(path.parent)
+    if disk.f_bavail * disk.f_frsize < ROOM_FOR_SEALS:
+        return False
+    try:
+        begin_seals(connection)
+    except sqlite3.OperationalError as error:
+        if error.sqlite_errorcode not in (sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR_WRITE):  # of a quota
+            raise
+        return False
+    return True
 
 
 def _make_shrinkable(connection: sqlite3.Connection) -> None:

@@ -21,7 +21,8 @@ from bleepstore.sqlite.seal_tables import SEALED, seal, seal_statements
 
 _FORM = f"seal({seal(repr(SEALED))}, NULL, -1, 0.5, x'00ff', 'é' || char(0) || 'a')"
 """Changes if another release seals other columns, or if Python gives another seal to the same row."""
-_RESTORED = f"coalesce(({LAST_RESTORE}), 0)"
+_RESTORED = f"coalesce(({LAST_RESTORE}), (SELECT seq > 1e15 FROM state))"
+"""Changes with a restore. That of release 0.4 leaves no note, but sets ``seq`` to the time."""
 _TRUSTED = f"""SELECT tables FROM seal_progress, state WHERE form = {_FORM} AND restored = {_RESTORED}
     AND tables BETWEEN 0 AND {len(SEALED)} AND gains GLOB '* ' AND counted = seq"""
 NEWEST = "bucket_id = ?1 AND key = ?2 ORDER BY seq DESC LIMIT 1"
@@ -45,6 +46,16 @@ def _trusted(database: sqlite3.Connection) -> int | None:
 
 def has_seal_tables(database: sqlite3.Connection) -> bool:
     return database.execute("SELECT 1 FROM sqlite_master WHERE name = 'seal_progress'").fetchone() is not None
+
+
+def attach_empty_seals(database: sqlite3.Connection) -> None:
+    """Let the statements that name the tables of seals run in a database that lacks them.
+
+    SQLite looks for a name in attached databases last. So the real tables are used as soon as they exist.
+    """
+    database.execute("ATTACH ':memory:' AS empty_seals")
+    for statement in seal_statements():
+        database.execute(statement.replace("IF NOT EXISTS ", "empty_seals."))
 
 
 def check(database: sqlite3.Connection, table: str, *key: Any) -> None:
@@ -94,8 +105,11 @@ def _comparison(table: str, where: str) -> str:
 
 
 def begin_seals(database: sqlite3.Connection) -> None:
-    """Like :func:`keep_seals`, but it starts again if the seals are missing or not trusted."""
-    if keep_seals(database):
+    """Like :func:`keep_seals`, but it starts again if the seals are missing or not trusted.
+
+    It does nothing after :func:`attach_empty_seals`.
+    """
+    if keep_seals(database) or "empty_seals" in (row[1] for row in database.execute("PRAGMA database_list")):
         return
     is_new = database.execute("SELECT seq FROM state").fetchone() == (0,)
     if has_seal_tables(database) and not is_new:
