@@ -2683,6 +2683,9 @@ components:
                 $ref: "#/components/schemas/Disks"
               last_backup: {type: [string, "null"]}
               last_scrub: {type: [string, "null"]}
+              checksum_progress:
+                type: [number, "null"]
+                description: The part of the rows of its metadata that have checksums, from 0 to 1. null if the node does not report it.
               weight: {type: [integer, "null"], description: null without a cluster.}
               zone: {type: [string, "null"]}
               share: {type: [number, "null"], description: "The part of all copies of files that the node should hold, from 0 to 1."}

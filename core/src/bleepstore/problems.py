@@ -180,6 +180,8 @@ class NodeStatus:
     """When the node has last sent an alert or a test. 0: not since its start. Since API 2.7."""
     alert_failure: str = ""
     """Why that message did not arrive. Since API 2.7."""
+    checksum_progress: float | None = None
+    """The part of its rows of metadata that have checksums, 0 to 1, if it is known. Since API 2.7."""
 
     def to_json(self) -> dict[str, Any]:
         """The status as a JSON object for other processes and nodes."""

@@ -5,11 +5,13 @@ from contextlib import closing
 
 import pytest
 from bleepstore.metadata import MetadataDamaged, ObjectProperties
-from bleepstore.metadata.commands import CommitObject, Content
+from bleepstore.metadata.commands import CommitObject, Content, SetQuota
 from bleepstore.objects.local import LocalReceived
 from bleepstore.problems import Problems
 from bleepstore.sqlite.seals import keep_seals
+from bleepstore.testing.metadata.version_tests import set_versioning
 from bleepstore.upkeep.cleanup import AbandonedWrites
+from bleepstore.upkeep.scrub import Scrub
 
 from core.tests.upkeep.test_abandoned import Left
 
@@ -61,3 +63,70 @@ async def test_write_over_damaged_row_leaves_no_file(store, storage, bucket, put
     with pytest.raises(MetadataDamaged):
         await received.commit(command)
     assert set(storage.memory.blobs) == {existing}
+
+
+@pytest.fixture
+async def findings(services, store, bucket):
+    """The store has versions, a copy, parts and an upload. The function returns the details of a scrub."""
+    await set_versioning(store, bucket)
+    await store.put(bucket, "old")
+    await store.copy(bucket, "copy", await store.new_object(bucket, "old", blob="shared"))
+    await store.part(await store.begin(bucket, "open"), 1)
+
+    async def findings():
+        reported = []
+        assert await Scrub(services, reported.append).check_metadata() == (not reported)
+        assert bool(services.problems.recorded("damaged-metadata")) == bool(reported)
+        return "; ".join(finding.detail for finding in reported).partition(". The objects")[0]
+
+    assert not await findings()
+    return findings
+
+
+@pytest.mark.parametrize(
+    ("damage", "subject"),
+    [
+        ("UPDATE current SET key = x'ff' WHERE key = CAST('copy' AS BLOB)", "bucket/copy"),
+        ("UPDATE current_seals SET key = x'ff' WHERE key = CAST('copy' AS BLOB)", "bucket/copy (version "),
+        ("UPDATE history SET size = 11", "bucket/old (version "),
+        ("DELETE FROM history", "bucket/old"),
+        ("UPDATE segments SET offset = 1", "part 1 of bucket/open (upload "),
+        ("UPDATE parts SET etag = CAST(x'ff' AS TEXT)", "part 1 of bucket/open (upload "),
+        ("UPDATE uploads SET created = 1", "bucket/open (upload "),
+        ("UPDATE blobs SET refs = 3", "blob shared of bucket/"),
+        ("UPDATE buckets SET name = 'cucket'", "bucket bucket: "),
+        ("UPDATE bucket_documents SET body = x'00'", "document versioning of bucket bucket: "),
+    ],
+)
+async def test_scrub_names_damaged_row_once(findings, change, damage, subject):
+    change(damage)
+    (line,) = (await findings()).split("; ")
+    assert line.startswith(subject)
+
+
+async def test_scrub_names_many_damaged_rows(findings, store, bucket, change):
+    for number in range(25):
+        await store.put(bucket, f"many-{number}", size=77)
+    change("UPDATE current SET size = 76 WHERE size = 77")
+    assert (await findings()).count("bucket/many-") == 25
+
+
+@pytest.mark.parametrize(("damage", "refs"), [("UPDATE blobs SET refs = 3", 3), ("DELETE FROM blobs", 1)])
+async def test_scrub_finds_wrong_count_of_references(findings, change, damage, refs, monkeypatch):
+    monkeypatch.setattr("bleepstore.sqlite.row_checks.SLICE", 2)
+    change(damage, is_old=True)
+    assert (await findings()).endswith(f"its count of references is {refs}, but should be 2")
+
+
+@pytest.mark.parametrize("damage", ["counted = counted - 1", "seq = seq - 2", "gains = rtrim(gains) || '!'"])
+async def test_damaged_state_is_reported_and_keeps_quotas(findings, store, bucket, change, damage, caplog):
+    await store.apply(SetQuota, bucket=bucket.id, max_objects=9, max_bytes=10**6)
+    newest = await store.new_object(bucket, "newest")
+    usage = await store.engine.usage(bucket.owner, bucket.id)
+    change(f"UPDATE state SET {damage}")
+    assert await findings() == "the counters in the table state are damaged"
+    await store.reopen()
+    assert "the counters in the table state are damaged" in caplog.text
+    assert await store.engine.usage(bucket.owner, bucket.id) == usage
+    assert (await store.new_object(bucket, "next")).seq > newest.seq
+    assert not await store.engine.find_damage()

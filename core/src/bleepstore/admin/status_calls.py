@@ -131,6 +131,7 @@ def _node(node: NodeStatus) -> Json:
         "disk_free_bytes": node.disk_free_bytes,
         "last_backup": _time(node.last_backup),
         "last_scrub": _time(node.last_scrub),
+        "checksum_progress": node.checksum_progress,
         "weight": node.weight,
         "zone": node.zone or None,
         "share": node.share,

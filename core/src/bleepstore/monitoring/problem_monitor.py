@@ -182,6 +182,7 @@ class ProblemMonitor:
             disk_free_bytes=free,
             last_backup=max(filter(None, (in_folder, *at_urls)), default=None),
             last_scrub=_time(storage.get("scrubbed_timestamp_seconds")),
+            checksum_progress=metadata.get("checksum_progress_ratio"),
             storage_bytes=storage_size,
             storage_free_bytes=storage_free,
             disks=disks,

@@ -3,9 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
+from bleepstore.metadata import MetadataUnavailable
+from bleepstore.sqlite.reader import Reader
+from bleepstore.sqlite.seal_filling import UNFINISHED
+from bleepstore.sqlite.seal_tables import SEALED
+from bleepstore.sqlite.seals import TRUSTED
 from bleepstore.storage import Measure, disk_measures
+
+PROGRESS = "checksum_progress_ratio"
+"""The name of the measure of :func:`seal_measures`."""
+ALMOST_DONE = 0.99
+"""Rows are added during the fill, so their first count may be reached before its end."""
 
 
 def measures(path: Path, queued: int, feature_level: int) -> Sequence[Measure]:
@@ -26,3 +37,16 @@ def measures(path: Path, queued: int, feature_level: int) -> Sequence[Measure]:
         ),
         *disk_measures(path.parent),
     )
+
+
+def seal_measures(reader: Reader) -> Sequence[Measure]:
+    """The part of the rows that have seals."""
+    progress = 0.0
+    with suppress(MetadataUnavailable):  # an older backup lacks the table
+        if (trusted := reader.few_rows(TRUSTED, ())) == [(len(SEALED),)]:
+            progress = 1.0
+        elif trusted:
+            for done, total in reader.few_rows(UNFINISHED, ()):
+                with suppress(TypeError, ZeroDivisionError):  # the rows are not counted yet
+                    progress = min(done / total, ALMOST_DONE)
+    return (Measure(name=PROGRESS, value=progress, help="Part of the rows that have checksums, 0 to 1."),)

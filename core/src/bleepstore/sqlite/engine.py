@@ -37,7 +37,7 @@ from bleepstore.sqlite.checkpoints import Checkpoints, fold_log
 from bleepstore.sqlite.claims import check_unclaimed
 from bleepstore.sqlite.command_forwarding import CommandClient, CommandServer
 from bleepstore.sqlite.command_queue import CommandQueue
-from bleepstore.sqlite.database_measures import measures
+from bleepstore.sqlite.database_measures import measures, seal_measures
 from bleepstore.sqlite.disk_reserve import DiskReserve
 from bleepstore.sqlite.integrity import with_remedy
 from bleepstore.sqlite.moved_database import DatabasePath
@@ -342,7 +342,8 @@ class SqliteEngine(SqliteReads):
         self._reader.bucket("")
 
     async def measures(self) -> Sequence[Measure]:
-        return measures(self._path, self._horizon.queued, self._reader.feature_level())
+        level = self._reader.feature_level()
+        return (*measures(self._path, self._horizon.queued, level), *seal_measures(self._reader))
 
     async def _gather(self, server: CommandServer) -> None:
         """Wait until the other processes have sent the commands that they held while there was no writer."""

@@ -54,6 +54,8 @@ if TYPE_CHECKING:
 
 PAGE = 10_000
 """Rows per page."""
+MAX_NAMED = 1000
+"""Maximum number of damaged rows that a scrub names."""
 NICENESS = 10
 """Of the threads of searches and reports: see nice(2)."""
 
@@ -170,17 +172,19 @@ class Scan:
 
     async def find_damage(self) -> Sequence[str]:
         """The findings of a check of the whole database. Raises MetadataUnavailable."""
-        from bleepstore.sqlite.row_checks import find_broken_versions
+        from bleepstore.sqlite.row_checks import find_contradictions
         from bleepstore.sqlite.seal_comparison import find_damaged_rows_in_steps
 
+        findings: Sequence[str] = ()
         try:
             with closing(self._connect()) as connection:
                 findings = await in_thread(connection, find_broken_structure, connection)
-                findings = findings or await find_damaged_rows_in_steps(connection)
-                return findings or await in_thread(connection, find_broken_versions, connection)
-        except sqlite3.Error as error:
-            if is_damage(error):
-                return [str(error)]
+                rows = await find_damaged_rows_in_steps(connection, limit=MAX_NAMED + 1)
+                rows[MAX_NAMED:] = ["more rows are damaged"] * (len(rows) > MAX_NAMED)
+                return [*rows, *findings] or await in_thread(connection, find_contradictions, connection)
+        except (sqlite3.Error, UnicodeDecodeError) as error:
+            if findings or is_damage(error):
+                return findings or [str(error)]
             raise MetadataUnavailable(f"the metadata cannot be read: {error}") from error
 
     async def _open(self, connect: Callable[[], sqlite3.Connection]) -> aiosqlite.Connection:
@@ -268,7 +272,7 @@ class Scan:
         try:
             with closing(self._connect()) as connection:
                 for table in _SIZES:
-                    if await find_damaged_rows_in_steps(connection, (table,)):
+                    if await find_damaged_rows_in_steps(connection, (table,), limit=1):
                         raise DamagedRow(table)
         except sqlite3.Error as error:
             raise self._unavailable(error) from error

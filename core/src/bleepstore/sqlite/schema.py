@@ -9,7 +9,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from bleepstore.metadata import MetadataFailed
-from bleepstore.sqlite.apply.usage_counters import count_all
+from bleepstore.sqlite.apply.usage_counters import count_all, has_damaged_counters
 from bleepstore.sqlite.file_modes import keep_private
 from bleepstore.sqlite.file_uri import file_uri
 from bleepstore.sqlite.integrity import SALVAGE, with_remedy
@@ -177,8 +177,12 @@ def migrate(connection: sqlite3.Connection) -> None:
     for table, column, kind in ADDED_COLUMNS:
         if column not in {name for _, name, *_ in connection.execute(f"PRAGMA table_info({table})")}:
             connection.execute(f"ALTER TABLE {table} ADD COLUMN {column} {kind}")
-    if connection.execute("SELECT 1 FROM state WHERE counted != seq").fetchone():
-        count_all(connection)  # an older BleepStore has written, which does not count usage
+    if is_damaged := has_damaged_counters(connection):
+        log.warning(
+            "the counters in the table state are damaged, so the usage of all buckets is counted again"
+        )
+    if is_damaged or connection.execute("SELECT 1 FROM state WHERE counted != seq").fetchone():
+        count_all(connection)  # the oldest release does not count usage
 
 
 def _create(connection: sqlite3.Connection, store_id: str) -> None:

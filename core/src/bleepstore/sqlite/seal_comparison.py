@@ -7,9 +7,11 @@ import sqlite3
 from collections.abc import Collection, Iterator
 from typing import Any
 
-from bleepstore.sqlite.integrity import MAX_FINDINGS, MISMATCH, any_text
+from bleepstore.sqlite.integrity import MAX_FINDINGS
+from bleepstore.sqlite.row_descriptions import DamagedKey, describe_rows
 from bleepstore.sqlite.seal_tables import SEALED, fits
 from bleepstore.sqlite.seals import sealed_tables
+from bleepstore.sqlite.statement_threads import in_thread
 
 ROWS = 300
 """Rows of one step."""
@@ -17,53 +19,69 @@ ROWS = 300
 
 def find_damaged_rows(database: sqlite3.Connection) -> list[str]:
     """The first findings. Raises sqlite3.Error."""
-    findings: list[str] = []
-    for step in _steps(database, SEALED):
-        if len(findings := findings + step) >= MAX_FINDINGS:
-            break
-    return findings[:MAX_FINDINGS]
+    damaged: list[DamagedKey] = []
+    for _ in _steps(database, SEALED, damaged, MAX_FINDINGS):
+        pass
+    return describe_rows(database, damaged)
 
 
 async def find_damaged_rows_in_steps(
-    database: sqlite3.Connection, tables: Collection[str] = SEALED.keys()
+    database: sqlite3.Connection, tables: Collection[str] = SEALED.keys(), limit: int = MAX_FINDINGS
 ) -> list[str]:
     """The same between a server's requests. In a thread, each row would wait for the interpreter lock."""
-    findings: list[str] = []
-    for step in _steps(database, tables):
-        if len(findings := findings + step) >= MAX_FINDINGS:
-            break
+    damaged: list[DamagedKey] = []
+    for _ in _steps(database, tables, damaged, limit):
         await asyncio.sleep(0)
-    return findings[:MAX_FINDINGS]
+    return await in_thread(database, describe_rows, database, damaged) if damaged else []
 
 
-def _steps(database: sqlite3.Connection, tables: Collection[str]) -> Iterator[list[str]]:
-    with any_text(database):
+def _steps(
+    database: sqlite3.Connection, tables: Collection[str], damaged: list[DamagedKey], limit: int
+) -> Iterator[None]:
+    """Adds to ``damaged`` until it has ``limit`` rows."""
+    before, database.text_factory = database.text_factory, _text_or_bytes
+    try:
         for table in sealed_tables(database):
-            if table in tables:
-                yield from _steps_of_table(database, table)
+            if table in tables and len(damaged) < limit:
+                yield from _steps_of_table(database, table, damaged, limit - len(damaged))
+    finally:
+        database.text_factory = before
 
 
-def _steps_of_table(database: sqlite3.Connection, table: str) -> Iterator[list[str]]:
-    sealed = SEALED[table]
+def _text_or_bytes(text: bytes) -> str | bytes:
+    """Invalid text fits no seal, even if it is older than the seal, because requests fail on it."""
+    try:
+        return text.decode()
+    except UnicodeDecodeError:
+        return text
+
+
+def _steps_of_table(
+    database: sqlite3.Connection, table: str, damaged: list[DamagedKey], limit: int
+) -> Iterator[None]:
+    sealed, changed, orphans = SEALED[table], list[Any](), list[Any]()
     stored = f"SELECT seal FROM {table}_seals WHERE {sealed.same_key('t')}"
     cursor = database.execute(f"SELECT {sealed.columns}, ({stored}) FROM {table} t")
-    while rows := cursor.fetchmany(ROWS):
-        keys = [row[: sealed.width] for row in rows if not fits(row[:-1], row[-1])]
-        yield [f"{_describe(database, table, key)}: {MISMATCH.format(table)}" for key in keys]
+    while len(changed) < limit and (rows := cursor.fetchmany(ROWS)):
+        changed += [row for row in rows if not fits(row[:-1], row[-1])]
+        yield
     present = f"SELECT 1 FROM {table} WHERE {sealed.same_key('s')}"
-    cursor = database.execute(f"SELECT {sealed.keys}, EXISTS ({present}) FROM {table}_seals s")
-    while rows := cursor.fetchmany(ROWS):
-        keys = [row[:-1] for row in rows if not row[-1]]
-        yield [f"{_describe(database, table, key)}: its row in the table {table} is missing" for key in keys]
-
-
-def _describe(database: sqlite3.Connection, table: str, key: tuple[Any, ...]) -> str:
-    """The bucket and the name of the object, document or user that a row belongs to, or else its key."""
-    values = dict(zip(SEALED[table].keys.split(", "), key, strict=True))
-    if "list" in values:
-        return f"the parts of list {values['list']}"
-    names = [values[name] for name in ("key", "name") if name in values] or [*key]
-    query = "SELECT name FROM buckets WHERE id = ?"
-    names[:0] = database.execute(query, (values.get("bucket_id"),)).fetchone() or ()
-    text = "/".join(name.decode(errors="replace") if isinstance(name, bytes) else str(name) for name in names)
-    return text if text.isprintable() else repr(text)
+    cursor = database.execute(f"SELECT {sealed.keys}, seal, EXISTS ({present}) FROM {table}_seals s")
+    while len(orphans) < limit and (rows := cursor.fetchmany(ROWS)):
+        orphans += [row[:-1] for row in rows if not row[-1]]
+        yield
+    cursor.close()
+    keys = []
+    for row in changed[:limit]:
+        key = row[: sealed.width]
+        # A flip in a key leaves a row without a seal, and a seal without a row. The seal fits the true key.
+        for orphan in orphans[:MAX_FINDINGS]:
+            if fits(row[:-1], orphan[-1]):
+                orphans.remove(orphan)
+                break
+            if fits((*orphan[:-1], *row[sealed.width : -1]), orphan[-1]):
+                key = orphan[:-1]
+                orphans.remove(orphan)
+                break
+        keys.append(DamagedKey(table, key, is_missing=False))
+    damaged += [*keys, *(DamagedKey(table, orphan[:-1], is_missing=True) for orphan in orphans)][:limit]

@@ -23,8 +23,9 @@ _FORM = f"seal({seal(repr(SEALED))}, NULL, -1, 0.5, x'00ff', 'é' || char(0) || 
 """Changes if another release seals other columns, or if Python gives another seal to the same row."""
 _RESTORED = f"coalesce(({LAST_RESTORE}), (SELECT seq > 1e15 FROM state))"
 """Changes with a restore. That of release 0.4 leaves no note, but sets ``seq`` to the time."""
-_TRUSTED = f"""SELECT tables FROM seal_progress, state WHERE form = {_FORM} AND restored = {_RESTORED}
+TRUSTED = f"""SELECT tables FROM seal_progress, state WHERE form = {_FORM} AND restored = {_RESTORED}
     AND tables BETWEEN 0 AND {len(SEALED)} AND gains GLOB '* ' AND counted = seq"""
+"""The number of sealed tables. No row: no seal can be trusted."""
 NEWEST = "bucket_id = ?1 AND key = ?2 ORDER BY seq DESC LIMIT 1"
 """The condition for the newest row of a key in ``history``."""
 OLDEST = "bucket_id = ?1 AND key = ?2 ORDER BY seq LIMIT 20"
@@ -40,7 +41,7 @@ def sealed_tables(database: sqlite3.Connection) -> list[str]:
 
 def _trusted(database: sqlite3.Connection) -> int | None:
     """The number of sealed tables; ``None`` if no seal can be trusted."""
-    row = database.execute(_TRUSTED).fetchone() if has_seal_tables(database) else None
+    row = database.execute(TRUSTED).fetchone() if has_seal_tables(database) else None
     return None if row is None else int(row[0])
 
 

@@ -11,12 +11,14 @@ import contextlib
 import os
 import shutil
 import sqlite3
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NoReturn
 
 from bleepstore.metadata import MetadataFailed, MetadataUnavailable
 from bleepstore.metadata.commands import Command
 from bleepstore.sqlite.claims import check_unclaimed
+from bleepstore.sqlite.database_measures import seal_measures
 from bleepstore.sqlite.integrity import with_remedy
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.sqlite.read_horizon import ReadHorizon
@@ -24,6 +26,7 @@ from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.reads import SqliteReads
 from bleepstore.sqlite.scan import Scan
 from bleepstore.sqlite.schema import connect
+from bleepstore.storage import Measure
 from bleepstore.storage.disk_files import lock, open_lock
 
 
@@ -129,6 +132,9 @@ class SnapshotEngine(SqliteReads):
         if self.attached:
             await self._scan.close()
         self._open.close()
+
+    async def measures(self) -> Sequence[Measure]:
+        return seal_measures(self._reader)
 
     async def apply(self, command: Command) -> Any:
         raise MetadataUnavailable(f"{self._path.parent}: is opened read-only")

@@ -12,6 +12,7 @@ import logging
 from typing import TYPE_CHECKING
 
 from bleepstore.exchange import Services
+from bleepstore.metadata import MetadataDamaged
 from bleepstore.upkeep.cleanup import DAY
 from bleepstore.upkeep.scrub_progress import SLICES, ScrubProgress
 
@@ -35,8 +36,12 @@ async def scrub_periodically(services: Services, days: int) -> None:
         while (wait := progress.due(now := services.clock(), period) - now) > 0:  # noqa: ASYNC110
             await asyncio.sleep(min(wait / 1000, MAX_SLEEP))
         scrub, ending = scrub or _paced_scrub(services), progress.next_slice
-        result = await scrub.slice(range(ending, ending + 1))
-        progress.add(now, services.clock(), period, **result._asdict())
+        try:
+            result = (await scrub.slice(range(ending, ending + 1)))._asdict()
+        except MetadataDamaged:  # the end of the lap names the rows, and begins a new round
+            log.warning("slice %02x is not checked completely, because the metadata is damaged", ending)
+            result, scrub = {"has_all_disks": False, "has_damage": True}, _paced_scrub(services)
+        progress.add(now, services.clock(), period, **result)
         if progress.is_complete or progress.next_slice == 0:
             await _end_lap(services, scrub, progress)
             scrub = None
@@ -54,7 +59,7 @@ def _paced_scrub(services: Services) -> Scrub:
 async def _end_lap(services: Services, scrub: Scrub, progress: ScrubProgress) -> None:
     """Check the metadata, also if a missing disk keeps the round from ending."""
     from bleepstore.upkeep.damaged_objects import resolve_unnamed
-    from bleepstore.upkeep.scrub_report import summary
+    from bleepstore.upkeep.scrub_report import UNCHECKED_ROWS, summary
 
     if is_intact := await scrub.check_metadata():
         await scrub.check_counts()
@@ -67,4 +72,6 @@ async def _end_lap(services: Services, scrub: Scrub, progress: ScrubProgress) ->
             resolve_unnamed(services, progress.began)
         await services.storage.scrubbed()
         progress.begin_round(services.clock())
+    if scrub.totals.has_unchecked_rows:
+        log.info(UNCHECKED_ROWS)
     log.info("%s; since the last summary or start, %s", state, summary(scrub.totals))

@@ -28,10 +28,11 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import Holder, Refused
+from bleepstore.metadata import Holder, MetadataUnavailable, Refused
 from bleepstore.metadata.commands import CountUsage
 from bleepstore.pacer import Pacer
-from bleepstore.sqlite.integrity import DAMAGED_METADATA, damaged_metadata
+from bleepstore.sqlite.database_measures import PROGRESS
+from bleepstore.sqlite.integrity import DAMAGED_METADATA, MAX_FINDINGS, damaged_metadata
 from bleepstore.storage import (
     ENDINGS,
     Aside,
@@ -57,6 +58,8 @@ BATCH = 10_000
 """How many possible problems are checked again together, because each check scans the rows."""
 AT_ONCE = 4
 """How many blobs are read in parallel by ``bleepstore scrub``. The background task reads one at a time."""
+METADATA = "metadata"
+"""Stands for the blob in a finding about the database."""
 
 
 class Kind(enum.Enum):
@@ -100,6 +103,8 @@ class Totals:
     """Number of blobs that may be on a missing disk."""
     missing_disks: set[str] = field(default_factory=set)
     """Their paths."""
+    has_unchecked_rows: bool = False
+    """Whether rows of the metadata have no checksums yet."""
 
     @property
     def clean(self) -> bool:
@@ -168,14 +173,19 @@ class Scrub:
         await self.check_counts()
 
     async def check_metadata(self) -> bool:
-        """Check the structure of the metadata. Returns whether it is whole."""
+        """Check the structure and the rows of the metadata. Returns whether it is whole."""
+        with contextlib.suppress(MetadataUnavailable, OSError):  # the check finds the reason
+            measures = {measure.name: measure.value for measure in await self._metadata.measures()}
+            self.totals.has_unchecked_rows = measures.get(PROGRESS, 1) < 1
         findings, problems = await self._metadata.find_damage(), self._services.problems
         if not findings:
             problems.resolve(DAMAGED_METADATA)
             return True
         problems.record(problem := damaged_metadata(findings[0]))
-        detail = f"{'; '.join(findings)}. The objects were not checked. {problem.remedy}"
-        self._add_finding(Finding(kind=Kind.DAMAGED, blob="metadata", detail=detail))
+        details = ["; ".join(batch) for batch in _batches(findings, MAX_FINDINGS)]
+        details[-1] += f". The objects were not checked. {problem.remedy}"
+        for detail in details:
+            self._add_finding(Finding(kind=Kind.DAMAGED, blob=METADATA, detail=detail))
         return False
 
     async def check_counts(self) -> None:
@@ -327,7 +337,7 @@ class Scrub:
         if names:
             names -= set(await self._storage.in_flight())
             await self._metadata.current()
-        for batch in _batches(list(names)):
+        for batch in _batches(list(names), BATCH):
             names -= await self._metadata.known(batch)
         if names:
             names &= set(await self._storage.names(endings))
@@ -346,7 +356,7 @@ class Scrub:
                 continue
             self.totals.inline += 1
             self.totals.inline_bytes += blob.size
-        for batch in _batches(suspects):
+        for batch in _batches(suspects, BATCH):
             for name, holders in _by_blob(await self._metadata.holders(batch)):
                 detail = "the data in the metadata database is damaged"
                 self._add_finding(Finding(kind=Kind.DAMAGED, blob=name, detail=detail, holders=holders))
@@ -359,9 +369,9 @@ class Scrub:
         self._report(finding)
 
 
-def _batches(names: Sequence[str]) -> Iterator[Sequence[str]]:
-    for at in range(0, len(names), BATCH):
-        yield names[at : at + BATCH]
+def _batches(names: Sequence[str], size: int) -> Iterator[Sequence[str]]:
+    for at in range(0, len(names), size):
+        yield names[at : at + size]
 
 
 def _by_blob(holders: Iterable[Holder]) -> Iterator[tuple[str, tuple[Holder, ...]]]:

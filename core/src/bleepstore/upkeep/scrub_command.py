@@ -5,14 +5,15 @@ from __future__ import annotations
 import asyncio
 import json
 from argparse import ArgumentParser, Namespace
+from dataclasses import replace
 
 from bleepstore.exchange import Services
 from bleepstore.sqlite.damaged_keys import check_data_keys, damaged_key
 from bleepstore.sqlite.key_rows import KeyRow, unchecked_keys
 from bleepstore.storage import Layout
 from bleepstore.terminal import DONE, FOUND, CommandFailed, Line, print_error
-from bleepstore.upkeep.scrub import Finding, Kind, Scrub
-from bleepstore.upkeep.scrub_report import as_json, describe, summary, totals_as_json
+from bleepstore.upkeep.scrub import METADATA, Finding, Kind, Scrub
+from bleepstore.upkeep.scrub_report import UNCHECKED_ROWS, as_json, describe, summary, totals_as_json
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -43,6 +44,8 @@ async def _scrub(options: Namespace, services: Services) -> int:
     line = Line()
 
     def report(finding: Finding) -> None:
+        if finding.blob == METADATA and finding.kind is Kind.DAMAGED:
+            finding = replace(finding, detail=options.complete(finding.detail))
         line.say(json.dumps(as_json(finding)) if options.json else describe(finding))
 
     scrub = Scrub(
@@ -62,6 +65,8 @@ async def _scrub(options: Namespace, services: Services) -> int:
         report(finding)
     for text in unchecked_keys(keys):
         print_error(text)
+    if scrub.totals.has_unchecked_rows and not options.json:
+        print_error(UNCHECKED_ROWS)
     if not options.quick and scrub.progress and not scrub.totals.missing_disks:
         await services.storage.scrubbed()
     line.say(json.dumps(totals_as_json(scrub.totals)) if options.json else summary(scrub.totals))

@@ -12,6 +12,10 @@ from bleepstore.upkeep.scrub import Finding, Kind, Totals
 SHOWN = 5
 """How many objects a line names."""
 MIB = 1024 * 1024
+UNCHECKED_ROWS = (
+    "some rows of the metadata have no checksums yet, so a changed value in them is not found; "
+    "a server of this release adds the checksums in the background"
+)
 
 
 def describe(finding: Finding) -> str:
@@ -53,6 +57,8 @@ def totals_as_json(totals: Totals) -> dict[str, Any]:
     """The last line of ``--json``."""
     looked = {name: getattr(totals, name) for name in ("blobs", "blob_bytes", "inline", "inline_bytes")}
     looked["unchecked"] = totals.unchecked
+    if totals.has_unchecked_rows:
+        looked["has_unchecked_rows"] = True
     return {"kind": "summary", **looked, **{kind.value: totals.found[kind] for kind in Kind}}
 
 

@@ -10,6 +10,8 @@ from bleepstore.cli.admin.output import Json, Shown, styled
 from bleepstore.terminal import format_bytes, format_duration
 
 DISKS = {True: "on the same disk", False: "on another disk", None: "not on a permanent disk"}
+OBSTACLES = {"damaged-metadata", "disk-full", "metadata-unavailable"}
+"""The kinds of problems that can keep rows from getting checksums."""
 
 
 def verdict_without_problems(status: Json) -> Shown:
@@ -34,6 +36,18 @@ def protection_rows(status: Json) -> Iterator[tuple[str, str]]:
             yield from _target_rows(protection["target"])
     if "folder" not in status:  # files have no checksums to check
         yield "last complete check", ago(status["last_scrub"])
+    for node in status["nodes"]:
+        if node.get("checksum_progress") not in (None, 1):
+            yield "checksums of rows", _checksums(node, status["problems"])
+
+
+def _checksums(node: Json, problems: list[Json]) -> str:
+    """How far a node is that adds checksums to the rows of an older release."""
+    kinds = {problem["kind"] for problem in problems if problem["node"] == node["name"]}
+    text = f"{node['checksum_progress']:.0%}" + (f" on {node['name']}" if node["name"] else "")
+    if obstacles := sorted(kinds & OBSTACLES):
+        return f"{text}; the others may have to wait until you mend {' and '.join(obstacles)}"
+    return f"{text}; the server is adding the others"
 
 
 def ago(text: str | None) -> str:

@@ -253,11 +253,28 @@ class UsageCounters:
         self._gains.clear()
 
 
+def has_damaged_counters(connection: sqlite3.Connection) -> bool:
+    """Whether the row of ``state`` has values that no release writes. Raises sqlite3.Error."""
+    if not connection.execute("SELECT 1 FROM pragma_table_info('state') WHERE name = 'gains'").fetchone():
+        return False
+    query = "SELECT counted IS seq OR feature_level < 2, CAST(gains AS BLOB) FROM state"
+    is_counted, text = connection.execute(query).fetchone()  # releases with level 1 do not count
+    try:
+        gains = json.loads(text.decode())
+        is_valid = all(len(gain) in (5, 6) and {*map(type, gain)} == {int} for gain in gains)
+    except (AttributeError, TypeError, ValueError):
+        return True
+    return not is_valid or not is_counted
+
+
 def count_all(connection: sqlite3.Connection) -> None:
-    """Recount every bucket, after an older version has written, which does not count usage."""
+    """Recount every bucket, after damage or after a release that does not count usage. Quotas stay."""
     connection.execute("BEGIN IMMEDIATE")
-    connection.execute("DELETE FROM usage")  # loses no quotas: older versions refuse a database that has any
+    # No number may be used twice, so the higher one wins. Until they are equal again, no seal is trusted.
+    connection.execute("UPDATE state SET seq = max(CAST(seq AS INT), CAST(counted AS INT)), counted = -1")
+    connection.execute("DELETE FROM usage WHERE max_objects IS NULL AND max_bytes IS NULL")
     counters = UsageCounters(connection)
+    counters.load("[]", connection.execute("SELECT feature_level FROM state").fetchone()[0])
     for (bucket,) in connection.execute("SELECT id FROM buckets").fetchall():
         counters.recount(bucket)
     connection.execute("UPDATE state SET counted = seq, gains = ?", (counters.gains().rstrip(),))
