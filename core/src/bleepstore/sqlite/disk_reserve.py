@@ -26,6 +26,7 @@ from bleepstore.metadata.job_records import is_deletion
 from bleepstore.sqlite.apply.key_versions import only_hides
 from bleepstore.sqlite.apply.transaction import Transaction
 from bleepstore.sqlite.command_queue import weight
+from bleepstore.sqlite.integrity import is_damage
 from bleepstore.storage.disk_files import lock, open_lock
 
 MAX_RESERVE = MOST = 16 * 1024 * 1024  # with its old name
@@ -54,8 +55,8 @@ def spends(command: Command, state: Transaction) -> bool:
             return only_hides(state, command)
         except Refused:
             return False  # there is no such bucket: applying the command reports that
-        except sqlite3.Error:
-            return True
+        except sqlite3.Error as error:
+            return not is_damage(error)  # applying the command reports damage
     elif isinstance(command, CreateJob | AddJobTasks):
         try:
             return not (

@@ -11,6 +11,7 @@ import contextlib
 import logging
 import sqlite3
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from pathlib import Path
 from time import monotonic
 from typing import TypeVar
@@ -23,8 +24,8 @@ from bleepstore.sqlite.wal_damage import DamagedLog
 from bleepstore.storage import StorageFault
 
 from bleepstore_metadata_raft.clock_check import clock
+from bleepstore_metadata_raft.database_check import is_damaged
 from bleepstore_metadata_raft.follower import FetchCopy
-from bleepstore_metadata_raft.metadata_copy import is_damaged
 from bleepstore_metadata_raft.start_check import StartCheck
 from bleepstore_metadata_raft.writer import LogWriter
 
@@ -36,6 +37,12 @@ DAMAGED = (
     "{path}: is damaged; if this node is a member of a cluster, start it while another member runs, and it "
     "copies the metadata; otherwise use `bleepstore salvage DIR NEW`"
 )
+NO_COPY = (
+    "Start the nodes that are down: this node then copies the database automatically. If all nodes have this "
+    "problem, stop them, and run `bleepstore salvage DIR NEW --backup BACKUP`. Add `--node` with the data "
+    "directory of each other node."
+)
+"""The remedy while the repair waits."""
 
 T = TypeVar("T")
 
@@ -55,7 +62,7 @@ async def open_or_set_aside(database: Path, open_writer: Callable[[], Awaitable[
     try:
         return await open_writer()
     except (MetadataFailed, sqlite3.Error, ValueError) as error:
-        if not isinstance(error, DamagedLog) and not await asyncio.to_thread(is_damaged, database):
+        if not isinstance(error, DamagedLog) and not await is_damaged(database):
             raise
         if not check.is_member:
             raise MetadataFailed(DAMAGED.format(path=database)) from error
@@ -91,6 +98,7 @@ class DatabaseRepair:
             except StorageFault as fault:
                 log.warning("the metadata of this node is damaged, and is not replaced yet: %s", fault)
                 self._copy_at = monotonic() + self._backoff.next_delay()
+                self._report_waiting()
             except Exception:
                 log.exception("the metadata of this node cannot be checked for damage; trying again")
 
@@ -106,11 +114,18 @@ class DatabaseRepair:
             self._resolve()
         elif writer.follower.need is not None:
             record_damage(self._database, writer.follower.need)
+            self._report_waiting()
         elif monotonic() >= self._copy_at and self._problems.recorded(DAMAGED_METADATA):
             # The node applies no entries in the meantime, so that the copy is not older than its database.
             async with writer.follower.paused():
                 await writer.follower.replace_database(await self._fetch(wait=False))
                 self._resolve()
+
+    def _report_waiting(self) -> None:
+        for problem in self._problems.recorded(DAMAGED_METADATA):
+            if problem.remedy != NO_COPY:
+                text = f"No other node has provided an intact copy yet. {problem.text}"
+                self._problems.record(replace(problem, text=text, remedy=NO_COPY))
 
     def _resolve(self) -> None:
         log.warning("the damaged metadata of this node was replaced by that of the other nodes")

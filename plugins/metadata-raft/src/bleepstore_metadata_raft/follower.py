@@ -13,10 +13,11 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from bleepstore.metadata.commands import Command
-from bleepstore.sqlite.integrity import is_damage
+from bleepstore.sqlite.integrity import is_damage, record_damage
 from bleepstore.sqlite.statement_threads import in_thread
 from bleepstore.storage import StorageFault, Unavailable
 
+from bleepstore_metadata_raft.database_check import check_database
 from bleepstore_metadata_raft.log import Log, LogShortened, LogTruncated, LogUnavailable
 from bleepstore_metadata_raft.log_check import LogCheck
 from bleepstore_metadata_raft.log_entry import Entry
@@ -30,6 +31,8 @@ COPY_INTERVAL = 2.0
 """If no node provides a copy, as during an election, a new node applies entries for these seconds first."""
 OLD_COPY_DELAY = 1.0
 """Seconds before the next copy, if a copy lacked entries that this node has applied."""
+MAY_BE_DAMAGE = (sqlite3.IntegrityError, AssertionError, AttributeError, LookupError, TypeError, ValueError)
+"""A command may fail with these if it has used a damaged row before any check."""
 
 log = logging.getLogger("bleepstore.cluster")
 
@@ -73,6 +76,7 @@ class Follower:
     ) -> None:
         """``make_room``: frees space on a full disk."""
         self._connection = connection
+        self._path = Path(connection.execute("PRAGMA database_list").fetchone()[2])
         self._log = replicated
         self._replica = replica
         self._check = check
@@ -201,8 +205,12 @@ class Follower:
                     if all(command.is_short for _, entry in entries for command in entry.commands):
                         return self._replica.apply(entries)
                     return await in_thread(self._connection, self._replica.apply, entries)
+                except MAY_BE_DAMAGE as error:
+                    if not is_damage(error):
+                        await check_database(self._path)
+                    raise
                 except sqlite3.OperationalError as error:
-                    code = error.sqlite_errorcode
+                    code = getattr(error, "sqlite_errorcode", 0)  # invalid text has none
                     if code != sqlite3.SQLITE_FULL and code & 0xFF != sqlite3.SQLITE_BUSY:
                         raise
                     if not logged:
@@ -212,7 +220,16 @@ class Follower:
                         await self._make_room()
             await asyncio.sleep(FULL_DISK_DELAY)
 
-    async def execute_here(self, command: Command) -> Any:
-        """Run a command that changes only the file of this node."""
+    async def spends(self, command: Command) -> bool:
+        """See :meth:`Replica.spends`. It reads with the connection that a thread may be using."""
         async with self._applying:
-            return self._replica.execute_here(command)
+            return self._replica.spends(command)
+
+    async def execute_here(self, command: Command) -> Any:
+        """Run a command that changes only the file of this node. Raises sqlite3.Error."""
+        async with self._applying:
+            try:
+                return self._replica.execute_here(command)
+            except sqlite3.Error as error:
+                record_damage(self._path, error)
+                raise

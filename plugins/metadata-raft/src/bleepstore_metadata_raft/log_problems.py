@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from bleepstore.problems import Problem
+from bleepstore.sqlite.integrity import is_damage
 
 from bleepstore_metadata_raft.log import Log
 from bleepstore_metadata_raft.log_recovery import CONTESTED, SET_ASIDE, LogRecovery
@@ -30,8 +31,8 @@ def stop_problems(writer: LogWriter, recovery: LogRecovery) -> Iterator[Problem]
     elif recovery.reason:
         kind = "metadata-diverged" if recovery.reason == CONTESTED else "log-shortened"
         yield _stop(kind, f"{STOPPED}: {recovery.reason}.", _sentence(recovery.remedy))
-    elif recovery.lacks_source:
-        text = f"The node needs the metadata of another node, and none is in service: {writer.follower.need}."
+    elif recovery.lacks_source and (need := writer.follower.need) and not is_damage(need):
+        text = f"The node needs the metadata of another node, and none is in service: {need}."
         remedy = "Start all nodes. If none enters service, run `bleepstore cluster restart-log`."
         yield Problem(kind="log-unreadable", severity="critical", text=text, remedy=remedy)
 

@@ -15,12 +15,15 @@ from collections.abc import AsyncIterator, Iterable, Sequence
 from pathlib import Path
 from typing import IO
 
-from bleepstore.sqlite.copying import copy_database
-from bleepstore.sqlite.integrity import find_damage, is_damage
+from bleepstore.metadata import MetadataUnavailable
+from bleepstore.problems import Problems
+from bleepstore.sqlite.integrity import DAMAGED_METADATA, record_damage
+from bleepstore.sqlite.scan import Scan
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage import StorageFault, Unavailable
 
 from bleepstore_metadata_raft.cluster_status import ask_status
+from bleepstore_metadata_raft.database_check import DamageFound, check_database, is_damaged
 from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.membership import Member
 
@@ -44,10 +47,28 @@ def remove_copies(database: Path) -> None:
 
 
 def _copy(database: Path, target: Path) -> None:
-    """Raises Unavailable if the disk is full or the database is damaged."""
+    """Copy a database into a file that needs no write-ahead log, without a check. Raises sqlite3.Error."""
+    target.touch(mode=0o600)
+    with (
+        contextlib.closing(connect(database, read_only=True)) as source,
+        contextlib.closing(connect(target, read_only=False)) as copy,
+    ):
+        source.backup(copy)
+        copy.execute("PRAGMA journal_mode = DELETE").fetchone()
+
+
+async def _copy_if_intact(database: Path, target: Path) -> None:
+    """Raises Unavailable if the disk is full or the database is damaged. Damage is recorded."""
     try:
-        copy_database(database, target)
-    except sqlite3.Error as error:
+        await asyncio.to_thread(_copy, database, target)
+        await check_database(target)  # release 0.5 would not compare the rows
+        # A scrub also finds rows that contradict each other.
+        if Problems(database.parent).recorded(DAMAGED_METADATA) and (
+            found := await Scan(target).find_damage()
+        ):
+            raise DamageFound(found[0])
+    except (sqlite3.Error, MetadataUnavailable) as error:
+        record_damage(database, error)
         raise Unavailable(f"the metadata cannot be copied: {error}") from error
 
 
@@ -55,7 +76,7 @@ def keep_replaced(database: Path) -> None:
     """Keep a copy of a database that a new log replaces, because it may have writes of its own."""
     partial, kept = _new_path(database), database.with_name(f"{database.name}-replaced")
     try:
-        copy_database(database, partial)
+        _copy(database, partial)
         partial.replace(kept)
     except (sqlite3.Error, OSError) as error:
         partial.unlink(missing_ok=True)
@@ -68,7 +89,7 @@ async def read_copy(database: Path) -> AsyncIterator[bytes]:
     """Copy the database as it is now, and yield the bytes of the copy."""
     target = _new_path(database)
     try:
-        await asyncio.to_thread(_copy, database, target)
+        await _copy_if_intact(database, target)
         with target.open("rb") as file:
             while piece := await asyncio.to_thread(file.read, PIECE):
                 yield piece
@@ -121,19 +142,8 @@ async def _fetch(client: Client, member: Member, path: str, target: Path) -> Non
         with _new_file(target) as file:
             async for piece in call:
                 await asyncio.to_thread(file.write, piece)
-    if await asyncio.to_thread(is_damaged, target):  # earlier releases do not check all of their copy
+    if await is_damaged(target):  # earlier releases do not check all of their copy
         raise Unavailable(f"{member}: its metadata is damaged")
-
-
-def is_damaged(database: Path) -> bool:
-    """Whether a database is damaged. This reads the whole file."""
-    try:
-        with contextlib.closing(connect(database, read_only=True)) as connection:
-            return bool(find_damage(connection))
-    except UnicodeDecodeError:  # the message of SQLite quotes a damaged schema
-        return True
-    except sqlite3.Error as error:
-        return is_damage(error)
 
 
 def _new_file(path: Path) -> IO[bytes]:

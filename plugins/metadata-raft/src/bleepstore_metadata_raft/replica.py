@@ -17,7 +17,9 @@ from bleepstore.metadata.commands import Command, ForgetGarbage
 from bleepstore.sqlite.apply.machine import State
 from bleepstore.sqlite.disk_reserve import spends
 from bleepstore.sqlite.feature_levels import log_level
+from bleepstore.sqlite.integrity import DamagedRow
 from bleepstore.sqlite.schema import FEATURE_LEVEL, connect, open_writer
+from bleepstore.sqlite.seals import checked_rows, keep_seals
 from bleepstore.storage.disk_files import is_present
 
 from bleepstore_metadata_raft.log import Generation
@@ -91,7 +93,11 @@ class Applied:
 
 
 class Replica:
-    """The database. Only the log changes it."""
+    """The database. Only the log changes it.
+
+    The follower decides who uses the connection. Two threads would deadlock: one waits in ``seal`` for the
+    interpreter lock, and the other for the mutex of the connection.
+    """
 
     def __init__(
         self,
@@ -119,8 +125,8 @@ class Replica:
         if node and "diverged" in node:
             raise MetadataFailed(DIVERGED.format(index=node["diverged"]))
         self._node = node or {"name": self.name, "run": run}
-        self._store_id = self.store_id
-        """A damaged database may not return it later."""
+        self.store_id = str(connection.execute("SELECT store_id FROM state").fetchone()[0])
+        """The id of the store. After the node has joined, it is that of the log."""
         self._chain = b""
         self._hashes: dict[int, str] = {}
         self._equal_hashes: dict[str, bool] = {}
@@ -139,6 +145,7 @@ class Replica:
     def _load(self) -> None:
         """Read all values that are also kept in memory, for example after a rollback."""
         self._state.load()
+        self._state.bucket_seq = self._state.seq  # an earlier value would make old caches valid again
         if self._read_note(NODE) is None:  # the database may come from a single server
             self.joined, self._state.applied = False, 0
         self._chain = bytes.fromhex(self._read_note(CHAIN) or "")
@@ -165,11 +172,6 @@ class Replica:
     def spends(self, command: Command) -> bool:
         """Whether a command needs space on the disk and does not free any."""
         return spends(command, self._state)
-
-    @property
-    def store_id(self) -> str:
-        """The id of the store. After the node has joined, it is that of the log."""
-        return str(self._connection.execute("SELECT store_id FROM state").fetchone()[0])
 
     def compare(self, node: str, index: int, hashed: str) -> None:
         """Compare the hash of another node. Raises Diverged if that of most nodes differs.
@@ -269,7 +271,7 @@ class Replica:
             self._raise_level(note["level"])
             self._connection.execute("UPDATE state SET store_id = ?", (note["store"],))
             self._write_note(NODE, self._node)
-            self.joined, self._store_id = True, note["store"]
+            self.joined, self.store_id = True, note["store"]
         return False
 
     def _raise_level(self, level: int) -> None:
@@ -282,11 +284,14 @@ class Replica:
 
     def _delete_garbage_records(self) -> None:
         """Delete records of blobs whose copies all nodes have deleted, some with each heartbeat."""
-        rows = self._connection.execute(
-            "SELECT blob FROM garbage WHERE seq <= ? ORDER BY seq, blob LIMIT ?", (self.roster.removed, ENDED)
-        ).fetchall()
-        if rows:
-            self._state.apply(ForgetGarbage(id="", at=0, blobs=tuple(blob for (blob,) in rows)))
+        # A record that only this node misses or keeps would make its ``seq`` differ from that of the others.
+        where = f"seq <= ?1 ORDER BY seq, blob LIMIT {ENDED}"
+        if rows := checked_rows(self._connection, "seq, blob", "garbage", where, (self.roster.removed,)):
+            self._state.apply(ForgetGarbage(id="", at=0, blobs=tuple(blob for _, blob in rows)))
+            if self._connection.execute(
+                "SELECT 1 FROM garbage WHERE (seq, blob) <= (?, ?)", rows[-1]
+            ).fetchone():
+                raise DamagedRow("garbage")  # its index lacks a record
 
     def replace(self, copy: Path) -> None:
         """Replace the database by a copy from another node, in one transaction. Readers can continue.
@@ -295,8 +300,8 @@ class Replica:
         """
         with contextlib.closing(open_writer(copy, durable=False, new_store_id=str)) as source:
             store, applied = source.execute("SELECT store_id, applied_index FROM state").fetchone()
-            if self._state.seq and store != self._store_id:
-                raise OtherStore(OTHER_STORE.format(own=self._store_id, cluster=store))
+            if self._state.seq and store != self.store_id:
+                raise OtherStore(OTHER_STORE.format(own=self.store_id, cluster=store))
             generation = _read_generation(source)
             if (generation.number, applied) < (self.generation.number, self.last_entry[0]):
                 raise CopyTooOld("the copy of the metadata is older than the metadata of this node")
@@ -306,7 +311,8 @@ class Replica:
             source.execute("INSERT OR REPLACE INTO notes VALUES (?, ?)", (NODE, json.dumps(self._node)))
             with self._synced():
                 source.backup(self._connection)
-        self.joined, self._store_id = True, store
+        keep_seals(self._connection)  # after a start on a full disk, it may have no triggers yet
+        self.joined, self.store_id = True, store
         self._reload()
 
     def begin_generation(self, generation: Generation) -> None:
@@ -346,6 +352,7 @@ class Replica:
             if self._connection.in_transaction:
                 self._connection.execute("ROLLBACK")
             raise
+        self._committed(self.seq, self._state.bucket_seq)  # checkpoints must also run while the log is down
         return result
 
 

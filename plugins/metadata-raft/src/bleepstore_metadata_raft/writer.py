@@ -70,6 +70,7 @@ CONNECT_TIMEOUT = 10.0
 """Seconds in which a starting node must reach the log, whose server may also be starting."""
 CATCH_UP_TIMEOUT = 60.0
 """Maximum seconds for which a starting node catches up before it answers clients, if other nodes do so."""
+DISK_FULL = "the disk is full"
 
 log = logging.getLogger("bleepstore.cluster")
 
@@ -228,6 +229,8 @@ class LogWriter(CommandQueue):
 
     def submit(self, command: Command, submitted: float | None = None) -> asyncio.Future[Any]:
         """Queue a command. Raises MetadataBusy, MetadataFull, MetadataUnavailable."""
+        if isinstance(command, FillSeals) and not self._reserve.keep():
+            raise MetadataFull(DISK_FULL)
         if isinstance(command, Shrink | FillSeals):
             return asyncio.ensure_future(self.follower.execute_here(command))
         if self.halt and not self.has_failed:
@@ -243,9 +246,14 @@ class LogWriter(CommandQueue):
             return asyncio.ensure_future(self._submit_at_level(command, bare.level))
         if self.replica.level < CLIENT_LEVEL and self._event_clients.must_wait(bare):
             return asyncio.ensure_future(self._submit_with_client(command))
-        if not self._reserve.kept and not self._reserve.keep() and self.replica.spends(bare):
-            raise MetadataFull("the disk is full")
+        if not self._reserve.kept and not self._reserve.keep():
+            return asyncio.ensure_future(self._submit_on_full_disk(command, bare, submitted))
         return super().submit(command, submitted)
+
+    async def _submit_on_full_disk(self, command: Command, bare: Command, submitted: float | None) -> Any:
+        if await self.follower.spends(bare):
+            raise MetadataFull(DISK_FULL)
+        return await super().submit(command, submitted)
 
     async def _submit_at_level(self, command: Command, level: int) -> Any:
         await self._levels.reach(level)
