@@ -18,7 +18,15 @@ from bleepstore.exchange import Services
 from bleepstore.keys.backup_key import has_target
 from bleepstore.keys.key_rotate import OLD_BACKUPS, keyring_of
 from bleepstore.keys.rekeyed_copies import RekeyedCopies, encrypting_bucket
-from bleepstore.metadata import BucketRecord, MetadataBusy, ObjectRecord, Reason, Refused, VersionEntry
+from bleepstore.metadata import (
+    BucketRecord,
+    MetadataBusy,
+    MetadataDamaged,
+    ObjectRecord,
+    Reason,
+    Refused,
+    VersionEntry,
+)
 from bleepstore.metadata.bucket_copies import COPY_OF, HIDDEN
 from bleepstore.metadata.encryption import SSE_C
 from bleepstore.metadata.version_ids import NULL_VERSION, place_id
@@ -179,7 +187,7 @@ class Rekey:
                     outcome = await self._version(bucket, entry)
                 except OutOfSpace:
                     raise
-                except (StorageFault, S3Error) as fault:
+                except (StorageFault, S3Error, MetadataDamaged) as fault:
                     cause = fault.message if isinstance(fault, S3Error) else str(fault)
                     version = f" (version {entry.version})" if entry.version else ""
                     self._say(f"{bucket.name}/{entry.key}{version}: {cause}")

@@ -41,6 +41,8 @@ class SqliteAnnotationReads(AnnotationReads):
         rows = await self._rows(
             _PAGE, version.bucket, version.key.encode(), version.seq, after, prefix, limit
         )
+        # Replication deletes the annotations that are missing here.
+        self._reader.check("annotations", version.bucket, version.key.encode(), version.seq)
         return [_annotation(row) for row in rows]
 
     async def any_stored(self) -> bool:

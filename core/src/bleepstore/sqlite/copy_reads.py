@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any
 
-from bleepstore.metadata import BucketRecord, Listing
+from bleepstore.metadata import BucketRecord, Listing, MetadataDamaged
 from bleepstore.metadata.bucket_copies import (
     COPY_OF,
     HIDDEN,
@@ -20,6 +21,7 @@ from bleepstore.metadata.commands import COPY_LEVEL
 from bleepstore.sqlite.copy_differences import differences
 from bleepstore.sqlite.copy_quota import check_quota
 from bleepstore.sqlite.copy_tables import IS_SNAPSHOT_OF
+from bleepstore.sqlite.intact_pages import KeyRange, checked_page
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.rows import BUCKET_COLUMNS, bucket_record
 
@@ -28,6 +30,7 @@ _COPIES = f"""SELECT {BUCKET_COLUMNS}, d.body, c.objects FROM buckets b
     LEFT JOIN bucket_copies c ON c.target = b.id"""
 _OF_SOURCE = f"{IS_SNAPSHOT_OF} AND EXISTS (SELECT 1 FROM buckets WHERE id = :id AND name = :source)"
 """The id excludes the snapshots of a later bucket with the same name."""
+_VERSION = "iif(json_valid(CAST(d.body AS TEXT)), json_extract(CAST(d.body AS TEXT), '$.version'), NULL)"
 _UNFINISHED = (
     "b.id IN (SELECT target FROM bucket_copies UNION SELECT id FROM buckets WHERE name > '@' AND name < 'A')"
 )
@@ -44,12 +47,12 @@ class SqliteCopyReads(CopyReads):
         return self._copies(_OF_SOURCE, source=bucket.name, id=bucket.id)
 
     async def snapshot(self, bucket: BucketRecord, name: str) -> BucketCopy | None:
-        is_named = (
-            "(b.name = :source || '@' || :name OR json_extract(CAST(d.body AS TEXT), '$.version') = :name)"
-        )
+        is_named = f"(b.name = :source || '@' || :name OR {_VERSION} = :name)"
         if not name.isascii():
             return None
         found = self._copies(f"{_OF_SOURCE} AND {is_named}", source=bucket.name, id=bucket.id, name=name)
+        if not found:
+            self._reader.check_where("buckets", "name = ?1", (f"{bucket.name}{HIDDEN}{name}",))
         return next(iter(found), None)
 
     async def fork(self, name: str) -> BucketCopy | None:
@@ -58,7 +61,16 @@ class SqliteCopyReads(CopyReads):
         return next(iter(self._copies("b.name IN (:name, :name || '@')", name=name)), None)
 
     async def unfinished(self) -> Sequence[BucketCopy]:
-        return self._copies(_UNFINISHED)
+        """It leaves out damaged ones."""
+        if self._reader.feature_level() < COPY_LEVEL:
+            return []
+        copies = []
+        for (bucket,) in self._reader.few_rows(
+            f"SELECT id FROM buckets b WHERE {_UNFINISHED} ORDER BY id", ()
+        ):
+            with suppress(MetadataDamaged):
+                copies += self._copies(f"b.id = :id AND {_UNFINISHED}", id=bucket)
+        return copies
 
     async def hidden_buckets(self, *, after: str, limit: int) -> Listing[BucketRecord]:
         if self._reader.feature_level() < COPY_LEVEL:
@@ -73,12 +85,25 @@ class SqliteCopyReads(CopyReads):
         await check_quota(self._reader, command)
 
     async def differences(self, bucket: int, snapshot: int, *, prefix: str, after: str) -> Differences | None:
-        return await self._reader.long(lambda db: differences(db, bucket, snapshot, prefix, after))
+        ranges = [
+            KeyRange.of_bucket(tables, holder, prefix, after)
+            for holder, tables in (
+                (bucket, ("current", "history", "annotations")),
+                (snapshot, ("current", "annotations")),
+            )
+        ]
+        return await checked_page(
+            self._reader, ranges, lambda db: differences(db, bucket, snapshot, prefix, after)
+        )
 
     def _copies(self, condition: str, **values: Any) -> list[BucketCopy]:
         if self._reader.feature_level() < COPY_LEVEL:
             return []
         rows = self._reader.few_rows(f"{_COPIES} WHERE {condition}", values)
+        for bucket, *_ in rows:
+            self._reader.check("buckets", bucket)
+            self._reader.check("bucket_documents", bucket, COPY_OF)
+            self._reader.check("bucket_copies", bucket)
         return sorted(map(_bucket_copy, rows), key=lambda copy: copy.bucket.id)
 
 

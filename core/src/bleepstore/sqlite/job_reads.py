@@ -18,6 +18,7 @@ from bleepstore.metadata.job_records import (
     JobTask,
     OpenJob,
 )
+from bleepstore.sqlite.intact_pages import intact_rows
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.scan import Scan
 
@@ -25,11 +26,12 @@ _JOBS = f"SELECT {', '.join(JobRecord._fields)} FROM jobs"
 _HAS_STATUS = "(?1 = '[]' OR status IN (SELECT value FROM json_each(?1)))"
 _IS_OPEN = "(ended IS NULL OR forgotten < total)"
 _QUEUE = f"""
-    SELECT {", ".join(OpenJob._fields)} FROM jobs INDEXED BY jobs_open
+    SELECT seq, {", ".join(OpenJob._fields)} FROM jobs INDEXED BY jobs_open
     WHERE {_IS_OPEN} AND {_HAS_STATUS} AND coalesce(?2, owner) = owner ORDER BY priority DESC, seq"""
 _WITH_REASON = f"""
     SELECT id FROM jobs INDEXED BY jobs_open
     WHERE {_IS_OPEN} AND {_HAS_STATUS} AND instr(reason, ?2) = 1 ORDER BY priority DESC, seq"""
+_NEXT_TASKS = "job = ?1 AND number > ?2 ORDER BY number LIMIT ?3"
 _TASK = f"({TASK_BYTES} + length(CAST(bucket || key || version AS BLOB)))"
 _SIZES = f"""
     SELECT seq, status, {_IS_OPEN}, {JOB_BYTES} + length(request) + length(tags) +
@@ -46,7 +48,11 @@ class SqliteJobReads(JobReads):
 
     async def job(self, job: str) -> JobRecord | None:
         rows = self._reader.few_rows(f"{_JOBS} WHERE id = ?", (job,)) if self._has_jobs() else ()
-        return JobRecord._make(rows[0]) if rows else None
+        if not rows:
+            return None
+        record = JobRecord._make(rows[0])
+        self._reader.check("jobs", record.seq)
+        return record
 
     async def of_owner(
         self, owner: str, statuses: Collection[str], *, before: int | None, limit: int
@@ -65,11 +71,14 @@ class SqliteJobReads(JobReads):
             "ORDER BY number LIMIT ?",
             (job, after, limit),
         )
+        self._reader.check_where("job_tasks", _NEXT_TASKS, (job, after, limit))
         return [JobTask._make(row) for row in rows]
 
     async def queue(self, statuses: Collection[str], owner: str | None = None) -> Sequence[OpenJob]:
-        rows = await self._reader.rows(_QUEUE, (json.dumps([*statuses]), owner)) if self._has_jobs() else ()
-        return [OpenJob._make(row) for row in rows]
+        """It leaves out damaged jobs."""
+        values = json.dumps([*statuses]), owner
+        rows = await intact_rows(self._reader, _QUEUE, values, ("jobs", 1)) if self._has_jobs() else ()
+        return [OpenJob._make(row[1:]) for row in rows]
 
     async def with_reason(self, statuses: Collection[str], reason: str) -> Sequence[str]:
         values = json.dumps([*statuses]), reason

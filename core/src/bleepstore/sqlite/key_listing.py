@@ -49,7 +49,8 @@ SELECT
 _STATES = """
 SELECT json_group_array(CAST(key AS TEXT)), json_group_array(size), json_group_array(coalesce(token, '')),
     json_group_array(seq)
-FROM (SELECT key, size, token, seq FROM current WHERE bucket_id = ? AND key > ? ORDER BY key LIMIT ?)"""
+FROM (SELECT key, size, token, seq FROM current WHERE bucket_id = ? AND key BETWEEN ? AND ?
+    ORDER BY key LIMIT ?)"""
 # Each key is the first one after the common prefix of the previous key. The last one has no common prefix, or
 # is NULL.
 _COMMON = "?4 + instr(substr(r.key, ?4 + 1), ?5)"
@@ -214,10 +215,10 @@ def _block(db: sqlite3.Connection, bucket: int, start: bytes, end: bytes, size: 
 
 
 def states_page(
-    db: sqlite3.Connection, bucket: int, after: str, limit: int
+    db: sqlite3.Connection, bucket: int, bounds: tuple[bytes, bytes], limit: int
 ) -> list[tuple[str, int, str, int]]:
-    """Key, size, token and seq of the objects after ``after``."""
-    columns = db.execute(_STATES, (bucket, after.encode(), limit)).fetchone()
+    """Key, size, token and seq of the objects from one key to another."""
+    columns = db.execute(_STATES, (bucket, *bounds, limit)).fetchone()
     return list(zip(*map(_loads, columns), strict=True))
 
 

@@ -26,6 +26,8 @@ MARKER = ENTRY + len(NO_ATTRIBUTES)
 """Bytes that a quota counts for a delete marker."""
 MAX_ROWS = MOST_ROWS = 50_000  # with its old name
 """Rows of each table that are read for one page of a listing."""
+TABLES = ("current", "history", "write_times", "replicas", "annotations")
+"""The tables by which :func:`changed_keys` decides."""
 
 _IN_RANGE = "v.bucket_id = :bucket AND v.key >= :start AND v.key < :end"
 _LAST_KEY = "SELECT min(key) FROM ({})".format(

@@ -326,12 +326,13 @@ class Reader:
         return None if row is None else IamDocument(*row)
 
     async def garbage(self, oldest: int, limit: int, after: tuple[int, str]) -> Sequence[Garbage]:
-        """Garbage up to the seq ``oldest``, the oldest state that any process reads."""
-        rows = await self.rows(
-            f"SELECT {GARBAGE_COLUMNS} FROM garbage WHERE seq <= ? AND (seq, blob) > (?, ?) "
-            "ORDER BY seq, blob LIMIT ?",
+        """Garbage up to the seq ``oldest``. Raises MetadataDamaged: a node of a cluster must skip none."""
+        page, values = (
+            "seq <= ?1 AND (seq, blob) > (?2, ?3) ORDER BY seq, blob LIMIT ?4",
             (oldest, *after, limit),
         )
+        rows = await self.rows(f"SELECT {GARBAGE_COLUMNS} FROM garbage WHERE {page}", values)
+        self.check_where("garbage", page, values)
         return [garbage_record(row) for row in rows]
 
     async def notified_bucket(self, name: str, seq: int) -> tuple[BucketRecord, bytes] | None:

@@ -46,16 +46,18 @@ from bleepstore.metadata.rehearsal_commands import RehearsalReads
 from bleepstore.metadata.replication import ReplicationReads
 from bleepstore.metadata.version_ids import place_id
 from bleepstore.metadata.watch_commands import WatchReads
+from bleepstore.sqlite import task_reads
 from bleepstore.sqlite.aged_versions import aged_versions
 from bleepstore.sqlite.annotation_reads import SqliteAnnotationReads
 from bleepstore.sqlite.apply.dialect_note import DIALECT_QUERY
 from bleepstore.sqlite.apply.references import segment_spans
 from bleepstore.sqlite.apply.upkeep_commands import FIRST_ACCOUNT
 from bleepstore.sqlite.copy_reads import SqliteCopyReads
+from bleepstore.sqlite.intact_pages import KeyRange, checked_page
 from bleepstore.sqlite.job_reads import SqliteJobReads
-from bleepstore.sqlite.key_listing import objects_page, states_page, uploads_page
+from bleepstore.sqlite.key_listing import objects_page, uploads_page
 from bleepstore.sqlite.read_horizon import ReadHorizon
-from bleepstore.sqlite.reader import INTENTS, LEVEL, Reader
+from bleepstore.sqlite.reader import LEVEL, Reader
 from bleepstore.sqlite.rehearsal_reads import SqliteRehearsalReads
 from bleepstore.sqlite.replication_reads import SqliteReplicationReads
 from bleepstore.sqlite.restore_notes import LAST_RESTORE, RESTORE_BEFORE_SEQ
@@ -66,7 +68,6 @@ from bleepstore.sqlite.rows import (
     USAGE,
     bucket_record,
     event_record,
-    intent_record,
     part_record,
     usage_record,
     usage_values,
@@ -190,6 +191,10 @@ class SqliteReads(MetadataEngine):
 
     async def all_buckets(self, *, after: str, limit: int, prefix: str = "") -> Listing[BucketRecord]:
         return await self._reader.long(lambda db: _buckets_page(db, None, prefix, after, limit))
+
+    async def intact_buckets(self, *, after: str, limit: int) -> Sequence[BucketRecord]:
+        """The buckets whose rows are not damaged, also hidden ones."""
+        return await task_reads.buckets(self._reader, after, limit)
 
     @property
     def iam_seq(self) -> int:
@@ -331,17 +336,12 @@ class SqliteReads(MetadataEngine):
         return self._reader.intent(bucket, key)
 
     async def intents(self, limit: int, *, after: tuple[int, str] = (0, "")) -> Sequence[Intent]:
-        bucket, key = after
-        rows = await self._reader.rows(
-            f"{INTENTS} WHERE (i.bucket_id, i.key) > (?, ?) ORDER BY i.bucket_id, i.key LIMIT ?",
-            (bucket, key.encode(), limit),
-        )
-        return [intent_record(row) for row in rows]
+        return await task_reads.intents(self._reader, limit, after)
 
     async def upstream_states(
         self, bucket: BucketRecord, *, after: str, limit: int
     ) -> Sequence[tuple[str, int, str, int]]:
-        return await self._reader.long(lambda db: states_page(db, bucket.id, after, limit))
+        return await task_reads.upstream_states(self._reader, bucket.id, after, limit)
 
     async def is_alive(self, holder: str) -> bool:
         """Whether that process has its file in ``-readers/`` locked."""
@@ -353,7 +353,7 @@ class SqliteReads(MetadataEngine):
         return self._horizon.reading()
 
     async def garbage(self, limit: int, *, after: tuple[int, str] = (0, "")) -> Sequence[Garbage]:
-        return await self._reader.garbage(self._horizon.oldest(), limit, after)
+        return await task_reads.garbage(self._reader, self._horizon.oldest(), limit, after)
 
     async def known(self, blobs: Sequence[str]) -> set[str]:
         return await self._scan.known_for_certain(blobs) if blobs else set()
@@ -361,7 +361,7 @@ class SqliteReads(MetadataEngine):
     async def expired_uploads(self, before: int, limit: int) -> Sequence[UploadRecord]:
         if not await self._reader.long(lambda db: db.execute("SELECT 1 FROM uploads LIMIT 1").fetchall()):
             return []  # a scan would import aiosqlite and start a thread
-        return await self._scan.expired_uploads(before, limit)
+        return await task_reads.expired_uploads(self._reader, self._scan, before, limit)
 
     async def newest_write(self, before: int) -> int | None:
         """The time of the newest write up to ``before``. It reads all versions."""
@@ -372,7 +372,7 @@ class SqliteReads(MetadataEngine):
     async def aged_versions(
         self, bucket: int, *, prefix: str, after: tuple[str, int], limit: int
     ) -> Sequence[AgedVersion]:
-        return await self._reader.long(lambda db: aged_versions(db, bucket, prefix, after, limit))
+        return await aged_versions(self._reader, bucket, prefix, after, limit)
 
     async def copy_versions(self, bucket: int, file: Path, *, prefix: str = "", older: bool = False) -> bool:
         await self._scan.copy_versions(bucket, file, prefix, older=older)
@@ -388,9 +388,12 @@ class SqliteReads(MetadataEngine):
         )
 
     async def changed_keys(self, bucket: int, time: int, *, prefix: str, after: str) -> ChangedKeys:
-        from bleepstore.sqlite.past_versions import changed_keys
+        from bleepstore.sqlite.past_versions import TABLES, changed_keys
 
-        return await self._reader.long(lambda db: changed_keys(db, bucket, time, prefix, after))
+        keys = KeyRange.of_bucket(TABLES, bucket, prefix, after)
+        return await checked_page(
+            self._reader, [keys], lambda db: changed_keys(db, bucket, time, prefix, after)
+        )
 
     async def events(self, sink: str, limit: int) -> Sequence[Event]:
         return await self.later_events(sink, 0, limit)

@@ -7,9 +7,10 @@ older store lacks them.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
-from bleepstore.metadata import BucketRecord, ObjectRecord
+from bleepstore.metadata import BucketRecord, MetadataDamaged, ObjectRecord
 from bleepstore.metadata.commands import REPLICATION_LEVEL
 from bleepstore.metadata.replication import (
     COMPLETED,
@@ -34,9 +35,11 @@ from bleepstore.metadata.replication import (
 )
 from bleepstore.metadata.replication_rules import read_rules
 from bleepstore.sqlite import replication_lookups
+from bleepstore.sqlite.intact_pages import intact_rows
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.rows import DELETED_VERSION
 from bleepstore.sqlite.scan import Scan
+from bleepstore.turns import in_turns
 
 SHORT_QUEUE = 50
 """A queue with at most this many versions is counted without a connection of its own."""
@@ -51,14 +54,16 @@ _HAS_WORK = f"""
             WHERE q.bucket_id = t.bucket_id AND q.target = t.target
             AND q.state IN ('{PENDING}', '{FAILED}'))"""
 _ENABLED = f"""
-    SELECT t.bucket_id, b.name, t.target, CAST(t.walked AS TEXT), t.identity, t.state, t.error, t.error_at,
+    SELECT t.bucket_id, t.target, b.name, CAST(t.walked AS TEXT), t.identity, t.state, t.error, t.error_at,
         {_HAS_WORK}
     FROM replication_targets t CROSS JOIN buckets b ON b.id = t.bucket_id WHERE t.enabled"""
 _TARGETS = f"{_ENABLED} AND t.bucket_id BETWEEN ? AND ? ORDER BY b.name, t.target"
 _ACTIVE = f"{_ENABLED} AND (t.walked IS NOT NULL OR t.state != '{WORKING}' OR {_HAS_WORK})"
+_CHECKS = ("buckets", 1), ("replication_targets", 2)
+_ENTRIES = "replication_queue", "replication_ledger"
 _COUNT = "SELECT count(*) FROM replication_targets WHERE enabled"
 _KEYS = """
-    SELECT DISTINCT key FROM replication_queue INDEXED BY replication_queue_by_state
+    SELECT DISTINCT CAST(key AS BLOB) FROM replication_queue INDEXED BY replication_queue_by_state
     WHERE bucket_id = ? AND target = ? AND state = ? AND key > ? ORDER BY key LIMIT ?"""
 _QUEUED = """
     SELECT q.seq, coalesce(c.version, h.version), coalesce(h.marker, 0), q.state, q.work, q.modified,
@@ -107,7 +112,7 @@ class SqliteReplicationReads(ReplicationReads):
             return None
         is_replica = await self.is_replica(bucket.id, version.key, version.version)
         states = set()
-        rows = self._reader.few_rows(_PROGRESS, (bucket.id, version.key.encode(), version.seq))
+        rows = self._progress(bucket.id, version.key, version.seq)
         for target, target_state, is_unwalked, again, state, is_copied in rows:
             if state is None and is_unwalked and not is_replica:
                 is_due = again if is_copied else self._is_existing_copied(bucket, target, version)
@@ -120,6 +125,16 @@ class SqliteReplicationReads(ReplicationReads):
             states.add(REPLICA)
         return next((state for state in (FAILED, PENDING, REPLICA, COMPLETED) if state in states), None)
 
+    def _progress(self, bucket: int, key: str, seq: int) -> list[Any]:
+        rows = self._reader.few_rows(_PROGRESS, (bucket, key.encode(), seq))
+        self._reader.check("replication_targets", bucket)
+        self._check(_ENTRIES, bucket, key.encode(), seq)
+        return rows
+
+    def _check(self, tables: Sequence[str], *key: Any) -> None:
+        for table in tables:
+            self._reader.check(table, *key)
+
     def _is_existing_copied(self, bucket: BucketRecord, target: str, version: ObjectRecord) -> bool:
         """Whether the walk will queue a version."""
         document = self._reader.bucket_document(bucket.id, REPLICATION)
@@ -127,7 +142,7 @@ class SqliteReplicationReads(ReplicationReads):
         return bool(rule and rule.existing)
 
     async def is_queued(self, bucket: int, key: str, seq: int) -> bool:
-        rows = self._reader.few_rows(_PROGRESS, (bucket, key.encode(), seq))
+        rows = self._progress(bucket, key, seq)
         return any(is_unwalked or state is not None for _, _, is_unwalked, _, state, _ in rows)
 
     async def is_replica(self, bucket: int, key: str, version: str | None) -> bool:
@@ -137,28 +152,35 @@ class SqliteReplicationReads(ReplicationReads):
         if self._reader.feature_level() < REPLICATION_LEVEL:
             return ()
         if bucket:  # a few rows, and the status of all rules reads them for each bucket
+            self._check(("buckets", "replication_targets"), bucket)
             return [*map(_target_state, self._reader.few_rows(_TARGETS, (bucket, bucket)))]
-        return [*map(_target_state, await self._reader.rows(_TARGETS, (0, (1 << 63) - 1)))]
+        return [*map(_target_state, await intact_rows(self._reader, _TARGETS, (0, (1 << 63) - 1), *_CHECKS))]
 
     async def active_targets(self) -> tuple[int, Sequence[TargetState]]:
         ((seq, level),) = self._reader.few_rows("SELECT seq, feature_level FROM state", ())
         if level < REPLICATION_LEVEL:
             return 0, ()
         if self._active is None or self._active[0] != seq:
-            (total,), rows = await self._reader.long(
-                lambda db: (db.execute(_COUNT).fetchone(), db.execute(_ACTIVE).fetchall())
-            )
-            self._active = seq, (total, [*map(_target_state, rows)])
+            ((total,),) = await self._reader.rows(_COUNT)
+            rows = await intact_rows(self._reader, _ACTIVE, (), *_CHECKS)
+            self._active = seq, (max(total - rows.skipped, len(rows)), [*map(_target_state, rows)])
         return self._active[1]
 
     async def queued_keys(self, bucket: int, target: str, state: str, *, after: str, limit: int) -> list[str]:
         rows = await self._reader.rows(_KEYS, (bucket, target, state, after.encode(), limit))
-        return [key.decode() for (key,) in rows]
+        return [key.decode(errors="replace") for (key,) in rows if key]
 
     async def queued_versions(
         self, bucket: int, target: str, key: str, *, state: str | None = None, limit: int = 100
     ) -> Sequence[QueuedVersion]:
         rows = self._reader.few_rows(_QUEUED, (bucket, key.encode(), target, state, limit))
+        last = rows[-1][0] if len(rows) == limit else (1 << 63) - 1
+        self._reader.check_where(
+            "replication_queue", f"{_OF_KEY} AND seq <= ?3", (bucket, key.encode(), last)
+        )
+        self._reader.check("current", bucket, key.encode())
+        for seq, *_ in rows:
+            self._check(("history", "replication_queue"), bucket, key.encode(), seq)
         return [
             QueuedVersion._make((key, seq, version, marker == 1, *others, tried == 1))
             for seq, version, marker, *others, tried in rows
@@ -167,10 +189,12 @@ class SqliteReplicationReads(ReplicationReads):
     async def copy(self, bucket: int, target: str, key: str, seq: int) -> Copy | None:
         query = f"SELECT seq, version, etag {_LEDGER} AND seq = ?"
         rows = self._reader.few_rows(query, (bucket, key.encode(), target, seq))
+        self._reader.check("replication_ledger", bucket, key.encode(), seq)
         return Copy(*rows[0]) if rows else None
 
     async def is_copy(self, bucket: int, target: str, key: str, version: str) -> bool:
         query = f"SELECT 1 {_LEDGER} AND version = ? LIMIT 1"
+        self._reader.check("replication_ledger", bucket, key.encode())
         return bool(await self._reader.rows(query, (bucket, key.encode(), target, version)))
 
     async def last_copies(self, bucket: int, target: str, *, before: int) -> Sequence[LedgerEntry]:
@@ -178,12 +202,15 @@ class SqliteReplicationReads(ReplicationReads):
         for order in ("key DESC, seq DESC", "seq DESC"):
             query = _LAST_COPY.format(order)
             for key, seq, version in await self._scan.rows_in_turn(query, (bucket, target, before)):
-                entries[key, seq] = LedgerEntry(key.decode(), seq, version)
+                with suppress(MetadataDamaged):  # its copy would seem lost
+                    self._reader.check("replication_ledger", bucket, key, seq)
+                    entries[key, seq] = LedgerEntry(key.decode(), seq, version)
         return [*entries.values()]
 
     async def key_history(self, bucket: int, key: str) -> KeyHistory:
         query = _KEY_VERSIONS if self._reader.feature_level() < REPLICATION_LEVEL else _KEY_HISTORY
         rows = await self._reader.rows(query, (bucket, key.encode()))
+        self._check(("current", "history", "replicas", *_ENTRIES), bucket, key.encode())
         replicas = {version for kind, _, version, _, _ in rows if kind == "replica"}
         deleted = (version for version in replicas if version.startswith(DELETED_VERSION))
         return KeyHistory(
@@ -200,11 +227,17 @@ class SqliteReplicationReads(ReplicationReads):
     async def standings(
         self, bucket: int, target: str, versions: Sequence[tuple[str, int]]
     ) -> Mapping[tuple[str, int], Standing]:
+        async for key, seq in in_turns(versions):
+            self._check(("history", *_ENTRIES), bucket, key.encode(), seq)
+        async for key in in_turns({key for key, _ in versions}):
+            self._check(("current", "replicas"), bucket, key.encode())
         return await self._reader.long(lambda db: replication_lookups.standings(db, bucket, target, versions))
 
     async def originals(
         self, bucket: int, target: str, copies: Sequence[tuple[str, str]]
     ) -> Mapping[tuple[str, str], int]:
+        async for key in in_turns({key for key, _ in copies}):
+            self._check(("current", "history", "replicas", "replication_ledger"), bucket, key.encode())
         return await self._reader.long(lambda db: replication_lookups.originals(db, bucket, target, copies))
 
     async def backlogs(self, bucket: int) -> Sequence[Backlog]:
@@ -217,4 +250,5 @@ class SqliteReplicationReads(ReplicationReads):
 
 
 def _target_state(row: Sequence[Any]) -> TargetState:
-    return TargetState._make((*row[:-1], row[-1] == 1))
+    bucket, target, name, *others, has_work = row
+    return TargetState._make((bucket, name, target, *others, has_work == 1))

@@ -14,7 +14,7 @@ from collections import defaultdict
 from time import monotonic
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import MetadataFull, Reason, Refused
+from bleepstore.metadata import MetadataDamaged, MetadataFull, Reason, Refused
 from bleepstore.metadata.bucket_copies import BeginCopy, BucketCopy, CopyRows, DropBucket, DropRows
 from bleepstore.pacer import Pacer
 from bleepstore.problems import Problem
@@ -53,11 +53,14 @@ async def copy_rows(services: Services, target: int, seconds: float = math.inf) 
     """Continue a copy for about ``seconds``. Returns whether it is finished.
 
     On a full disk it drops the copy and raises MetadataFull: a deletion in the source would otherwise need
-    space for a copy of its row. Raises Refused NO_SUCH_BUCKET if the copy was dropped.
+    space for a copy of its row. It does the same with MetadataDamaged, because the copy cannot be exact.
+    Raises Refused NO_SUCH_BUCKET if the copy was dropped.
     """
     try:
         return await _in_steps(services, CopyRows, target, COPIED_ROWS, seconds)
-    except MetadataFull:
+    except (MetadataFull, MetadataDamaged) as fault:
+        if isinstance(fault, MetadataDamaged) and services.metadata.replicated:
+            raise  # this node takes the database of another one
         await services.metadata.apply(DropBucket(**services.stamp(), target=target, only_unfinished=True))
         reads = services.metadata.copy_reads
         if reads is not None and (copy := await reads.copy(target)) and copy.state == "ready":
@@ -94,14 +97,21 @@ async def finish_all(services: Services) -> None:
     reads = services.metadata.copy_reads
     assert reads is not None
     seen: set[int] = set()
-    while unfinished := await reads.unfinished():
+    stuck: set[int] = set()
+    while unfinished := [copy for copy in await reads.unfinished() if copy.bucket.id not in stuck]:
         services.report("copies", f"{len(unfinished)} snapshots or forks are being copied or deleted")
         due = [copy for copy in unfinished if copy.bucket.id in seen]
         seen = {copy.bucket.id for copy in unfinished}
         for copy in due:
-            await _continue(services, copy)
+            try:
+                await _continue(services, copy)
+            except MetadataDamaged:  # it is tried again after the next change of a bucket
+                if services.metadata.replicated:
+                    raise
+                stuck.add(copy.bucket.id)
         await asyncio.sleep(ROUND_PAUSE if due else HEAD_START)
-    services.report("copies", "nothing to do")
+    text = f"{len(stuck)} snapshots or forks cannot be finished or deleted, because their metadata is damaged"
+    services.report("copies", text if stuck else "nothing to do")
 
 
 async def _continue(services: Services, copy: BucketCopy) -> None:
@@ -110,13 +120,16 @@ async def _continue(services: Services, copy: BucketCopy) -> None:
     except Refused as refused:
         if refused.reason is not Reason.NO_SUCH_BUCKET:
             raise
-    except MetadataFull:
-        if copy.state == "dropped":
+    except (MetadataFull, MetadataDamaged) as fault:
+        reads, is_full = services.metadata.copy_reads, isinstance(fault, MetadataFull)
+        left = None if is_full or reads is None else await reads.copy(copy.bucket.id)
+        if copy.state == "dropped" or (left is not None and left.state != "dropped"):
             raise
-        origin = copy.origin
-        text = f"The {origin.kind} {origin.name} of {origin.source} was given up, because the disk is full."
+        origin, cause = copy.origin, "the disk is full" if is_full else "the metadata is damaged"
+        text = f"The {origin.kind} {origin.name} of {origin.source} was given up, because {cause}."
         log.warning("%s", text)
-        remedy = f"Free space and make it again. Then run `bleepstore status --acknowledge {GIVEN_UP}`."
+        repair = "Free space" if is_full else "Run `bleepstore salvage DIR NEW --backup BACKUP`, serve NEW,"
+        remedy = f"{repair} and make it again. Then run `bleepstore status --acknowledge {GIVEN_UP}`."
         services.problems.record(
             Problem(kind=GIVEN_UP, severity="warning", text=text, remedy=remedy, is_loss=True)
         )

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
+from contextlib import suppress
 
 from bleepstore.exchange import Services
 from bleepstore.metadata import (
@@ -25,7 +26,7 @@ from bleepstore.metadata.object_annotations import PurgeAnnotations
 from bleepstore.metadata.watch_commands import ExpireWatches
 from bleepstore.storage import DiskUnavailable, ReadOnly, StorageFault, TokenMismatch
 from bleepstore.upkeep.due_work import exclusive, is_expiry_paused
-from bleepstore.upkeep.store_listing import all_buckets
+from bleepstore.upkeep.store_listing import readable_buckets
 from bleepstore.upkeep.waiting_garbage import WaitingGarbage
 
 BATCH = 1000
@@ -57,10 +58,7 @@ async def remove_garbage(services: Services) -> int:
     while True:
         page = await services.metadata.garbage(BATCH, after=after)
         done = [garbage.blob for garbage in page if await _remove(services, garbage, waiting)]
-        if done:
-            command = ForgetGarbage(**services.stamp(), blobs=tuple(done))
-            await services.metadata.forget_garbage(command, everywhere=shared)
-        removed += len(done)
+        removed += await _forget(services, done) if done else 0
         if page:
             after = page[-1].seq, page[-1].blob
         if len(page) < BATCH:
@@ -68,11 +66,23 @@ async def remove_garbage(services: Services) -> int:
             return removed
 
 
+async def _forget(services: Services, blobs: Sequence[str]) -> int:
+    """Delete the records of removed blobs, except those that a damaged row prevents. Returns how many."""
+    command = ForgetGarbage(**services.stamp(), blobs=tuple(blobs))
+    try:
+        await services.metadata.forget_garbage(command, everywhere=services.storage.capabilities.shared)
+    except MetadataDamaged:
+        half = len(blobs) // 2
+        return half and await _forget(services, blobs[:half]) + await _forget(services, blobs[half:])
+    return len(blobs)
+
+
 async def _purge_annotations(services: Services) -> None:
     """Delete the large annotations of deleted versions. Each command is short, so other writes continue."""
     reads = services.metadata.annotation_reads
-    while reads is not None and services.metadata.runs_store_tasks and await reads.needs_purge():
-        await services.metadata.apply(PurgeAnnotations(**services.stamp()))
+    with suppress(MetadataDamaged):  # only damaged rows are left
+        while reads is not None and services.metadata.runs_store_tasks and await reads.needs_purge():
+            await services.metadata.apply(PurgeAnnotations(**services.stamp()))
 
 
 async def _expire_watches(services: Services) -> None:
@@ -146,15 +156,19 @@ async def expire_uploads(services: Services) -> int:
 
     Also deletes the records of completed uploads. Returns how many uploads it handled.
     """
-    expired, aborted = await _expired_uploads(services), []
+    expired, aborted, damaged = await _expired_uploads(services), [], 0
     for upload in expired:
         async with exclusive(services, upload.bucket):
-            if await _abort(services, upload):
-                aborted.append(upload)
+            try:
+                if await _abort(services, upload):
+                    aborted.append(upload)
+            except MetadataDamaged:
+                damaged += 1
     await _log_aborted(services, aborted)
     if expired:
-        await delete_unused_notes(services.metadata, **services.stamp())
-    return len(expired)
+        with suppress(MetadataDamaged):
+            await delete_unused_notes(services.metadata, **services.stamp())
+    return len(expired) - damaged
 
 
 async def expire_uploads_now(services: Services, bucket: BucketRecord, _milliseconds: int) -> dict[str, int]:
@@ -202,7 +216,10 @@ async def _expired_uploads(services: Services, bucket: int | None = None) -> Seq
 
 
 async def _is_kept_by_rule(services: Services, upload: UploadRecord, now: int) -> bool:
-    stored = await services.metadata.bucket_document(upload.bucket, LIFECYCLE)
+    try:
+        stored = await services.metadata.bucket_document(upload.bucket, LIFECYCLE)
+    except MetadataDamaged:
+        return True
     if stored is None or upload.completed is not None:
         return False
     from bleepstore.metadata.lifecycle_rules import read_rules_in_turns  # here, as most stores have no rules
@@ -221,7 +238,7 @@ async def _log_aborted(services: Services, aborted: Sequence[UploadRecord]) -> N
         return
     names: dict[int, str] = {}
     try:
-        names = {bucket.id: bucket.name async for bucket in all_buckets(services)}
+        names = {bucket.id: bucket.name async for bucket in readable_buckets(services)}
     except MetadataUnavailable:  # this engine cannot list all buckets
         names = {upload.bucket: "(unknown bucket)" for upload in aborted}
     expired = [upload for upload in aborted if upload.bucket in names]

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Collection
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, ObjectEntry, VersionEntry
+from bleepstore.metadata import BucketRecord, MetadataDamaged, ObjectEntry, VersionEntry
+from bleepstore.metadata.bucket_copies import HIDDEN
 from bleepstore.metadata.hidden_buckets import hidden_buckets
 from bleepstore.metadata.version_ids import VERSIONING, place_id
 
@@ -24,6 +25,23 @@ async def all_buckets(services: Services, only: Collection[str] = ()) -> AsyncIt
                 yield bucket
         if not page.truncated:
             return
+
+
+async def readable_buckets(services: Services) -> AsyncIterator[BucketRecord]:
+    """:func:`all_buckets` for background tasks. If a damaged row ends the listing, it goes on behind it."""
+    after, read = "", getattr(services.metadata, "intact_buckets", None)
+    try:
+        async for bucket in all_buckets(services):
+            after = bucket.name
+            yield bucket
+    except (MetadataDamaged, TypeError, AttributeError):  # a damaged value can have any type
+        if read is None:
+            raise
+        while page := await read(after=after, limit=PAGE):
+            after = page[-1].name
+            for bucket in page:
+                if HIDDEN not in bucket.name:
+                    yield bucket
 
 
 async def open_and_hidden_buckets(services: Services) -> AsyncIterator[BucketRecord]:

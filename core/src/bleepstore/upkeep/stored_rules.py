@@ -5,10 +5,10 @@ The rules are those of its lifecycle configuration, and the rule of the setting 
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from typing import NamedTuple
 
-from bleepstore.metadata import AgedVersion, BucketRecord, MetadataEngine, UploadRecord
+from bleepstore.metadata import AgedVersion, BucketRecord, MetadataDamaged, MetadataEngine, UploadRecord
 from bleepstore.metadata.lifecycle_rules import (
     LIFECYCLE,
     ParsedLifecycleRule,
@@ -25,6 +25,7 @@ DOCUMENTS = frozenset({LIFECYCLE, KEEP_DELETED})
 """Names of the bucket documents with rules."""
 PAGE = 1000
 """Versions per read."""
+_ALL = 1 << 60
 
 
 class StoredRules(NamedTuple):
@@ -67,17 +68,26 @@ async def stored_rules(metadata: MetadataEngine, bucket: int, *, ended: bool = F
 
 
 async def aged_versions(
-    metadata: MetadataEngine, bucket: BucketRecord, rules: Rules, *, prefix: str = "", after: str = ""
+    metadata: MetadataEngine,
+    bucket: BucketRecord,
+    rules: Rules,
+    *,
+    prefix: str = "",
+    after: str = "",
+    skipped: Callable[[int], None] = lambda count: None,
 ) -> AsyncIterator[tuple[AgedVersion, Version]]:
-    """Yield all versions that a rule may match. ``after``: the last key that was handled completely."""
+    """Yield all versions that a rule may match. ``after``: the last key that was handled completely.
+
+    ``skipped`` gets the number of damaged keys that each page has left out.
+    """
     for one in rules.prefixes:
         if one.startswith(prefix) or prefix.startswith(one):
-            async for found in _versions(metadata, bucket, max(one, prefix, key=len), after):
+            async for found in _versions(metadata, bucket, max(one, prefix, key=len), after, skipped):
                 yield found
 
 
 async def _versions(
-    metadata: MetadataEngine, bucket: BucketRecord, prefix: str, key: str
+    metadata: MetadataEngine, bucket: BucketRecord, prefix: str, key: str, skipped: Callable[[int], None]
 ) -> AsyncIterator[tuple[AgedVersion, Version]]:
     after, newer = (key, 0), 0
     above: AgedVersion | None = None
@@ -85,6 +95,7 @@ async def _versions(
     """A delete marker that is the latest version. The next row shows whether it is the only one."""
     while True:
         page = await metadata.aged_versions(bucket.id, prefix=prefix, after=after, limit=PAGE)
+        skipped(getattr(page, "skipped", 0))
         async for row in in_turns(page):  # a thousand rules take a millisecond for each version
             if marker is not None:
                 yield marker, _facts(marker, alone=marker.key != row.key)
@@ -115,13 +126,23 @@ def _facts(row: AgedVersion, *, since: int | None = None, newer: int = 0, alone:
 async def uploads(
     metadata: MetadataEngine, bucket: BucketRecord, *, prefix: str = ""
 ) -> AsyncIterator[UploadRecord]:
-    """Yield the unfinished multipart uploads of a bucket."""
-    after = ("", "")
+    """Yield the unfinished multipart uploads of a bucket. They are not checked, but can all be read."""
+    after, last = ("", ""), ("", 0, "")
     while True:
-        page = await metadata.list_uploads(bucket.id, prefix=prefix, delimiter="", after=after, limit=PAGE)
+        try:
+            page = await metadata.list_uploads(
+                bucket.id, prefix=prefix, delimiter="", after=after, limit=PAGE
+            )
+        except (MetadataDamaged, TypeError, AttributeError, ValueError, LookupError):
+            # A damaged value ends the listing. This slow read leaves out its upload.
+            for one in await metadata.expired_uploads(_ALL, _ALL):
+                is_listed = one.bucket == bucket.id and one.completed is None and one.key.startswith(prefix)
+                if is_listed and (one.key, one.created, one.id) > last:
+                    yield one
+            return
         async for upload in in_turns(page.entries):
             assert isinstance(upload, UploadRecord)
-            after = upload.key, upload.id
+            after, last = (upload.key, upload.id), (upload.key, upload.created, upload.id)
             yield upload
         if not page.truncated:
             return

@@ -8,7 +8,7 @@ from collections.abc import Collection
 from time import monotonic
 
 from bleepstore.exchange import Services
-from bleepstore.upkeep.store_listing import all_buckets
+from bleepstore.upkeep.store_listing import readable_buckets
 
 POLL_INTERVAL = 1.0
 """Seconds between two checks whether a bucket has changed."""
@@ -33,7 +33,7 @@ class _UsedDocuments:
             if (seq is not None and seq == self._seq) or monotonic() < self._reused_until:
                 return
             counts, first_buckets, total = Counter[str](), dict[str, list[str]](), 0
-            async for bucket in all_buckets(services):
+            async for bucket in readable_buckets(services):
                 total += 1
                 for document in bucket.documents:
                     counts[document] += 1

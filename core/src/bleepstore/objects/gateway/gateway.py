@@ -21,6 +21,7 @@ from bleepstore.metadata import (
     Deleted,
     Encryption,
     Garbage,
+    MetadataDamaged,
     ObjectRecord,
     PartRecord,
     Refused,
@@ -356,6 +357,8 @@ class GatewayObjects(ObjectStore):
             for intent in page:
                 try:
                     ended += await resolve_if_interrupted(self.gateway.engines, intent)
+                except MetadataDamaged:  # the engine has recorded the problem
+                    continue
                 except (StorageFault, Refused) as fault:
                     log.warning(
                         "cannot tell whether a write of %s succeeded, will ask %s again: %s",

@@ -12,7 +12,15 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from bleepstore.metadata import AgedVersion, BucketRecord, Listing, MetadataEngine, ObjectEntry, ObjectRecord
+from bleepstore.metadata import (
+    AgedVersion,
+    BucketRecord,
+    Listing,
+    MetadataDamaged,
+    MetadataEngine,
+    ObjectEntry,
+    ObjectRecord,
+)
 from bleepstore.storage.watched import WatchedBackend
 
 FILTERED = ("object", "list_objects", "list_buckets", "all_buckets", "aged_versions", "copy_versions")
@@ -60,7 +68,14 @@ class HiddenRows:
         """All buckets, also the excluded ones."""
         buckets = list[BucketRecord]()
         while True:
-            page = await self._all_buckets(after=buckets[-1].name if buckets else "", limit=BUCKETS)
+            after = buckets[-1].name if buckets else ""
+            try:
+                page = await self._all_buckets(after=after, limit=BUCKETS)
+            except (MetadataDamaged, TypeError, AttributeError):  # a damaged value can have any type
+                if (read := getattr(self._metadata, "intact_buckets", None)) is None:
+                    raise
+                intact = await read(after=after, limit=BUCKETS)
+                page = Listing(entries=intact, truncated=len(intact) == BUCKETS)
             buckets += (one for one in page.entries if not isinstance(one, str))
             if not page.truncated:
                 return buckets

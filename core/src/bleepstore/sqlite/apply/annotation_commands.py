@@ -15,9 +15,11 @@ from bleepstore.metadata.replication import ANNOTATIONS
 from bleepstore.sqlite.apply import key_versions, overhead, replication_queue, version_locks
 from bleepstore.sqlite.apply.annotation_rows import COLUMNS, OF_VERSION, Place, mark_bucket
 from bleepstore.sqlite.apply.references import INLINE, release
+from bleepstore.sqlite.apply.skipped_rows import is_intact
 from bleepstore.sqlite.apply.transaction import Transaction
+from bleepstore.sqlite.intact_pages import LAST_TEXT, KeyRange
 from bleepstore.sqlite.rows import REPLICA_SEQ, dump_attributes
-from bleepstore.sqlite.seals import check
+from bleepstore.sqlite.seals import check, check_where
 
 PURGED_VALUES = 8
 """Values that one PurgeAnnotations deletes. Each has up to 1 MiB."""
@@ -70,8 +72,12 @@ def rekey_annotation(transaction: Transaction, command: RekeyAnnotation) -> None
 
 
 def purge_annotations(transaction: Transaction, command: PurgeAnnotations) -> None:
-    db = transaction.connection
-    blobs = db.execute(f"SELECT blob FROM annotation_garbage ORDER BY blob LIMIT {PURGED_VALUES}").fetchall()
+    db, tables = transaction.connection, ("annotation_garbage",)
+    keys = KeyRange(tables, "blob", ("",), (LAST_TEXT,))
+    found = keys.keys(db, PURGED_VALUES)
+    blobs = [key for key in found if is_intact(transaction, tables, *key)]
+    if not blobs:
+        check_where(db, "annotation_garbage", "TRUE", ())  # else the caller would never end
     transaction.next()
     db.executemany("DELETE FROM inline WHERE blob = ?", blobs)
     db.executemany("DELETE FROM annotation_garbage WHERE blob = ?", blobs)

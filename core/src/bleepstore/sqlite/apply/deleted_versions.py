@@ -10,6 +10,7 @@ from bleepstore.metadata.replication import IMPORT_PERIOD, IMPORTED
 from bleepstore.sqlite.apply.references import CurrentRow
 from bleepstore.sqlite.apply.transaction import Transaction, Write
 from bleepstore.sqlite.rows import DELETED_VERSION
+from bleepstore.sqlite.seals import check
 
 _RECORD = f"""
     INSERT OR IGNORE INTO replicas (bucket_id, key, version, seq)
@@ -23,4 +24,5 @@ def record(transaction: Transaction, write: Write, key: bytes, row: CurrentRow) 
     """Call it in a tracked bucket, before the ledger's entries for the version are deleted."""
     imported = transaction.document(write.bucket, IMPORTED)
     if imported is not None and write.at < int(imported) + IMPORT_PERIOD:
+        check(transaction.connection, "replicas", write.bucket, key, f"{DELETED_VERSION}{row.version}")
         transaction.connection.execute(_RECORD, (write.bucket, key, row.seq, row.version))

@@ -18,7 +18,9 @@ from bleepstore.metadata.job_records import (
     SUCCEEDED,
     SUSPENDED,
 )
+from bleepstore.sqlite.apply.skipped_rows import is_intact
 from bleepstore.sqlite.apply.transaction import Transaction
+from bleepstore.sqlite.seals import check, check_where
 
 FORGOTTEN_TASKS = 500
 """Tasks that one command deletes."""
@@ -26,11 +28,13 @@ KEPT_FAILURES = 1000
 """At least this many failed tasks of a job are kept with it."""
 _CHANGED = ("status", "priority", "tags", "reason", "failure_code", "failure", "manifest_etag")
 _TASK = "job = ? AND number = ?"
-_RANGE = "job = ? AND number > ? AND number <= ?"
+_RANGE = "job = ?1 AND number > ?2 AND number <= ?3"
 
 
 def create_job(transaction: Transaction, command: c.CreateJob) -> str:
     db = transaction.connection
+    if transaction.applied:  # a damaged job could change the result on this node only
+        check_where(db, "jobs", "TRUE", ())
     existing = db.execute("SELECT id FROM jobs WHERE owner = ? AND token = ?", (command.owner, command.token))
     for (job_id,) in existing.fetchall():
         return str(job_id)
@@ -39,6 +43,7 @@ def create_job(transaction: Transaction, command: c.CreateJob) -> str:
         raise Refused(Reason.JOB_STATE)
     query = "SELECT seq FROM jobs WHERE ended < ? AND forgotten >= total ORDER BY ended, seq LIMIT ?"
     expired = db.execute(query, (command.at - KEPT_TIME, EXPIRED_JOBS)).fetchall()
+    expired = [job for job in expired if is_intact(transaction, ("jobs", "job_tasks"), *job)]
     db.executemany("DELETE FROM job_tasks WHERE job = ?", expired)
     db.executemany("DELETE FROM jobs WHERE seq = ?", expired)
     db.execute(
@@ -54,6 +59,7 @@ def create_job(transaction: Transaction, command: c.CreateJob) -> str:
 
 def _read(transaction: Transaction, job: int, columns: str) -> Any:
     """Columns of a job. Raises Refused JOB_STATE if it does not exist."""
+    check(transaction.connection, "jobs", job)
     row = transaction.connection.execute(f"SELECT {columns} FROM jobs WHERE seq = ?", (job,)).fetchone()
     if row is None:
         raise Refused(Reason.JOB_STATE)
@@ -91,6 +97,7 @@ def run_task(transaction: Transaction, command: Command, apply: Callable[[Transa
     if isinstance(command, Reserve | Release):
         return apply(transaction, command)
     db, task = transaction.connection, [int(number) for number in command.id.split(" ")[1:3]]
+    check(db, "job_tasks", *task)
     is_open = db.execute(f"SELECT 1 FROM job_tasks WHERE {_TASK} AND status IS NULL", task).fetchone()
     if (
         not is_open and getattr(command, "reservation", None) is None
@@ -111,6 +118,7 @@ def record_tasks(transaction: Transaction, command: c.RecordJobTasks) -> None:
         [(status, code, message, command.job, number) for number, status, code, message in command.failures],
     )
     tasks = command.job, done, command.last
+    check_where(db, "job_tasks", _RANGE, tasks)
     if command.has_run:
         db.execute(f"UPDATE job_tasks SET status = {SUCCEEDED} WHERE {_RANGE} AND status IS NULL", tasks)
     counts = f"coalesce(sum(status = {SUCCEEDED}), 0), coalesce(sum(status != {SUCCEEDED}), 0)"
@@ -128,9 +136,10 @@ def forget_tasks(transaction: Transaction, command: c.ForgetJobTasks) -> None:
         raise Refused(Reason.JOB_STATE)
     transaction.next()
     last = first + FORGOTTEN_TASKS
+    check_where(db, "job_tasks", _RANGE, (command.job, 0, last))
     (kept,) = db.execute(f"SELECT count(*) FROM job_tasks WHERE {_RANGE}", (command.job, 0, first)).fetchone()
     db.execute(
-        f"DELETE FROM job_tasks WHERE {_RANGE} AND (? OR coalesce(status, {SUCCEEDED}) = {SUCCEEDED})",
+        f"DELETE FROM job_tasks WHERE {_RANGE} AND (?4 OR coalesce(status, {SUCCEEDED}) = {SUCCEEDED})",
         (command.job, first, last, kept >= KEPT_FAILURES),
     )
     db.execute("UPDATE jobs SET forgotten = ? WHERE seq = ?", (last, command.job))

@@ -15,6 +15,7 @@ from contextlib import closing
 from bleepstore.metadata import Deleted, ObjectProperties, Reason, Refused
 from bleepstore.metadata import commands as c
 from bleepstore.metadata.replication import Replica
+from bleepstore.sqlite import seals
 from bleepstore.sqlite.apply import key_versions, replication_queue
 from bleepstore.sqlite.apply.key_versions import GAP
 from bleepstore.sqlite.apply.references import CurrentRow
@@ -31,6 +32,7 @@ _NEWEST_FIRST = (
     )
     + " ORDER BY seq DESC"
 )
+_NEXT_OLDER = "bucket_id = ?1 AND key = ?2 AND seq < ?3 ORDER BY seq DESC LIMIT 1"
 _DATE_REPLACED = """
     UPDATE history SET since = min(since, ?4) WHERE bucket_id = ?1 AND key = ?2 AND modified = ?5
     AND seq = (SELECT max(seq) FROM history WHERE bucket_id = ?1 AND key = ?2 AND seq < ?3)"""
@@ -81,6 +83,7 @@ def _finish(
     """Date the version below an imported one, and queue the imported one."""
     if replica.follows is not None:
         values = write.bucket, write.key.encode(), seq, replica.modified, replica.follows
+        seals.check_where(transaction.connection, "history", _NEXT_OLDER, values[:3])
         transaction.connection.execute(_DATE_REPLACED, values)
     if replica.imported:
         version = replication_queue.Version(write.key, seq, replica.modified, properties)
@@ -110,12 +113,17 @@ def _seq_below_newer(transaction: Transaction, bucket: int, key: bytes, replica:
     """
     above: int | None = None
     is_newer = True
+    seals.check(transaction.connection, "current", bucket, key)
+    seals.check_where(transaction.connection, "history", seals.NEWEST, (bucket, key))
     with closing(transaction.connection.execute(_NEWEST_FIRST, (bucket, key))) as rows:
         for seq, modified, version in rows:
+            # The rows down to this one decide. A hidden row shifts the rows against their seals.
+            seals.check_where(transaction.connection, "history", _NEXT_OLDER, (bucket, key, above or seq + 1))
             is_newer = is_newer and (modified, version) > (replica.modified, replica.version)
             if not is_newer and (above is None or above - seq > 1):
                 return None if above is None else _between(seq, above)
             above = seq
+    seals.check_where(transaction.connection, "history", _NEXT_OLDER, (bucket, key, above or 0))
     if above == 1:
         raise Refused(Reason.BUCKET_STATE, NO_ROOM)
     return None if above is None else _between(max(above - GAP, 0), above)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import logging
+from collections.abc import Iterable
 from itertools import groupby
 
 from bleepstore.events import ReplicationFailure
@@ -9,15 +11,17 @@ from bleepstore.metadata import replication_commands as c
 from bleepstore.metadata.replication import DATA, PENDING
 from bleepstore.sqlite.apply import key_versions, replication_queue
 from bleepstore.sqlite.apply.replication_queue import VERSION
+from bleepstore.sqlite.apply.skipped_rows import is_intact
 from bleepstore.sqlite.apply.transaction import Transaction
+from bleepstore.sqlite.intact_pages import KeyRange
+from bleepstore.sqlite.seals import check, check_where
 
 FAILURE_EVENT = "s3:Replication:OperationFailedReplication"
 _TARGET = "bucket_id = ? AND target = ?"
 _ENTRY = f"{VERSION} AND target = ?"
-_NEXT_KEYS = (
-    "SELECT key FROM current WHERE bucket_id = ?1 AND key > ?2 UNION "
-    "SELECT key FROM history WHERE bucket_id = ?1 AND key > ?2 ORDER BY key LIMIT ?3"
-)
+_KEY_TABLES = ("current", "history", "replicas", "replication_queue", "replication_ledger")
+
+log = logging.getLogger("bleepstore.replication")
 
 
 def configure(transaction: Transaction, bucket: int) -> None:
@@ -26,6 +30,7 @@ def configure(transaction: Transaction, bucket: int) -> None:
     Queue and ledger of other targets are kept, so that a rule that is added again copies nothing twice.
     """
     db, rules = transaction.connection, transaction.facts(bucket).rules
+    check(db, "replication_targets", bucket)
     db.execute("UPDATE replication_targets SET enabled = 0 WHERE bucket_id = ?", (bucket,))
     db.executemany(
         "INSERT INTO replication_targets (bucket_id, target, enabled, walked) VALUES (?, ?, 1, x'') "
@@ -37,15 +42,24 @@ def configure(transaction: Transaction, bucket: int) -> None:
 def walk_existing(transaction: Transaction, command: c.WalkExisting) -> bool:
     db, place = transaction.connection, (command.bucket, command.target)
     transaction.facts(command.bucket)
+    check(db, "replication_targets", *place)
     row = db.execute(f"SELECT walked, again FROM replication_targets WHERE {_TARGET} AND enabled", place)
     walked, again = row.fetchone() or (None, 0)
     if walked is None:
         return False
     transaction.next()
-    keys = [key for (key,) in db.execute(_NEXT_KEYS, (command.bucket, walked, command.keys))]
+    # It also finds the keys that have only a seal. Without damage, all nodes get the same keys.
+    keys = KeyRange.of_bucket(("current", "history"), command.bucket, "", "").after((command.bucket, walked))
     seen = 0
-    for key in keys:
-        for version in replication_queue.versions(transaction, command.bucket, key.decode()):
+    for _, key in keys.keys(db, command.keys):
+        if not is_intact(transaction, _KEY_TABLES, command.bucket, key):
+            text = "the damaged key %r is not queued for %s: put the rules again after the salvage"
+            log.warning(text, key.decode(errors="replace"), command.target)
+            seen += 1
+            versions: Iterable[replication_queue.Version] = ()
+        else:
+            versions = replication_queue.versions(transaction, command.bucket, key.decode())
+        for version in versions:
             seen += 1
             if not version.is_replica:
                 _queue_existing(transaction, command, version, again=again == 1)
@@ -97,6 +111,7 @@ def queue_versions(transaction: Transaction, command: c.QueueVersions) -> int:
 def record_attempt(transaction: Transaction, command: c.RecordAttempt) -> None:
     db, place = transaction.connection, (command.bucket, command.key.encode(), command.seq, command.target)
     transaction.facts(command.bucket)
+    replication_queue.check_entries(transaction, *place)
     row = db.execute(
         f"SELECT work, changed, tried, error FROM replication_queue WHERE {_ENTRY}", place
     ).fetchone()
@@ -149,6 +164,10 @@ def _failure_event(
 
 def _queue_newest_again(transaction: Transaction, command: c.RecordAttempt) -> None:
     """Queue the newest version that the target has, if the copy of an older one hides it now."""
+    newer = command.bucket, command.key.encode(), command.seq
+    check_where(
+        transaction.connection, "replication_ledger", "bucket_id = ?1 AND key = ?2 AND seq > ?3", newer
+    )
     (seq,) = transaction.connection.execute(
         "SELECT max(seq) FROM replication_ledger "
         "WHERE bucket_id = ? AND key = ? AND seq > ? AND target = ? AND version IS NOT NULL",
@@ -166,6 +185,7 @@ def record_target(transaction: Transaction, command: c.RecordTarget) -> None:
     db, place = transaction.connection, (command.bucket, command.target)
     transaction.facts(command.bucket)
     transaction.next()
+    check(db, "replication_targets", *place)
     update = "UPDATE replication_targets SET {} WHERE " + _TARGET
     db.execute(update.format("state = ?"), (command.state, *place))
     if command.error:

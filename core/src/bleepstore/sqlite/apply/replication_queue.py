@@ -13,6 +13,7 @@ from bleepstore.metadata.replication import ACL, ANNOTATIONS, DATA, PENDING, TAG
 from bleepstore.metadata.replication_rules import ParsedReplicationRule
 from bleepstore.sqlite.apply.transaction import Transaction, Write
 from bleepstore.sqlite.rows import OF_KEPT_ID, PROPERTY_COLUMNS, load_properties
+from bleepstore.sqlite.seals import check, check_where, checked_rows
 
 VERSION = "bucket_id = ? AND key = ? AND seq = ?"
 _ADD = f"""
@@ -48,6 +49,8 @@ class Version(NamedTuple):
 
 def versions(transaction: Transaction, bucket: int, key: str) -> Iterator[Version]:
     """All versions of a key, the oldest first. It reads them while the caller changes other tables."""
+    for table in ("current", "history", "replicas"):
+        check(transaction.connection, table, bucket, key.encode())
     newest = 0
     rows = transaction.connection.execute(f"{_VERSIONS} ORDER BY seq", (bucket, key.encode()))
     for seq, modified, marker, is_replica, *columns in rows:
@@ -69,8 +72,10 @@ def add(
         work |= ACL
     place = bucket, version.key.encode(), version.seq, rule.target
     if work & DATA and not version.is_replica and transaction.facts(bucket).annotated:
-        query = f"SELECT 1 FROM annotations WHERE {VERSION} LIMIT 1"
-        work |= ANNOTATIONS if transaction.connection.execute(query, place[:3]).fetchone() else 0
+        first = "bucket_id = ?1 AND key = ?2 AND seq = ?3 LIMIT 1"
+        work |= (
+            ANNOTATIONS if checked_rows(transaction.connection, "1", "annotations", first, place[:3]) else 0
+        )
     transaction.connection.execute(_ADD, (*place, rule.id, work, version.modified, at, transaction.seq))
 
 
@@ -87,6 +92,7 @@ def version_written(transaction: Transaction, write: Write, version: Version) ->
 
 def marker_expired(transaction: Transaction, write: Write, seq: int) -> None:
     """Record that a lifecycle rule made a delete marker, so that no later walk queues it."""
+    check(transaction.connection, "replication_targets", write.bucket)
     transaction.connection.execute(
         "INSERT INTO replication_ledger (bucket_id, key, seq, target, version, etag) "
         "SELECT bucket_id, ?, ?, target, NULL, '' FROM replication_targets WHERE bucket_id = ?",
@@ -99,6 +105,7 @@ def version_changed(transaction: Transaction, write: Write, version: Version, wo
     rules, bucket = transaction.facts(write.bucket).rules, write.bucket
     if rules is None or version.properties is None:
         return
+    check_entries(transaction, bucket, write.key.encode(), version.seq)
     rows = transaction.connection.execute(_KNOWN_TARGETS, (bucket, write.key.encode(), version.seq))
     known = {target for (target,) in rows}
     for target in rules.by_target:
@@ -120,3 +127,11 @@ def version_removed(transaction: Transaction, bucket: int, key: bytes, seq: int,
     db.execute(f"DELETE FROM replication_queue WHERE {VERSION}", (bucket, key, seq))
     db.execute(f"DELETE FROM replication_ledger WHERE {VERSION}", (bucket, key, seq))
     db.execute(f"DELETE FROM replicas WHERE {OF_KEPT_ID}", (bucket, key, version))
+    check_entries(transaction, bucket, key, seq)  # finds a seal without a row
+    check_where(db, "replicas", OF_KEPT_ID, (bucket, key, version))
+
+
+def check_entries(transaction: Transaction, *place: int | bytes | str) -> None:
+    """Check the rows of a version in the queue and in the ledger."""
+    for table in ("replication_queue", "replication_ledger"):
+        check(transaction.connection, table, *place)

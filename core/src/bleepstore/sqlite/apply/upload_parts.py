@@ -205,6 +205,7 @@ def drop_bucket(connection: sqlite3.Connection, seq: int, bucket: int, name: str
 
 def deleted_bucket(connection: sqlite3.Connection, bucket: int) -> str | None:
     """The name of a deleted bucket that still has uploads."""
+    check(connection, "deleted_buckets", bucket)
     row = connection.execute("SELECT name FROM deleted_buckets WHERE id = ?", (bucket,)).fetchone()
     return None if row is None else str(row[0])
 

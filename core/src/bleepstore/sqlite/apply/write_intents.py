@@ -101,6 +101,8 @@ def _check_quota(
         size -= held
     else:
         more, size = key_versions.growth(transaction, command, command.content.size, command.properties, row)
+    if transaction.applied:  # a damaged intent could change the result on this node only
+        seals.check_where(db, "intents", "TRUE", ())
     for used in limited:
         objects, others = db.execute(
             "SELECT coalesce(sum(i.seq = 0), 0), coalesce(sum(i.growth), 0) "
@@ -122,6 +124,7 @@ def release(transaction: Transaction, command: c.Release) -> bool:
 
 def find(connection: sqlite3.Connection, bucket: int, key: bytes) -> str | None:
     """The name of the intent on a key, if it has one."""
+    seals.check(connection, "intents", bucket, key)
     row = connection.execute(
         "SELECT reservation FROM intents WHERE bucket_id = ? AND key = ?", (bucket, key)
     ).fetchone()
@@ -135,6 +138,7 @@ def end(connection: sqlite3.Connection, bucket: int, key: bytes, reservation: st
 
 
 def _remove(connection: sqlite3.Connection, bucket: int, key: bytes, reservation: str) -> bool:
+    seals.check(connection, "intents", bucket, key)
     removed = connection.execute(
         "DELETE FROM intents WHERE bucket_id = ? AND key = ? AND reservation = ?", (bucket, key, reservation)
     )
@@ -143,6 +147,7 @@ def _remove(connection: sqlite3.Connection, bucket: int, key: bytes, reservation
 
 def check_upload(connection: sqlite3.Connection, bucket: int, key: bytes, upload: str) -> None:
     """Raises Refused HELD while an intent would complete an upload."""
+    seals.check(connection, "intents", bucket, key)
     row = connection.execute(
         "SELECT reservation FROM intents WHERE bucket_id = ? AND key = ? AND upload = ?",
         (bucket, key, upload),

@@ -10,14 +10,14 @@ from typing import Generic, NamedTuple, Protocol, Self, TypeVar
 
 from bleepstore.auth.policies.actions import POLICY
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, Reason, Refused
+from bleepstore.metadata import BucketRecord, MetadataDamaged, Reason, Refused
 from bleepstore.metadata.lifecycle_rules import DAY
 from bleepstore.monitoring.failing_work import FailingWork, by_account
 from bleepstore.problems import Problem
 from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.turns import in_turns
 from bleepstore.upkeep.due_work import DueWorkFailed, exclusive
-from bleepstore.upkeep.store_listing import all_buckets
+from bleepstore.upkeep.store_listing import readable_buckets
 
 POLL_INTERVAL = 60.0
 """Seconds between two checks whether a round is due."""
@@ -132,7 +132,7 @@ class DailySchedule(ABC, Generic[C]):
         services = self.services
         await services.metadata.current()  # another node may have written a report before this one took over
         by_owner: dict[str, list[BucketRecord]] = {}
-        async for bucket in all_buckets(services):
+        async for bucket in readable_buckets(services):
             if self.document in bucket.documents:
                 by_owner.setdefault(bucket.owner, []).append(bucket)
         due, written = set[tuple[int, str]](), 0
@@ -162,6 +162,8 @@ class DailySchedule(ABC, Generic[C]):
                     ready = [one async for one in in_turns(due) if await self._may_try(bucket.id, one.id)]
                     written += await self._attempt(bucket, ready) if ready else 0
                 all_due.update((bucket.id, one.id) for one in due)
+            except MetadataDamaged:  # the engine has recorded the problem, and the reports stay due
+                continue
             except Refused as refused:
                 if refused.reason is not Reason.NO_SUCH_BUCKET:  # it was deleted during the round
                     raise

@@ -12,7 +12,7 @@ import contextlib
 from collections.abc import AsyncIterator, Iterator
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, MetadataBusy, Reason, Refused
+from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataDamaged, Reason, Refused
 from bleepstore.objects.gateway.foreign_files import MAX_BATCHED, Reading, adopt_file
 from bleepstore.objects.gateway.hidden_rows import excluded_part
 from bleepstore.pacer import Pacer
@@ -211,6 +211,8 @@ class BucketScan:
             pass  # the next walk misses its row
         except NotMounted:
             current.failures += 1  # the walk reports the folder
+        except MetadataDamaged:  # the engine has recorded the problem
+            current.failures += 1
         except (MetadataBusy, Unavailable):
             current.failures += 1
             self._is_complete = False

@@ -12,7 +12,7 @@ from bleepstore.admin.readiness import Scans
 from bleepstore.exchange import Services
 from bleepstore.interprocess.paged_listings import PagedListings
 from bleepstore.interprocess.shared_memory import SharedMemory
-from bleepstore.metadata import BucketRecord
+from bleepstore.metadata import BucketRecord, MetadataDamaged
 from bleepstore.monitoring.client_text import quoted
 from bleepstore.monitoring.failing_work import one_line
 from bleepstore.objects.gateway.folder_objects import FolderObjects
@@ -31,7 +31,7 @@ from bleepstore.upkeep.rescanning.listing_guard import ListingGuard
 from bleepstore.upkeep.rescanning.moved_files import MissingRows
 from bleepstore.upkeep.rescanning.scan_round import Round
 from bleepstore.upkeep.rescanning.scan_state import Scanned, ScanState
-from bleepstore.upkeep.store_listing import all_buckets
+from bleepstore.upkeep.store_listing import readable_buckets
 
 PROGRESS_INTERVAL = 3.0
 """Seconds between two lines about a first scan."""
@@ -106,7 +106,7 @@ class Scanner(Scans):
             scanned = await self._scan_buckets(None)
         oldest_listing = PagedListings(SharedMemory.of(self._services)).oldest()
         if missing.buckets and "" not in scanned.closed:
-            async for bucket in all_buckets(self._services):
+            async for bucket in readable_buckets(self._services):
                 if bucket.id in missing.buckets and bucket.name not in scanned.closed:
                     current.bucket = bucket.name
                     scan = BucketScan(self._services, bucket, current, is_first=False)
@@ -155,7 +155,7 @@ class Scanner(Scans):
                 folders.add(entry)
             else:
                 self._current.skip(Skipped("unusable", f"{entry}/", NO_BUCKET_NAME))
-        folders -= {bucket.name async for bucket in all_buckets(self._services)}
+        folders -= {bucket.name async for bucket in readable_buckets(self._services)}
         for name in sorted(folders):
             self._current.bucket = name
             with self._current.not_comparing():
@@ -166,6 +166,8 @@ class Scanner(Scans):
         try:
             if await self._services.metadata.bucket(name) is None and await self._storage.has_bucket(name):
                 await find_bucket(self._services, name, make=True, is_upstream=True)
+        except MetadataDamaged:  # the engine has recorded the problem
+            self._current.failures += 1
         except StorageFault as fault:
             self._skip(f"{name}/", fault)
 

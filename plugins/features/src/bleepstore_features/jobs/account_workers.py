@@ -15,7 +15,7 @@ from typing import ClassVar, NamedTuple
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataOutage, Refused
+from bleepstore.metadata import MetadataBusy, MetadataDamaged, MetadataFull, MetadataOutage, Refused
 from bleepstore.metadata.job_records import JobReads, JobRecord
 from bleepstore.pacer import Pacer
 from bleepstore.shares import ACCOUNT
@@ -25,7 +25,7 @@ from bleepstore.turns import cancel_all
 from bleepstore_features.jobs.errors import JobWaits
 from bleepstore_features.jobs.state import POLL_INTERVAL, BatchJob, job_reads, log, phase, progress
 
-TEMPORARY = (S3Error, MetadataFull, Unavailable, JobWaits)
+TEMPORARY = (S3Error, MetadataFull, MetadataDamaged, Unavailable, JobWaits)
 """The temporary errors. Other replies of S3 have become JobFailed or the failure of a task."""
 MIN_INTERVAL, MAX_INTERVAL = 2.0, 60.0
 """Seconds between two attempts. The interval grows with the time that the job has waited."""
@@ -76,7 +76,7 @@ class Retries:
         self._waits[record.id] = _Wait(phase(record.status), progress(record), begun, now + interval)
         if wait is None:
             log.warning("job %s waits and is retried: %s", record.id, error)
-        with suppress(Refused, MetadataFull):
+        with suppress(Refused, MetadataFull, MetadataDamaged):
             await job.show_wait(_cause(error))
 
     def _wait_of(self, record: JobRecord) -> _Wait | None:
@@ -87,6 +87,8 @@ class Retries:
 def _cause(error: Exception) -> str:
     if isinstance(error, JobWaits):
         return str(error)
+    if isinstance(error, MetadataDamaged):
+        return "its metadata is damaged, and needs `bleepstore salvage DIR NEW --backup BACKUP`."
     is_full = isinstance(error, MetadataFull) or (isinstance(error, S3Error) and error.status == 507)
     return "the disk is full (507)." if is_full else "the server or its storage is unavailable (503)."
 

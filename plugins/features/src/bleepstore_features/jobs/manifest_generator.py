@@ -8,10 +8,11 @@ of BleepStore.
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator
+from contextlib import suppress
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, Encryption, ObjectEntry, ObjectRecord
+from bleepstore.metadata import BucketRecord, Encryption, MetadataDamaged, ObjectEntry, ObjectRecord
 from bleepstore.metadata.encryption import DSSE_KMS, SSE_C, SSE_KMS, SSE_S3
 from bleepstore.metadata.replication import REPLICATION
 from bleepstore.metadata.replication_rules import read_rules
@@ -56,9 +57,12 @@ class ManifestGenerator:
                 for entry in page.entries:
                     assert isinstance(entry, ObjectEntry)
                     after = entry.key
-                    is_match = self._matches_entry(entry) and await self._matches_record(
-                        services, requests, entry.key
-                    )
+                    try:
+                        is_match = entry.key.startswith(prefix) and await self._matches(
+                            services, requests, entry
+                        )
+                    except MetadataDamaged:
+                        is_match = True  # its task fails, so the report names it
                     yield NewTask(self.bucket, entry.key) if is_match else None
                 is_truncated = page.truncated
                 yield None
@@ -83,6 +87,19 @@ class ManifestGenerator:
         if bucket is None or bucket != await services.metadata.bucket(self.bucket):
             raise S3Error("SlowDown")  # the bucket has changed during the check
         return bucket
+
+    async def _matches(self, services: Services, requests: CreatorRequests, entry: ObjectEntry) -> bool:
+        """A listing is not checked, so a match is decided again by the record. Raises MetadataDamaged."""
+        with suppress(TypeError):  # a damaged value
+            if not self._matches_entry(entry):
+                return False
+        _, record = await services.metadata.object(self.bucket, entry.key)
+        if record is None:
+            return False
+        entry = entry._replace(
+            size=record.size, modified=record.modified, storage_class=record.attributes.storage_class
+        )
+        return self._matches_entry(entry) and await self._matches_record(services, requests, entry.key)
 
     def _matches_entry(self, entry: ObjectEntry) -> bool:
         conditions, names = self._filter, self._names

@@ -19,7 +19,14 @@ from functools import partial
 from typing import Any
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import AgedVersion, BucketRecord, MetadataFull, Refused, UploadRecord
+from bleepstore.metadata import (
+    AgedVersion,
+    BucketRecord,
+    MetadataDamaged,
+    MetadataFull,
+    Refused,
+    UploadRecord,
+)
 from bleepstore.metadata.commands import AbortUpload, DeleteObject, PutObjectDocument
 from bleepstore.metadata.lifecycle_rules import Action, Due, Rules
 from bleepstore.metadata.replication import REPLICATION
@@ -32,7 +39,7 @@ from bleepstore.terminal import counted
 from bleepstore.turns import cancel_all, next_turn
 from bleepstore.upkeep.due_work import DueWorkFailed, exclusive, is_expiry_paused
 from bleepstore.upkeep.keep_deleted import KEEP_DELETED, forget_if_versioned
-from bleepstore.upkeep.store_listing import all_buckets
+from bleepstore.upkeep.store_listing import readable_buckets
 from bleepstore.upkeep.stored_rules import DOCUMENTS, PAGE, StoredRules, aged_versions, stored_rules, uploads
 
 from bleepstore_features.lifecycle.metrics import ACTIONS
@@ -98,6 +105,8 @@ class Walk:
         self.without_room = 0
         """Number of due actions that failed because the disk is full. The walk continues, because removing
         older versions frees space."""
+        self.damaged = 0
+        """Number of keys and uploads that were skipped because their metadata is damaged."""
         self.refusal = ""
         """The last cause for which a served folder refused a removal. The walk continues."""
 
@@ -130,23 +139,45 @@ class Walk:
         await self._begin_turn()
 
     async def _walk(self, rules: Rules) -> None:
-        async for row, version in aged_versions(self._services.metadata, self._bucket, rules):
+        metadata = self._services.metadata
+        await metadata.bucket(self._bucket.name)  # checks its row, which came from a listing
+        async for row, version in aged_versions(metadata, self._bucket, rules, skipped=self._skip):
             self.seen += 1
             due = rules.due(version, self.now)
-            if due is not None and await self._awaits_replication(row):
-                self.left += 1
-            elif due is not None:
+            if due is not None and not await self._must_wait(row):
                 await self._add(partial(self._act, due, row))
             if self.seen % PAGE == 0:
                 await self._next_turn()
         count = 0
-        async for upload in uploads(self._services.metadata, self._bucket):
-            due = rules.upload_expiration(upload.key, upload.created)
-            if due is not None and due.at <= self.now:
+        async for listed in uploads(metadata, self._bucket):
+            upload = await self._checked(listed)
+            due = upload and rules.upload_expiration(upload.key, upload.created)
+            if upload is not None and due is not None and due.at <= self.now:
                 await self._add(partial(self._abort, upload))
             if (count := count + 1) % PAGE == 0:
                 await self._next_turn()
         await self._finish()
+
+    def _skip(self, count: int = 1) -> None:
+        self.damaged += count
+
+    async def _checked(self, listed: UploadRecord) -> UploadRecord | None:
+        try:
+            bucket, upload = await self._services.metadata.upload(self._bucket.name, listed.key, listed.id)
+        except MetadataDamaged:
+            self._skip()
+            return None
+        return upload if bucket and bucket.id == self._bucket.id and upload and not upload.completed else None
+
+    async def _must_wait(self, row: AgedVersion) -> bool:
+        """It counts the versions that must."""
+        try:
+            is_queued = await self._awaits_replication(row)
+        except MetadataDamaged:
+            self._skip()
+            return True
+        self.left += is_queued
+        return is_queued
 
     async def _awaits_replication(self, row: AgedVersion) -> bool:
         """As on AWS, rules do not act on versions with the replication status PENDING or FAILED."""
@@ -172,6 +203,8 @@ class Walk:
         for result in await asyncio.gather(*(work() for work in waiting), return_exceptions=True):
             if isinstance(result, Refused):
                 self.left += 1
+            elif isinstance(result, MetadataDamaged):
+                self._skip()
             elif isinstance(result, MetadataFull):
                 self.without_room += 1
             elif isinstance(result, AccessRefused | ReadOnly) and self._services.objects.is_watched:
@@ -247,14 +280,15 @@ class Lifecycle:
     async def _due(self, services: Services) -> tuple[int, dict[str, list[BucketRecord]]]:
         """The number of all buckets, and by owner those whose rules changed, or all after midnight."""
         total, found, due = 0, set[int](), dict[str, list[BucketRecord]]()
-        async for bucket in all_buckets(services):
+        async for bucket in readable_buckets(services):
             total += 1
             if DOCUMENTS.isdisjoint(bucket.documents):
                 continue
             await next_turn()
             if KEEP_DELETED in bucket.documents:
-                await forget_if_versioned(services, bucket.id)
-            stored = await stored_rules(services.metadata, bucket.id)
+                with suppress(MetadataDamaged):
+                    await forget_if_versioned(services, bucket.id)
+            stored = await _intact_rules(services, bucket)
             if stored is None:
                 continue
             found.add(bucket.id)
@@ -274,7 +308,7 @@ class Lifecycle:
         """Returns whether all checks were complete."""
         whole = True
         for bucket in buckets:
-            stored = await stored_rules(services.metadata, bucket.id)
+            stored = await _intact_rules(services, bucket)
             if stored is None:
                 continue
             state = _state(services, stored)
@@ -301,6 +335,14 @@ class Lifecycle:
             self._refusals[bucket] = refusal
         problems = by_account(services, self._refusals.values(), _refused)
         await FailingWork.of(services).set_all(REFUSED, problems, at_once=True, is_of_store=False)
+
+
+async def _intact_rules(services: Services, bucket: BucketRecord) -> StoredRules | None:
+    try:
+        return await stored_rules(services.metadata, bucket.id)
+    except MetadataDamaged:
+        services.report("lifecycle", f"{bucket.name}: skipped because its rules are damaged")
+        return None
 
 
 async def _wait_for_trusted_clock(services: Services) -> None:
@@ -339,6 +381,8 @@ async def _walk(services: Services, bucket: BucketRecord, walk: Walk) -> bool:
             whole = False
     except RulesChanged:
         problem = "; stopped because the rules changed"  # the next round uses the new rules
+    except MetadataDamaged as fault:
+        problem = f"; stopped: {fault}"
     except StorageFault as fault:
         problem = f"; stopped, will try again in {RETRY_INTERVAL:.0f} s: {fault}"
         whole = False
@@ -349,6 +393,8 @@ async def _walk(services: Services, bucket: BucketRecord, walk: Walk) -> bool:
 def _report(services: Services, bucket: BucketRecord, walk: Walk, problem: str = "") -> None:
     done = ", ".join(f"{action} {count:,}" for action, count in sorted(walk.done.items())) or "nothing due"
     left = f"; {walk.left:,} skipped because they changed or are locked" if walk.left else ""
+    if walk.damaged:
+        problem += f"; {walk.damaged:,} skipped because their metadata is damaged: see `bleepstore status`"
     text = f"{bucket.name}: {done}{left}; {counted(walk.seen, 'version')} checked{problem}"
     services.report("lifecycle", text)
     for action, count in walk.done.items():
@@ -378,7 +424,7 @@ async def apply_now(services: Services, bucket: BucketRecord, _milliseconds: int
         if walk.without_room:
             raise DueWorkFailed(f"{counted(walk.without_room, 'action')} failed because the disk is full")
         if not walk.done:
-            return {**done, "skipped": walk.left}
+            return {**done, "skipped": walk.left + walk.damaged}
     raise DueWorkFailed(f"the bucket or its rules still changed after {MAX_WALKS} checks")
 
 

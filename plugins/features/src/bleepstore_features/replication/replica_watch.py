@@ -16,11 +16,12 @@ import asyncio
 import logging
 from collections import defaultdict
 from collections.abc import Sequence
+from contextlib import suppress
 from time import monotonic
 
 from bleepstore.client import ClientError
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord
+from bleepstore.metadata import BucketRecord, MetadataDamaged
 from bleepstore.metadata.replication import (
     DATA,
     REPLICATION,
@@ -104,24 +105,27 @@ class ReplicaWatch:
         services, metadata = self._services, self._services.metadata
         configured = replication_settings(services.settings).targets
         async for target in in_turns(targets):
-            bucket = None if target.target in configured else await metadata.bucket(target.target)
-            if bucket and target.identity not in ("", identity(metadata.store_id, bucket.id)):
-                self._suspect(target)
-            refill = await read_refill(services, target)
-            # A new record can be a moment ahead of its walk.
-            if (
-                refill is None
-                or refill.needs_comparison
-                or services.clock() - refill.since < 1000 * self._interval
-            ):
-                continue
-            if await is_sent(self._reads, target, refill.since) and refill == await read_refill(
-                services, target
-            ):
-                await write_refill(services, target, None)
-                log.info(
-                    "replication target %s has all versions of %s again", target.target, target.bucket_name
-                )
+            with suppress(MetadataDamaged):
+                bucket = None if target.target in configured else await metadata.bucket(target.target)
+                if bucket and target.identity not in ("", identity(metadata.store_id, bucket.id)):
+                    self._suspect(target)
+                refill = await read_refill(services, target)
+                # A new record can be a moment ahead of its walk.
+                if (
+                    refill is None
+                    or refill.needs_comparison
+                    or services.clock() - refill.since < 1000 * self._interval
+                ):
+                    continue
+                if await is_sent(self._reads, target, refill.since) and refill == await read_refill(
+                    services, target
+                ):
+                    await write_refill(services, target, None)
+                    log.info(
+                        "replication target %s has all versions of %s again",
+                        target.target,
+                        target.bucket_name,
+                    )
 
     def _suspect(self, target: TargetState) -> None:
         if target.state == WORKING:  # otherwise its sender is probing it already

@@ -17,7 +17,7 @@ from math import ceil
 
 from bleepstore.client import ClientError
 from bleepstore.exchange import Services
-from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable, Refused
+from bleepstore.metadata import MetadataBusy, MetadataDamaged, MetadataFull, MetadataUnavailable, Refused
 from bleepstore.metadata.replication import (
     DOWN,
     FAILED,
@@ -47,6 +47,8 @@ TURN = 100
 """Versions of a key that are sent before the next key gets the slot."""
 WALKED_KEYS = 200
 """Keys per command of the walk. Writes of clients wait for it, for a few milliseconds."""
+DAMAGE_DELAY = 15.0
+"""Seconds until a walk that has met a damaged row is tried again."""
 BUSY = (MetadataBusy, MetadataUnavailable, MetadataFull, Refused)
 """Errors of this server's own metadata. Refused: the bucket was deleted, or another node sends now."""
 
@@ -169,8 +171,11 @@ class Sender:
             await self._has_walk.wait()
             self._has_walk.clear()
             with contextlib.suppress(*BUSY):
-                while await self._walk_step():
-                    pass
+                try:
+                    while await self._walk_step():
+                        pass
+                except MetadataDamaged:
+                    await asyncio.sleep(DAMAGE_DELAY)
 
     async def _walk_step(self) -> bool:
         """Returns whether more keys follow."""

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from contextlib import suppress
 from time import monotonic
 from typing import TypeAlias
 
 from bleepstore.exchange import Services
+from bleepstore.metadata import MetadataDamaged
 from bleepstore.metadata.replication import WORKING, ReplicationReads, TargetState
 from bleepstore.monitoring.failing_work import report_crash
 from bleepstore.shares import ACCOUNT
@@ -54,8 +56,9 @@ async def run_senders(services: Services) -> None:
             # A busy sender finishes its work, unless its rule was removed.
             busy = {place for place, (sender, _) in running.items() if sender.is_busy}
             async for place in in_turns((probed | busy) - targets.keys()):
-                of_bucket = await reads.targets(place[0])
-                targets.update((place, state) for state in of_bucket if state.target == place[1])
+                with suppress(MetadataDamaged):  # its sender ends
+                    of_bucket = await reads.targets(place[0])
+                    targets.update((place, state) for state in of_bucket if state.target == place[1])
             async for place, (sender, task) in in_turns(list(running.items())):
                 is_over = place not in targets and (
                     place in busy or (not sender.is_busy and now - woken_at[place] > LINGER)

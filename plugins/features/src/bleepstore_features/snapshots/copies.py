@@ -9,7 +9,7 @@ from contextlib import suppress
 from bleepstore.admin_calls import AdminError
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Services
-from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataFull, Reason, Refused
+from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataDamaged, MetadataFull, Reason, Refused
 from bleepstore.metadata.bucket_copies import BeginCopy, BucketCopy, CopyReads, DropBucket
 from bleepstore.s3.error_replies import s3_error
 from bleepstore.upkeep.bucket_copying import begin_copy, copy_rows, drop_rows
@@ -110,11 +110,14 @@ async def _begin(x: Exchange, owner: str, command: BeginCopy) -> int:
 
 async def _continue(services: Services, target: int, seconds: float) -> BucketCopy:
     """The kernel's task does the rest. Raises MetadataFull after it has dropped the copy."""
-    with suppress(MetadataBusy, Refused):  # the state below shows whether it was dropped
-        await copy_rows(services, target, seconds)
+    try:
+        with suppress(MetadataBusy, Refused):  # the state below shows whether it was dropped
+            await copy_rows(services, target, seconds)
+    except MetadataDamaged as fault:
+        raise S3Error("InternalError", f"The copy has failed: {fault}.") from fault
     copy = await copy_reads(services).copy(target)
     if copy is None or copy.state == "dropped":
-        raise S3Error("OperationAborted", "The copy was removed, or given up because the disk is full.")
+        raise S3Error("OperationAborted", "The copy was removed or given up: see `bleepstore status`.")
     return copy
 
 
@@ -128,5 +131,10 @@ async def drop(x: Exchange, copy: BucketRecord, seconds: float) -> None:
         if is_snapshot and refused.reason is Reason.NO_SUCH_BUCKET:
             raise AdminError("NoSuchSnapshot", f"{source} has no snapshot {name!r}.") from refused
         raise s3_error(refused, x) from refused
-    with suppress(MetadataBusy, MetadataFull):  # the kernel's task does the rest
-        await drop_rows(services, copy.id, seconds)
+    try:
+        with suppress(MetadataBusy, MetadataFull):  # the kernel's task does the rest
+            await drop_rows(services, copy.id, seconds)
+    except MetadataDamaged as fault:
+        raise S3Error(
+            "InternalError", f"{copy.name} is removed, but its space cannot be freed: {fault}."
+        ) from fault

@@ -18,6 +18,7 @@ from bleepstore.metadata import (
     BucketRecord,
     ChangedKey,
     MetadataBusy,
+    MetadataDamaged,
     MetadataFull,
     MetadataUnavailable,
     Reason,
@@ -171,6 +172,8 @@ class Undo:
                 await self._run_pass(is_due)
         except MetadataBusy as error:
             raise Stopped("The metadata store is busy.") from error
+        except MetadataDamaged as error:
+            raise Stopped(f"A key is damaged: {error}.") from error
         except MetadataUnavailable as error:
             message = "The metadata store is unavailable. More objects may have changed than were counted."
             raise Stopped(message) from error

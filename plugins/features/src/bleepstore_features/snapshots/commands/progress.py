@@ -22,7 +22,7 @@ def wait_until_ready(server: BlockingClient, copy: Json, noun: str, *path: str) 
         if isinstance(failure, Refusal) and failure.status == 404:
             raise CommandFailed(
                 f"the {noun} {copy['name']} was removed before it was finished, or given up because the "
-                "disk is full: see `bleepstore status`"
+                "disk is full or the metadata needs `bleepstore salvage`: see `bleepstore status`"
             ) from failure
         raise CommandFailed(
             f"the server continues the {noun} {copy['name']}, but its progress cannot be read: {failure}"

@@ -1,0 +1,159 @@
+"""Pages for background tasks, which leave out damaged rows and record the problem.
+
+A page is read in the thread and checked on the loop, where a seal does not wait for the interpreter lock.
+Only after a mismatch it is read again key by key. The keys then also come from the seals, because a changed
+key hides its row, and can end a scan early.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
+from typing import Any, Generic, NamedTuple, TypeAlias, TypeVar
+
+from bleepstore.metadata import MetadataDamaged
+from bleepstore.sqlite.integrity import any_text, is_damage
+from bleepstore.sqlite.reader import Reader
+from bleepstore.sqlite.seals import sealed_tables
+from bleepstore.turns import in_turns
+
+T = TypeVar("T")
+Key: TypeAlias = tuple[Any, ...]
+LAST_TEXT = "\U0010ffff"
+_LOOKAHEAD = 1000
+"""Further rows of a page's last key that are checked, so that the next page does not hide them all."""
+
+
+class Page(list[T], Generic[T]):
+    """It is shorter than its limit only at the end of the range."""
+
+    skipped = 0
+    """The number of damaged keys that were left out."""
+
+
+class KeyRange(NamedTuple):
+    """The rows of some tables from the key ``first`` to the key ``last``."""
+
+    tables: Sequence[str]
+    columns: str
+    """Key columns of these tables, separated by ``, ``."""
+    first: Key
+    last: Key
+
+    @classmethod
+    def of_bucket(cls, tables: Sequence[str], bucket: int, prefix: str, after: str) -> KeyRange:
+        """The keys of objects with a prefix. No key has the byte 255."""
+        first = max(prefix.encode(), after.encode() + b"\0" if after else b"")
+        return cls(tables, "bucket_id, key", (bucket, first), (bucket, prefix.encode() + b"\xff"))
+
+    @property
+    def condition(self) -> str:
+        """Its parameters are :attr:`values`."""
+        marks, width = [f"?{number + 1}" for number in range(len(self.values))], len(self.first)
+        return f"({self.columns}) BETWEEN ({', '.join(marks[:width])}) AND ({', '.join(marks[width:])})"
+
+    @property
+    def values(self) -> Key:
+        return *self.first, *self.last
+
+    def limited(self, limit: int, table: str = "") -> str:
+        order = f"{self.columns}, seq DESC" if table == "history" else self.columns
+        return f"{self.condition} ORDER BY {order} LIMIT {limit}"
+
+    def after(self, key: Key) -> KeyRange:
+        """The rest of the range. The last column must be a text or bytes."""
+        return self._replace(first=(*key[:-1], key[-1] + ("\0" if isinstance(key[-1], str) else b"\0")))
+
+    def keys(self, db: sqlite3.Connection, limit: int) -> list[Key]:
+        """The first keys that have a row or a seal."""
+        sealed, types, keys = sealed_tables(db), [*map(type, self.first)], set[Key]()
+        with any_text(db):
+            for table in (*self.tables, *(f"{table}_seals" for table in self.tables if table in sealed)):
+                query = f"SELECT DISTINCT {self.columns} FROM {table} WHERE {self.limited(limit)}"
+                try:
+                    keys.update(key for key in db.execute(query, self.values) if [*map(type, key)] == types)
+                except sqlite3.Error as error:  # a malformed row: the other table of the pair has the keys
+                    if not is_damage(error) or table.removesuffix("_seals") not in sealed:
+                        raise
+        return sorted(key for key in keys if self.first <= key <= self.last)[:limit]
+
+
+async def check_range(reader: Reader, keys: KeyRange, limit: int = -1) -> None:
+    """Check the first rows of each table; by default all. Raises MetadataDamaged."""
+    for table in keys.tables:
+        reader.check_where(table, keys.limited(limit, table), keys.values)
+        await asyncio.sleep(0)
+
+
+async def intact_page(
+    reader: Reader,
+    keys: KeyRange,
+    read: Callable[[KeyRange, int], Awaitable[Sequence[T]]],
+    key_of: Callable[[T], Key],
+    limit: int,
+) -> Page[T]:
+    """The first records of the keys without damage. ``read`` returns the first records of a range."""
+    with suppress(Exception):  # a damaged value can cause any error, and other errors occur again below
+        page = Page(await read(keys, limit))
+        last = max(map(key_of, page)) if len(page) == limit else keys.last
+        if keys.first <= last:
+            await check_range(reader, keys._replace(last=last), _LOOKAHEAD + limit)
+            return page
+    page = Page()
+    while True:
+        candidates = await reader.long(lambda db: keys.keys(db, limit))  # noqa: B023 - it is called at once
+        for key in candidates:
+            one = keys._replace(first=key, last=key)
+            try:
+                await check_range(reader, one, _LOOKAHEAD + limit)
+                page += await read(one, limit - len(page))
+            except MetadataDamaged:
+                page.skipped += 1
+            if len(page) >= limit:
+                return page
+        if len(candidates) < limit:
+            return page
+        keys = keys.after(candidates[-1])
+
+
+async def intact_rows(reader: Reader, query: str, values: Any, *checks: tuple[str, int]) -> Page[Any]:
+    """The rows of a query without the damaged ones. It does not notice a hidden row.
+
+    ``checks``: tables, each with the number of the query's first columns that are its key.
+    """
+
+    def read(db: sqlite3.Connection) -> list[Any]:
+        with any_text(db):
+            return db.execute(query, values).fetchall()
+
+    page = Page[Any]()
+    async for row in in_turns(await reader.long(read)):
+        try:
+            for table, width in checks:
+                reader.check(table, *row[:width])
+            page.append(row)
+        except MetadataDamaged:
+            page.skipped += 1
+    return page
+
+
+async def checked_page(
+    reader: Reader, ranges: Sequence[KeyRange], read: Callable[[sqlite3.Connection], T]
+) -> T:
+    """A page of an undo, which must leave out nothing. Raises MetadataDamaged.
+
+    The attribute ``after`` of the page is its last key, or ``None`` at the end of the ranges.
+    """
+    try:
+        page = await reader.long(read)
+    except Exception:
+        for keys in ranges:
+            await check_range(reader, keys, 10 * _LOOKAHEAD)  # more than a page
+        raise
+    after: str | None = getattr(page, "after", None)
+    for keys in ranges if page is not None else ():
+        last = keys.last if after is None else (keys.last[0], after.encode())
+        await check_range(reader, keys._replace(last=last) if keys.first <= last else keys)
+    return page

@@ -1,0 +1,23 @@
+"""Replication sends nothing of a damaged row, and goes on with the other keys."""
+
+import sqlite3
+from contextlib import closing
+
+import pytest
+
+from tests.features.replication.replication_load import QUICK, listed
+from tests.support.replication import put_rules, rule, versioned_bucket
+from tests.support.waiting import wait_for
+
+pytestmark = pytest.mark.ci
+
+
+def test_walk_skips_damaged_key_and_copies_the_others(start):
+    server = start(prelude=QUICK)
+    source, copy = versioned_bucket(server.s3), versioned_bucket(server.s3)
+    for key in "abbc":
+        server.s3.put_object(Bucket=source, Key=key)
+    with closing(sqlite3.connect(server.directory / "data/metadata.db", timeout=60)) as database, database:
+        assert database.execute("UPDATE history SET marker = 1").rowcount == 1
+    put_rules(server.s3, source, rule(copy))
+    wait_for(lambda: [entry.key for entry in listed(server, copy)] == ["a", "c"])
