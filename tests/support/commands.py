@@ -11,7 +11,7 @@ import tempfile
 from collections.abc import Mapping
 from pathlib import Path
 
-from tests.support.forking import Warm, fork, shared_warm
+from tests.support.forking import Warm, fork, release_warm, shared_warm
 from tests.support.shell import environment
 from tests.support.waiting import PATIENCE
 
@@ -71,4 +71,11 @@ def run(*arguments, status=0, environ=None) -> str:
     done = run_command(*arguments, env={**environment(), **(environ or {})})
     assert done.returncode == status, done.stdout + done.stderr
     assert "Traceback" not in done.stderr
+    return done.stdout + done.stderr
+
+
+def run_release(code: Mapping[str, str], *arguments: object, status: int = 0) -> str:
+    """Like :func:`run`, with an earlier release. ``code`` is from ``release_code.environment_of``."""
+    done = run_command(*arguments, env={**environment(), **code}, warm=release_warm(code))
+    assert done.returncode == status, done.stdout + done.stderr
     return done.stdout + done.stderr

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from bleepstore.cli.main import main
 from bleepstore.sqlite import compacting, directory_locks
+from bleepstore.sqlite.schema import open_writer
 from bleepstore.terminal import NO_STORE
 
 from tests.support.releases.archives import unpack
@@ -94,6 +95,21 @@ def test_disk_without_room_for_twice_the_size_is_refused_with_both_numbers(old, 
     text = refusal(old, capsys)
     assert f"needs {needed / MIB:.1f} MiB" in text
     assert f"{free * real.f_frsize / MIB:.1f} MiB are free" in text
+
+
+def test_damaged_row_is_refused_and_recorded(tmp_path, capsys):
+    path = tmp_path / "metadata.db"
+    with contextlib.closing(open_writer(path, durable=False, new_store_id=str)) as db:
+        db.execute(
+            "INSERT INTO buckets (name, owner, region, created) VALUES ('photos', 'alice', 'eu-west-1', 1)"
+        )
+    assert main(["compact", str(tmp_path)]) == 0
+    capsys.readouterr()
+    path.write_bytes(path.read_bytes().replace(b"eu-west-1", b"eu-west-3"))
+    assert "does not match its checksum), so it was not compacted: `bleepstore salvage" in refusal(
+        path, capsys
+    )
+    assert [*tmp_path.glob("status/problem.damaged-metadata.*")]
 
 
 def test_folder_without_a_store_is_refused_and_left_empty(tmp_path, capsys):

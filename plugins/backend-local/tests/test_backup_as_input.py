@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from bleepstore.cli.main import main
 from bleepstore.sqlite.backup_files import MAX_SMALL_FILE
+from bleepstore.sqlite.seals import keep_seals
 from bleepstore_backend_local.backup import backup as backup_module
 from bleepstore_backend_local.backup import notes
 
@@ -94,6 +95,7 @@ def plant(path, kind):
 
 def change(database, script):
     with contextlib.closing(sqlite3.connect(database)) as connection:
+        keep_seals(connection)  # a person who changes a row can also change its checksum
         connection.executescript(script)
 
 

@@ -10,6 +10,7 @@ from bleepstore.app.application import create_app
 from bleepstore.app.discovery import discover
 from bleepstore.plugin import API_VERSION, hookimpl
 from bleepstore.settings import Settings
+from bleepstore.sqlite.schema import FEATURE_LEVEL
 from bleepstore.sqlite.trial_mark import is_trial
 
 from tests.faults.backups.test_restore import BEFORE_DATABASE, restore
@@ -31,9 +32,9 @@ def level(directory):
         return database.execute("SELECT feature_level FROM state").fetchone()[0]
 
 
-def has_row(directory):
+def has_row(directory, expected_level=21):
     (directory / "metadata.db.trial").unlink()
-    return is_trial(directory / "metadata.db") and level(directory) == 21
+    return is_trial(directory / "metadata.db") and level(directory) == expected_level
 
 
 @pytest.mark.parametrize(
@@ -58,7 +59,7 @@ def test_salvage_of_a_moved_trial_gives_a_trial(trial, tmp_path, lost):
     moved = shutil.move(trial, tmp_path / "moved")
     (moved / lost).unlink()
     assert "is a trial" in run("salvage", moved, tmp_path / "salvaged", status=int(lost == "metadata.db"))
-    assert has_row(tmp_path / "salvaged")
+    assert has_row(tmp_path / "salvaged", FEATURE_LEVEL if lost == "metadata.db" else 21)
 
 
 def test_release_0_5_refuses_a_trial(trial, tmp_path):

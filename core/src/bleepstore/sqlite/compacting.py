@@ -12,7 +12,10 @@ from argparse import ArgumentParser, Namespace
 from pathlib import Path
 
 from bleepstore.metadata import MetadataFailed
+from bleepstore.problems import Problems
+from bleepstore.sqlite.copying import first_damage
 from bleepstore.sqlite.engine import SqliteEngine
+from bleepstore.sqlite.integrity import SALVAGE, damaged_metadata
 from bleepstore.sqlite.schema import connect
 from bleepstore.sqlite.snapshot import why_read_only
 from bleepstore.sqlite.statement_threads import in_thread
@@ -60,6 +63,7 @@ async def compact(path: Path, *, durable: bool = True) -> tuple[int, int]:
         connection = connect(path, read_only=False)
         try:
             _check_room(path, connection)
+            _check_intact(path)
             await in_thread(connection, _rebuild, path, connection)
         finally:
             connection.close()
@@ -80,6 +84,13 @@ def _check_room(path: Path, connection: sqlite3.Connection) -> None:
             f"{path}: compacting needs {needed / MIB:.1f} MiB of free disk space, twice the size of the "
             f"database, and {free / MIB:.1f} MiB are free"
         )
+
+
+def _check_intact(path: Path) -> None:
+    """A rebuild would drop the unreachable rows, which a salvage can still find."""
+    if (finding := first_damage(path)) is not None:
+        Problems(path.parent).record(damaged_metadata(finding))
+        raise MetadataFailed(f"{path}: is damaged ({finding}), so it was not compacted: {SALVAGE}")
 
 
 def _rebuild(path: Path, connection: sqlite3.Connection) -> None:

@@ -5,11 +5,15 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
+import shlex
+import sqlite3
 from argparse import Namespace
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 from bleepstore.backups.needed_files import files_to_save
+from bleepstore.sqlite.copying import first_damage
 from bleepstore.sqlite.snapshot import why_read_only
 from bleepstore.storage.disk_files import is_present
 from bleepstore.storage.folder_urls import folder_of
@@ -43,7 +47,7 @@ from bleepstore_backend_local.backup.target.source_store import opened_source
 from bleepstore_backend_local.backup.target.status_record import recorded_run
 from bleepstore_backend_local.backup.target.termination import cancelled_by_sigterm, ended_by_sigterm
 from bleepstore_backend_local.backup.target.upkeep.after_run import Upkeep
-from bleepstore_backend_local.backup.target.work_files import remove_work_files
+from bleepstore_backend_local.backup.target.work_files import in_background, remove_work_files
 
 
 def back_up_to_url(options: Namespace, database: Path, objects: Path | None) -> int:
@@ -62,7 +66,7 @@ def back_up_to_url(options: Namespace, database: Path, objects: Path | None) -> 
             locked_record(directory, url) as record,
             recorded_run(options, url, record) as note_point,
             failures(directory),
-            _damage_named(options, database),
+            _damage_named(options, database, url, record),
         ):
             remove_work_files(record.folder)  # of a run that was killed
             options.storage_at(given, "backup", writes=False)  # it refuses an invalid URL
@@ -91,10 +95,18 @@ async def _back_up(options: Namespace, url: str, record: LocalRecord, destinatio
         run, upkeep = Run(source, files, record), Upkeep(source, files, record, reading_seconds(options))
         async with Line(as_json=options.json).ticking(lambda: run.progress()):
             point = await upkeep.run_and_check(run, take_over=options.take_over)
+            if run.is_unchanged and not getattr(options, "every", 0):  # a server has its scrub for this
+                await _check_intact(source.database)
         _print_outcome(options, run, upkeep, point, files, destination, source.database.parent)
         if run.faults:
             await record_damage(options, source.node, [*run.faults])
     return point
+
+
+async def _check_intact(database: Path) -> None:
+    """Damage does not raise ``seq``, so the run has taken the store for unchanged. Raises sqlite3.Error."""
+    if (finding := await in_background(partial(first_damage, database))) is not None:
+        raise sqlite3.DatabaseError(f"the database is damaged: {finding}")
 
 
 def _print_outcome(
@@ -144,11 +156,14 @@ def _print_outcome(
 
 
 @contextlib.contextmanager
-def _damage_named(options: Namespace, database: Path) -> Iterator[None]:
+def _damage_named(options: Namespace, database: Path, url: str, record: LocalRecord) -> Iterator[None]:
     try:
         yield
     except Exception as error:
         if (finding := damage_behind(error, database)) is None:
             raise
-        remedy = salvage_remedy(is_node=options.settings.metadata.engine != "sqlite")
+        earlier = ""
+        if record.had_points(service_of(url, options.settings)):
+            earlier = " " + shlex.join(("--backup", url, "--key-file", str(key_file_of(options).absolute())))
+        remedy = salvage_remedy(earlier, is_node=options.settings.metadata.engine != "sqlite")
         raise CommandFailed(f"{database}: is damaged ({finding}), so no backup was made: {remedy}") from error

@@ -18,12 +18,20 @@ from bleepstore.backups.found_damage import describe_holder
 from bleepstore.backups.needed_files import files_to_bring_back
 from bleepstore.backups.point_options import check_apart
 from bleepstore.backups.record_texts import restores_record, write_record
+from bleepstore.sqlite.copying import first_damage
 from bleepstore.sqlite.unused_store import remove_store
 from bleepstore.storage.disk_files import is_present, make_folder, sync_file
 from bleepstore.terminal import DONE, FOUND, CommandFailed, Line, print_outcome
 
-from bleepstore_backend_local.backup.blobs import remove_others
-from bleepstore_backend_local.backup.folder import DATABASE, id_of_objects, key_reminders, places_of, summary
+from bleepstore_backend_local.backup.blobs import remove_others, started
+from bleepstore_backend_local.backup.folder import (
+    DATABASE,
+    OBJECTS,
+    id_of_objects,
+    key_reminders,
+    places_of,
+    summary,
+)
 from bleepstore_backend_local.backup.restore import NOT_OF_GATEWAY, NewStore
 from bleepstore_backend_local.backup.restored_damage import RestoredDamage
 from bleepstore_backend_local.backup.saved_keys import check_restored_keys, keys_of_backup
@@ -75,6 +83,7 @@ class Restore:
             Line().say(f"{self._files.url}: restoring {describe_point(point)}")
         async with new.locked(point.store):
             saved = await self._download_database()
+            await self._check_intact(saved)
             rules = await new.rule_lines(saved)
             remove_store(new.database, new.objects)
             if new.serves_folder:
@@ -119,6 +128,20 @@ class Restore:
             with contextlib.suppress(OSError):
                 folder.rmdir()
             raise
+
+    async def _check_intact(self, saved: Path) -> None:
+        """An older release saves damaged rows. The database stays in the work folder for a salvage."""
+        if (finding := await asyncio.to_thread(first_damage, saved)) is None:
+            return
+        if self._new.objects is not None:
+            async with started(saved.parent / OBJECTS, self._point.store):
+                pass  # a salvage needs this folder, and downloads the files that it lacks
+        url, number, key_file = self._files.url, self._point.number, key_file_of(self._options).absolute()
+        words = (saved.parent, "NEW", "--backup", url, "--number", number, "--key-file", key_file)
+        raise CommandFailed(
+            f"{url}: the database of backup {number} is damaged ({finding}): choose another backup with "
+            f"--number, or run `bleepstore salvage {shlex.join(map(str, words))}`"
+        )
 
     async def _download_blobs(self, saved: Path, objects: Path) -> None:
         is_continued = await asyncio.to_thread(

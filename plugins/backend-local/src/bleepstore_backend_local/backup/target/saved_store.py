@@ -6,6 +6,7 @@ when they are read.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from argparse import Namespace
 from collections.abc import AsyncIterator
@@ -16,6 +17,7 @@ from bleepstore.exchange import Services
 from bleepstore.kms import KeyUnavailable
 from bleepstore.objects.encryption.root_keys import LocalProvider
 from bleepstore.settings import Settings
+from bleepstore.sqlite.copying import first_damage
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.sqlite.private_folder import private_folder
 from bleepstore.storage.disk_files import write_file
@@ -40,12 +42,21 @@ async def opened_store(options: Namespace, url: str) -> AsyncIterator[Services]:
         print_error(f"{files.url}: reading {describe_point(point)}")
         with failures(Path("the temporary folder")):
             folder = stack.enter_context(private_folder())
-            await download_database(files, point, folder)
+            await check_rows(files.url, point, await download_database(files, point, folder))
             write_file(folder / BACKUP_MARKER, b"", durable=False)
             settings = settings_of_point(options.settings, point, folder)
         blobs = PointBlobs(files, point)
         yield await stack.enter_async_context(
             options.open_store(settings=settings, shared=True, storage=blobs)
+        )
+
+
+async def check_rows(url: str, point: Point, database: Path) -> None:
+    """A listing would leave out the object of a damaged row. Raises CommandFailed, sqlite3.Error."""
+    if (finding := await asyncio.to_thread(first_damage, database)) is not None:
+        raise CommandFailed(
+            f"{url}: the database of backup {point.number} is damaged ({finding}): choose another backup "
+            "with --number"
         )
 
 

@@ -38,7 +38,7 @@ from bleepstore_backend_local.backup.target.retrieval.point_search import (
     key_range,
 )
 from bleepstore_backend_local.backup.target.retrieval.receiving_bucket import receiving_bucket
-from bleepstore_backend_local.backup.target.saved_store import settings_of_point
+from bleepstore_backend_local.backup.target.saved_store import check_rows, settings_of_point
 
 AT_ONCE = 8
 MAX_RETRIED = 10_000
@@ -114,6 +114,7 @@ class RetrievalRun:
             await search.copy.check(point)
         except Damaged as fault:
             raise CommandFailed(f"{search.files.url}: {fault}: choose another backup with --number") from None
+        await check_rows(search.files.url, point, search.copy.database)
         write_file(search.folder / BACKUP_MARKER, b"", durable=False)
         settings = settings_of_point(self._options.settings, point, search.folder)
         blobs = PointBlobs(search.files, point)
