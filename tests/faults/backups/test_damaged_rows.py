@@ -13,6 +13,7 @@ from bleepstore.sqlite.seals import sealed_tables
 from tests.faults.backups.aging_store import HOUR
 from tests.faults.backups.saved_store import FILES, files_in
 from tests.faults.backups.scheduled import backing_up, runs_of
+from tests.support.cluster.cluster_nodes import running
 from tests.support.commands import run, run_release
 from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
@@ -101,6 +102,23 @@ def test_damaged_row_of_a_served_folder_fails_the_backup(store, tmp_path, kind):
         server.stop()
     damage(server.data)
     assert "bleepstore salvage" in server.run("backup", then=words, status=2)
+
+
+@pytest.mark.full
+@pytest.mark.system
+def test_damaged_row_of_a_node_fails_its_backup(store, tmp_path):
+    words = (store.url, "--key-file", store.key)
+    with running(tmp_path / "cluster", None) as nodes:
+        nodes[0].s3.create_bucket(Bucket="photos")
+        nodes[0].s3.put_object(Bucket="photos", Key="large", Body=b"text")
+        nodes[0].run("backup", then=words)
+        before = files_in(store.target)
+        nodes[0].s3.put_object(Bucket="photos", Key="later", Body=b"text")
+        damage(nodes[0].data)
+        assert "run the backup on another node" in nodes[0].run("backup", then=words, status=2)
+        assert files_in(store.target) == before
+        nodes[1].run("backup", then=words)
+    assert store.objects(store.restore()) == {"photos/large": b"text", "photos/later": b"text"}
 
 
 @pytest.mark.full
