@@ -7,6 +7,8 @@ import sqlite3
 from pathlib import Path
 from typing import Any
 
+from bleepstore.sqlite.seals import keep_seals
+
 PAGE = 4096
 
 
@@ -71,6 +73,7 @@ def place_of(database: Path, table: str, data: bytes) -> int:
 
 
 def change(database: Path, statement: str) -> None:
-    """Change values as flipped bits would."""
+    """Change values as flipped bits would have done before the rows got their seals."""
     with contextlib.closing(sqlite3.connect(database)) as connection, connection:
+        keep_seals(connection)
         assert connection.execute(statement).rowcount

@@ -30,6 +30,7 @@ from bleepstore.objects.encryption.customer_keys import CustomerKey
 from bleepstore.sqlite.apply.machine import State
 from bleepstore.sqlite.rows import load_attributes
 from bleepstore.sqlite.schema import open_writer
+from bleepstore.sqlite.seal_filling import UNFINISHED, FillSeals, fill_seals
 
 from tests.faults.salvage.database_damage import opened
 from tests.release.releases.feature_store import FeatureStore
@@ -77,7 +78,8 @@ def policy(principal: str) -> bytes:
 
 
 class SampleStore:
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, *, sealed: bool = False) -> None:
+        """Without ``sealed``, the rows of the recorded store have not got their seals yet."""
         recorded = FeatureStore(folder)
         self.data, self.backup = recorded.folder / "data", folder / "backup"
         self.config = recorded.server.configure()
@@ -87,6 +89,8 @@ class SampleStore:
             values = {"name": BUCKET, "owner": self._owner, "region": "us-east-1"}
             self._bucket = self._apply(state, c.CreateBucket, **values, documents={"policy": policy("*")}).id
             self._put(state, range(ADDED.start))
+            while sealed and state.connection.execute(UNFINISHED).fetchone():
+                fill_seals(state.connection, FillSeals(id="", at=0))
         assert run_command("backup", self.data, self.backup).returncode == 0
         self.saved = self.digests(self.copy(folder / "saved"))
         """The versions in the backup."""

@@ -17,7 +17,7 @@ from bleepstore.sqlite.integrity import damaged_metadata
 from bleepstore_backend_local.salvage import source_files
 
 from tests.faults.salvage.damages import tree_digest
-from tests.faults.salvage.database_damage import PAGE, change, flip_bit, root_page, zero_page
+from tests.faults.salvage.database_damage import PAGE, change, flip_bit, place_of, root_page, zero_page
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.commands import run_command
 from tests.support.server import ServerProcess
@@ -85,6 +85,25 @@ def test_loss_is_a_problem_of_the_new_store_until_it_is_acknowledged(
     assert [problem["is_loss"] for problem in problems(new, "salvage-loss")] == [True]
     acknowledge(new, "salvage-loss")
     assert problems(new, "salvage-loss") == []
+
+
+def test_damaged_rows_are_corrected_taken_from_the_backup_or_named(
+    old: ServerProcess, new: ServerProcess
+) -> None:
+    backup, database = old.directory / "backup", data(old) / "metadata.db"
+    assert run_command("backup", data(old), backup).returncode == 0
+    client(old).put_object(Bucket="kept", Key="newer", Body=OBJECTS["large"])
+    old.stop()
+    for key, bits in ((b"empty", [0]), (b"small", [0, 1]), (b"newer", [0, 1])):
+        at = place_of(database, "current", key) + 1
+        for bit in bits:
+            flip_bit(database, at, bit)
+    output = salvage(old, new, "--backup", backup, status=1)
+    assert "damage kept/empty: the row of the object had one flipped bit, and is corrected" in output
+    assert "damage kept/small: the row of the object was damaged, and is taken from the backup" in output
+    assert "lost kept/newer: the object is lost: its row is damaged or missing" in output
+    assert read_all(new.start()) == OBJECTS
+    assert read_all(new, "lost-and-found") == {"kept/newer": OBJECTS["large"]}
 
 
 def test_earlier_losses_are_kept_and_the_damage_is_not(old: ServerProcess, new: ServerProcess) -> None:

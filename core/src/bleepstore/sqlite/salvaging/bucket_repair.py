@@ -127,7 +127,8 @@ def _repair_documents(rows: Import, bucket: Row, *, is_remade: bool) -> None:
     present = {row["name"] for row in rows.select(stored, bucket_id)}
     saved = "SELECT * FROM older_bucket_documents WHERE bucket_id = ? ORDER BY source DESC"
     older = {row["name"]: row for row in rows.select(saved, bucket_id)}
-    missing = set(older if is_remade else bucket["documents"].split()) - present
+    missing = set(older if is_remade else bucket["documents"].split())
+    missing = (missing | {key[1] for key in rows.tables["bucket_documents"].missing(bucket_id)}) - present
     for document in sorted(missing):
         _replace_document(rows, bucket, document, older.get(document))
     _add_implied(rows, bucket, missing)

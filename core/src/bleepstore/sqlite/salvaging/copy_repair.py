@@ -150,7 +150,9 @@ class CopyRepair:
                 state = "may be" if may_have_more else "is"
                 rows.report(Finding(LOST, f"the snapshot {state} incomplete: {INCOMPLETE}", bucket["name"]))
         # Garbage does not become an object of ``lost-and-found``. But a lost row may have shared the blob.
-        if versions == self._unchecked and not (rows.tables["current"].gaps or rows.tables["history"].gaps):
+        if versions == self._unchecked and not (
+            rows.tables["current"].has_gaps or rows.tables["history"].has_gaps
+        ):
             self._db.execute("INSERT OR IGNORE INTO garbage (seq, blob) SELECT 0, blob FROM released")
 
     def _versions(self) -> Counter[int]:

@@ -16,7 +16,9 @@ from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD, LIMITED
 from bleepstore.sqlite.apply.transaction import Transaction
 from bleepstore.sqlite.apply.usage_counters import COUNT
 from bleepstore.sqlite.rows import IS_ENCRYPTED, KEY_CHECKSUM
+from bleepstore.sqlite.salvaging.checked_rows import CheckedRows
 from bleepstore.sqlite.salvaging.findings import DAMAGE, LOST, OLDER, Finding
+from bleepstore.sqlite.salvaging.readable_rows import TableRows
 from bleepstore.sqlite.salvaging.row_import import DOUBTS, Import
 from bleepstore.sqlite.schema import FEATURE_LEVEL, open_writer
 
@@ -83,8 +85,15 @@ def raise_seq(rows: Import) -> None:
 
 def recorded_counts(rows: Import) -> Counter[int]:
     """The number of versions that the damaged database has recorded for each bucket, if it is readable."""
-    counts = Counter[int]()
-    if rows.state is None or rows.state["counted"] != rows.state["seq"] or rows.tables["usage"].gaps:
+    counts, usage = Counter[int](), rows.tables["usage"]
+    if all(_is_complete(rows.tables[name]) for name in ("current", "history")):  # the counters have no seals
+        versions = "SELECT bucket_id FROM current UNION ALL SELECT bucket_id FROM history WHERE NOT marker"
+        return Counter(
+            dict(rows.database.execute(f"SELECT bucket_id, count(*) FROM ({versions}) GROUP BY 1"))
+        )
+    if rows.state is None or rows.state["counted"] != rows.state["seq"] or usage.has_gaps:
+        return counts
+    if isinstance(usage, CheckedRows) and usage.recovered:  # the counters of such a row are outdated
         return counts
     try:
         counts.update({int(gain[0]): int(gain[1]) for gain in json.loads(rows.state["gains"])})
@@ -92,6 +101,11 @@ def recorded_counts(rows: Import) -> Counter[int]:
         return Counter()
     counts.update(dict(rows.database.execute("SELECT bucket_id, objects FROM usage WHERE bucket_id")))
     return counts
+
+
+def _is_complete(table: TableRows) -> bool:
+    """Whether the seals prove that no row is missing."""
+    return isinstance(table, CheckedRows) and not (table.has_gaps or table.unchecked or table.dropped)
 
 
 def finish_database(rows: Import, recorded: Counter[int]) -> None:
@@ -106,7 +120,7 @@ def finish_database(rows: Import, recorded: Counter[int]) -> None:
     )
     _count_usage(rows, recorded)
     if any(
-        rows.tables[table].gaps
+        rows.tables[table].has_gaps
         for table in ("replication_targets", "replication_queue", "replication_ledger")
     ):
         transaction = Transaction(db)  # each target walks its bucket again, and queues what it lacks

@@ -21,6 +21,7 @@ from bleepstore.sqlite.salvaging.table_shapes import (
     SCHEMA,
     Key,
     Shape,
+    seal_shapes,
     table_shapes,
 )
 from bleepstore.sqlite.salvaging.tree_pages import Cell, TreePage, tree_page
@@ -87,14 +88,14 @@ class PageTrees:
         if not self.is_whole(SCHEMA.name):
             self._adopt([SCHEMA])
         roots = self._roots()
-        for shape in (*table_shapes().values(), BUCKET_OWNERS, BUCKET_NAMES):
+        for shape in (*table_shapes().values(), BUCKET_OWNERS, BUCKET_NAMES, *seal_shapes().values()):
             self.trees[shape.name] = self._tree(shape, roots.get(shape.name))
         self._adopt([shape for name, shape in table_shapes().items() if name not in LOOKALIKES])
         has_schema = self.is_whole(SCHEMA.name)
         for tree in self.trees.values():
             if has_schema and not tree.has_root and not tree.pieces and self._is_newer_table(tree, roots):
                 tree.last = START
-            elif not self.is_whole(tree.shape.name):
+            elif not self.is_whole(tree.shape.name) and tree.shape.name not in seal_shapes():
                 self._close(tree)
 
     def is_whole(self, name: str) -> bool:
@@ -105,7 +106,7 @@ class PageTrees:
     @staticmethod
     def _is_newer_table(tree: Tree, roots: Mapping[str, int]) -> bool:
         """Whether the release of the database had no such table. Otherwise its name is damaged."""
-        known = (*table_shapes(), BUCKET_OWNERS.name, BUCKET_NAMES.name)
+        known = (*table_shapes(), *seal_shapes(), BUCKET_OWNERS.name, BUCKET_NAMES.name)
         return tree.shape.name in table_shapes() and all(name in known for name in roots)
 
     def _roots(self) -> dict[str, int]:
@@ -195,7 +196,7 @@ class PageTrees:
                 continue
             if (page := tree_page(self.file, number)) is not None:
                 fitting = [(shape, key) for shape in shapes if (key := self._middle_key(shape, page))]
-                if len(fitting) == 1:
+                if len(fitting) == 1 and not _has_seals(fitting[0][0], page):
                     orphans[fitting[0][0].name].append((page.is_leaf, number, fitting[0][1]))
         for name, pages in orphans.items():
             self._adopt_subtrees(self.trees[name], [number for is_leaf, number, _ in pages if not is_leaf])
@@ -255,6 +256,12 @@ def _key(shape: Shape, page: TreePage, cell: Cell, *, exact: bool = False) -> Ke
         return (cell.rowid,)
     row = shape.row(page.record(cell), cell.rowid, exact=exact)
     return None if row is None else shape.key(row, cell.rowid)
+
+
+def _has_seals(shape: Shape, page: TreePage) -> bool:
+    """The seals of versions have the types of ``write_times``. But unlike a time, a seal has only 32 bits."""
+    rows = (shape.row(page.record(cell), 0) for cell in page.cells)
+    return shape.name == "write_times" and all(row["at"] < 2**32 for row in rows if row)
 
 
 def _without_displaced(walked: Sequence[Piece | None], displaced: set[int]) -> list[Piece | None]:

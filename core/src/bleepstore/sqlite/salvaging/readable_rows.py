@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import lru_cache, partial
 from itertools import chain
 from typing import NamedTuple
 
 from bleepstore.sqlite.salvaging.page_trees import MAX_DEPTH, PageTrees, Piece
 from bleepstore.sqlite.salvaging.table_shapes import Key, Row
-from bleepstore.sqlite.salvaging.tree_pages import tree_page
+from bleepstore.sqlite.salvaging.tree_pages import Cell, TreePage, tree_page
 
 FIRST: Key = ()
 LAST = None
@@ -40,6 +40,20 @@ class TableRows:
         """Sorted. Complete when :meth:`rows` has ended."""
         self.misplaced: list[Row] = []
         """Rows that are out of order, so that their key may be damaged. Each lies in a gap."""
+        self.doubtful: list[Row] = []
+        """Rows whose seals neither confirm nor refute them. Each lies in a gap."""
+
+    @property
+    def has_gaps(self) -> bool:
+        return bool(self.gaps)
+
+    def missing(self, *prefix: object) -> Iterator[Key]:
+        """The keys that begin with these values, and whose rows are known to be damaged or lost."""
+        return iter(())
+
+    def decoded(self) -> Iterator[Row]:
+        """All rows in use, also those that are out of order."""
+        return (entry.row for entry in self._stored() if entry)
 
     def rows(self) -> Iterator[Row]:
         """The rows that are certainly in use, in the order of their keys."""
@@ -63,8 +77,11 @@ class TableRows:
 
     def strays(self) -> Iterator[Row]:
         """Rows in the gaps from pages that may be free."""
+        return (entry.row for entry in self._all_strays() if self.is_in_gap(entry.key))
+
+    def _all_strays(self) -> Iterator[Entry]:
         for piece in self._tree.strays:
-            yield from (entry.row for entry in self._entries(piece) if entry and self.is_in_gap(entry.key))
+            yield from (entry for entry in self._entries(piece, self._decode) if entry)
 
     def is_in_gap(self, key: Key) -> bool:
         index = bisect_left(self.gaps, key, key=lambda gap: gap.after)
@@ -77,22 +94,30 @@ class TableRows:
             after[:1] <= (first,) and (before is LAST or first <= before[0]) for after, before in self.gaps
         )
 
-    def _entries(self, piece: Piece) -> Iterator[Entry | None]:
+    def _entries(
+        self, piece: Piece, read: Callable[[TreePage, Cell], Iterator[Entry | None]]
+    ) -> Iterator[Entry | None]:
         page = self._page(piece.page)
         if page is None:  # the disk has failed since the page was read first
             yield None
         elif page.is_leaf or not page.has_rowids:
             for cell in page.cells if piece.cell is None else [page.cells[piece.cell]]:
-                rowid = 0 if cell is None else cell.rowid
-                row = self.shape.row(page.record(cell), rowid)
-                yield Entry(self.shape.key(row, rowid), row) if row and self.shape.is_usable(row) else None
+                yield from [None] if cell is None else read(page, cell)
+
+    def _decode(self, page: TreePage, cell: Cell) -> Iterator[Entry | None]:
+        row = self.shape.row(page.record(cell), cell.rowid)
+        yield Entry(self.shape.key(row, cell.rowid), row) if row and self.shape.is_usable(row) else None
+
+    def _in_use(self, page: TreePage, cell: Cell) -> Iterator[Entry | None]:
+        """The entry of a cell in the tree. A subclass may hold it back."""
+        return self._decode(page, cell)
 
     def _stored(self) -> Iterator[Entry | None]:
         """All entries, and ``None`` where some are missing."""
         for index, piece in enumerate(self._tree.pieces):
             if self._tree.is_open(index):
                 yield None
-            yield from self._entries(piece)
+            yield from self._entries(piece, self._in_use)
         if self._tree.is_open(len(self._tree.pieces)):
             yield None
 

@@ -7,23 +7,31 @@ decide which of them are used.
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from bleepstore.metadata.commands import COPY_LEVEL
+from bleepstore.metadata.version_ids import version_seq
 from bleepstore.sqlite.apply.dialect_note import DIALECT
+from bleepstore.sqlite.salvaging.checked_rows import CheckedRows
 from bleepstore.sqlite.salvaging.findings import DAMAGE, LOST, Finding, Report
+from bleepstore.sqlite.salvaging.moved_versions import saved_forms
+from bleepstore.sqlite.salvaging.named_rows import row_finding
 from bleepstore.sqlite.salvaging.page_trees import PageTrees
 from bleepstore.sqlite.salvaging.readable_rows import Gap, TableRows
-from bleepstore.sqlite.salvaging.table_shapes import Key, Row, table_shapes
+from bleepstore.sqlite.salvaging.stored_seals import trusted_tables
+from bleepstore.sqlite.salvaging.table_shapes import SEAL_PROGRESS, Key, Row, table_shapes
 
-BACKUP, STRAY, MISPLACED = 0, 1, 2
+BACKUP, STRAY, MISPLACED, UNCONFIRMED = 0, 1, 2, 3
 """Sources of older rows. Of rows with the same ``seq``, the lowest source is used."""
 DOUBTS = {
     BACKUP: "is from the backup, and may have been changed or deleted since",
     STRAY: "is from a page that may have been free, and may have been changed or deleted since",
     MISPLACED: "was out of order, so its name may be damaged",
+    UNCONFIRMED: "has no intact checksum, and may be damaged or outdated",
 }
+NAMED = 1000
+"""This many recovered rows of a table are reported one by one."""
 REBUILT = (
     "state",
     "blobs",
@@ -83,24 +91,60 @@ class Import:
         self.backup_state: Row | None = None
         self.older_copies: set[int] = set()
         """The snapshots and forks that were running in the backup, and whose state is lost."""
+        self._saved_seals: list[str] = []
+        """The tables of the backup that have trusted seals."""
 
     def copy(self, damaged: PageTrees, backup: PageTrees | None) -> None:
+        sealed = [name for name in trusted_tables(damaged) if name not in REBUILT]
+        self._saved_seals = [] if backup is None else trusted_tables(backup)
         for name in table_shapes():
-            table = self.tables[name] = TableRows(damaged, name)
+            table = self.tables[name] = (
+                CheckedRows(damaged, name, self.database, "own")
+                if name in sealed
+                else TableRows(damaged, name)
+            )
             if name == "state":
                 self.state = next(table.rows(), None)
             elif name not in REBUILT:
                 self.insert(name, table.rows())
-            if name in WITH_OLDER_ROWS:
-                self._keep_older(table, backup)
             if table.gaps:
                 self.report(Finding(DAMAGE, f"the table {name} has {len(table.gaps):,} damaged ranges"))
+            if isinstance(table, CheckedRows):
+                self._recover(table, backup)
+        progress = damaged.trees[SEAL_PROGRESS.name]
+        if progress.has_root and not (self.state and any(TableRows(damaged, SEAL_PROGRESS.name).rows())):
+            self.report(Finding(DAMAGE, "the checksums of rows cannot be used, so changed rows may be kept"))
+        for name in WITH_OLDER_ROWS:
+            self._keep_older(self.tables[name], backup)
         self.insert("inline", self.tables["inline"].misplaced)
         self.insert("inline", self.tables["inline"].strays())  # the data of a name never changes
         if backup is not None:
             self.backup_state = next(TableRows(backup, "state").rows(), None)
             running = (row["target"] for row in TableRows(backup, "bucket_copies").rows())
             self.older_copies = {id for id in running if self.tables["bucket_copies"].is_in_gap((id,))}
+
+    def _recover(self, table: CheckedRows, backup: PageTrees | None) -> None:
+        name = table.shape.name
+        for row, how in table.recover(() if backup is None else saved_forms(table, backup, self.database)):
+            self.insert(name, [row])
+            if how is not None and table.recovered.total() <= NAMED:
+                self.report(row_finding(DAMAGE, name, row, f"the row of {{}} {how}", self.bucket_name))
+        for count, text in (
+            (table.recovered.total() - NAMED, "further rows that are recovered"),
+            (table.unchecked, "rows that are kept without a check, because their checksums are lost"),
+            (sum(1 for _ in table.missing()), "rows that are missing or do not match their checksums"),
+        ):
+            if count > 0:
+                self.report(Finding(DAMAGE, f"the table {name} has {text}: {count:,}"))
+
+    def _saved(self, backup: PageTrees, name: str) -> Iterator[Row]:
+        """The rows of a backup, except those that its seals show to be damaged."""
+        if name not in self._saved_seals:
+            yield from TableRows(backup, name).rows()
+            return
+        table = CheckedRows(backup, name, self.database, "saved")
+        yield from table.rows()
+        yield from (row for row, _ in table.recover())
 
     def insert(self, table: str, rows: Iterable[Row]) -> None:
         """Rows that conflict with existing ones are left out."""
@@ -117,9 +161,17 @@ class Import:
         names = [*(column.name for column in shape.columns), "source"]
         self.database.execute(f"CREATE TABLE work.older_{shape.name} ({', '.join(names)})")
         sources: dict[int, Iterable[Row]] = {MISPLACED: table.misplaced, STRAY: table.strays()}
-        if backup is not None and table.gaps:
-            saved = TableRows(backup, shape.name).rows()
-            sources[BACKUP] = (row for row in saved if table.is_in_gap(shape.key(row)))
+        sources[UNCONFIRMED] = table.doubtful
+        # A current version of the backup may be in ``history`` by now.
+        history = self.tables["history"]
+        has_moved = shape.name == "current" and any(history.missing())
+        if backup is not None and (table.has_gaps or has_moved):
+            sources[BACKUP] = (
+                row
+                for row in self._saved(backup, shape.name)
+                if table.is_in_gap(shape.key(row))
+                or (has_moved and any(history.missing(*history.shape.key(row))))
+            )
         for source, rows in sources.items():
             self._insert(f"older_{shape.name}", names, ({**row, "source": source} for row in rows))
 
@@ -167,6 +219,27 @@ class Import:
             self.report(Finding(LOST, "if the store had a dialect, it is lost: set server.dialect again"))
         if self.tables["sinks"].gaps and self.exists("events"):
             self.report(Finding(LOST, "targets may not get the events that waited for them"))
+
+    def report_missing(self) -> None:
+        """Name the damaged and lost rows that no older row has replaced. Call this before the checks."""
+        for name, table in self.tables.items():
+            if not isinstance(table, CheckedRows):
+                continue
+            for row in table.dropped:
+                text = "the row of {} is dropped: it has no checksum, so its name may be damaged"
+                self.report(row_finding(LOST, name, row, text, self.bucket_name))
+            columns = table.shape.key_columns or [str(table.shape.rowid_column)]
+            for key in table.missing() if name in CONTENTS else ():
+                row = dict(zip(columns, key, strict=True))
+                if name == "history":
+                    row["seq"] = -row["seq"]
+                if self.exists(f"{name} WHERE {' = ? AND '.join(row)} = ?", *row.values()):
+                    continue
+                version = table.damaged.get(key, {}).get("version")
+                if name == "history" and version_seq(version or "") == row["seq"]:
+                    row["version"] = version
+                text = "{} is lost: its row is damaged or missing"
+                self.report(row_finding(LOST, name, row, text, self.bucket_name))
 
     def _range(self, gap: Gap) -> str:
         ends = [

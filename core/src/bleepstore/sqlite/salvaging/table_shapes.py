@@ -19,6 +19,7 @@ from bleepstore.metadata.codec import decode
 from bleepstore.metadata.default_retention import MODES, OBJECT_LOCK, load_default
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.sqlite.rows import load_attributes, load_checksum
+from bleepstore.sqlite.seal_tables import SEALED
 from bleepstore.sqlite.tables import DDL, LATER_COLUMNS
 
 Row: TypeAlias = dict[str, Any]
@@ -65,6 +66,8 @@ class Shape(NamedTuple):
             stored = _TYPES.get(type(value))
             if value is None and (column.name == self.rowid_column or not column.is_required):
                 row[column.name] = rowid if column.name == self.rowid_column else None
+            elif column.type == "ANY":
+                row[column.name] = None
             elif stored == column.type == "INTEGER" and column.name != self.rowid_column:
                 row[column.name] = value
             elif {stored, column.type} <= {"TEXT", "BLOB"} and (stored == column.type or not exact):
@@ -83,7 +86,7 @@ class Shape(NamedTuple):
     def key(self, row: Row, rowid: int = 0) -> Key:
         if not self.key_columns:
             return (row[self.rowid_column] if self.rowid_column else rowid,)
-        if self.name == "history":
+        if self.name in ("history", "history_seals"):
             return row["bucket_id"], row["key"], -row["seq"]
         return tuple(row[name] for name in self.key_columns)
 
@@ -115,6 +118,24 @@ BUCKET_OWNERS = Shape(
 )
 BUCKET_NAMES = Shape("sqlite_autoindex_buckets_1", [*_texts("name"), Column("id", "INTEGER")], ("name",))
 """Indexes that are further copies of the names and owners of buckets."""
+SEAL_PROGRESS = Shape(
+    "seal_progress",
+    [
+        *(Column(name, "INTEGER") for name in ("form", "restored", "tables")),
+        *(Column(name, "ANY") for name in ("done", "total", "k1", "k2", "k3", "k4")),
+    ],
+    (),
+)
+"""Columns of the type ``ANY`` are not read."""
+
+
+@cache
+def seal_shapes() -> Mapping[str, Shape]:
+    shapes = {SEAL_PROGRESS.name: SEAL_PROGRESS}
+    for table, sealed in SEALED.items():
+        columns = [Column(*column.split()) for column in f"{sealed.typed_keys}, seal INTEGER".split(", ")]  # type: ignore[arg-type]
+        shapes[f"{table}_seals"] = Shape(f"{table}_seals", columns, sealed.keys.split(", "))
+    return shapes
 
 
 @cache

@@ -121,13 +121,13 @@ class TreePage:
         return self._records[cell]
 
     def _read_record(self, cell: Cell) -> list[Any] | None:
-        payload = cell.local
-        if cell.overflow:
-            payload += b"".join(piece for _, piece in self.overflow_pages(cell))
-        try:
-            return _values(payload) if len(payload) == cell.payload_size else None
-        except (IndexError, struct.error):
-            return None
+        payload = self.payload(cell)
+        return record_values(payload) if len(payload) == cell.payload_size else None
+
+    def payload(self, cell: Cell) -> bytes:
+        if not cell.overflow:
+            return cell.local
+        return cell.local + b"".join(piece for _, piece in self.overflow_pages(cell))
 
 
 def tree_page(file: PageFile, number: int) -> TreePage | None:
@@ -137,6 +137,14 @@ def tree_page(file: PageFile, number: int) -> TreePage | None:
     if data is None or data[100 if number == 1 else 0] not in kinds:
         return None
     return TreePage(file, number, data)
+
+
+def record_values(payload: bytes) -> list[Any] | None:
+    """See :meth:`TreePage.record`."""
+    try:
+        return _values(payload)
+    except (IndexError, struct.error):
+        return None
 
 
 def _values(payload: bytes) -> list[Any] | None:

@@ -10,7 +10,7 @@ from bleepstore.sqlite.salvaging.table_shapes import IAM_RECORDS
 
 def repair_users(rows: Import) -> None:
     """An older policy may allow more than the lost one, and a missing one may have denied something."""
-    if not rows.tables["iam"].gaps:
+    if not rows.tables["iam"].has_gaps:
         return
     older = set()
     for row in rows.older("iam"):

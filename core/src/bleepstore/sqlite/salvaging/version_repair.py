@@ -75,7 +75,7 @@ class OlderVersions:
         spans = self._rows.select("SELECT blob, inline FROM segments WHERE list = ?", row["segments"])
         blobs = [row] if row.get("blob") is not None else list(spans)
         if not blobs and row.get("size"):
-            return not self._rows.tables["segments"].gaps
+            return not self._rows.tables["segments"].has_gaps
         return any(self._is_deleted(span["blob"], is_inline=bool(span["inline"])) for span in blobs)
 
     def _add_version(self, row: Row) -> None:
@@ -187,7 +187,7 @@ def hold_versions(rows: Import) -> None:
     locked = "bucket_id IN (SELECT bucket_id FROM bucket_documents WHERE name = ?)"
     columns = "SELECT bucket_id, key, seq, version FROM"
     query = f"{columns} current WHERE {locked} UNION ALL {columns} history WHERE {locked} AND NOT marker"
-    for row in rows.select(query, OBJECT_LOCK, OBJECT_LOCK) if locks.gaps else ():
+    for row in rows.select(query, OBJECT_LOCK, OBJECT_LOCK) if locks.has_gaps else ():
         if locks.is_in_gap(place(row)):
             rows.database.execute(
                 "INSERT INTO locks (bucket_id, key, seq, hold) VALUES (?, ?, ?, 1) "

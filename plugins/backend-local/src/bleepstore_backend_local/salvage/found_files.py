@@ -33,7 +33,7 @@ class FoundFile(NamedTuple):
 
 
 def has_lost_versions(rows: Import) -> bool:
-    return any(rows.tables[table].gaps for table in ("current", "history"))
+    return any(rows.tables[table].has_gaps for table in ("current", "history"))
 
 
 def find_files(rows: Import, files: SourceFiles) -> list[FoundFile]:

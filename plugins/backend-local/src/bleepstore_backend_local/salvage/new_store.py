@@ -111,6 +111,7 @@ def _fill(rows: Import, old: OldStore, files: SourceFiles, configuration: Server
     rows.report_gaps()
     repair_users(rows)
     version_repair.OlderVersions(rows, files.was_removed).add(old.backup)
+    rows.report_missing()
     repair_data_keys(rows, old, configuration.settings.encryption)
     finishing.raise_seq(rows)
     copies = CopyRepair(rows)

@@ -1,0 +1,86 @@
+"""Reads the seals of a damaged database from its pages. See ``seal_tables``."""
+
+from __future__ import annotations
+
+import contextlib
+import sqlite3
+from collections.abc import Iterator
+from operator import attrgetter
+from typing import NamedTuple
+
+from bleepstore.sqlite.salvaging.page_trees import PageTrees
+from bleepstore.sqlite.salvaging.readable_rows import FIRST, LAST, Gap, TableRows
+from bleepstore.sqlite.salvaging.table_shapes import SEAL_PROGRESS, Key, Shape
+from bleepstore.sqlite.seal_tables import seal
+from bleepstore.sqlite.seals import sealed_tables
+
+
+def trusted_tables(trees: PageTrees) -> list[str]:
+    """The tables whose seals a server would trust."""
+    with contextlib.closing(sqlite3.connect(":memory:")) as database:
+        database.create_function("seal", -1, seal)
+        for name in ("state", "notes", SEAL_PROGRESS.name):
+            table = TableRows(trees, name)
+            columns = [column.name for column in table.shape.columns]
+            database.execute(f"CREATE TABLE {name} ({', '.join(columns)})")
+            database.executemany(f"INSERT INTO {name} VALUES (:{', :'.join(columns)})", table.rows())
+        return sealed_tables(database)
+
+
+class Seal(NamedTuple):
+    key: Key
+    value: int
+    is_doubtful: bool
+    """Its page is damaged, so it can confirm a row, but does not prove that a row is damaged or missing."""
+
+
+class StoredSeals(TableRows):
+    """The seals of a table that no row has matched yet. They are in the attached database ``work``."""
+
+    def __init__(self, trees: PageTrees, shape: Shape, database: sqlite3.Connection, name: str) -> None:
+        super().__init__(trees, f"{shape.name}_seals")
+        self._db, self._table = database, f"work.{name}"
+        names = [f"k{number}" for number in range(len(shape.key_columns) or 1)]
+        self._of_key, self._width = " AND ".join(f"{name} = ?" for name in names), len(names)
+        columns = f"{', '.join(names)}, seal"
+        database.execute(
+            f"CREATE TABLE {self._table} ({columns}, is_doubtful, PRIMARY KEY ({columns})) WITHOUT ROWID"
+        )
+        self._insert = f"INSERT OR REPLACE INTO {self._table} VALUES ({'?, ' * len(names)}?, ?)"
+        self._delete = f"DELETE FROM {self._table} WHERE {self._of_key} AND seal = ?"
+        # After lost commits, the pages of rows and of seals may be from different times.
+        values = self._read(all_doubtful=trees.file.has_lost_commits)
+        self.count = database.executemany(self._insert, values).rowcount
+        self.has_doubtful = any(seal.is_doubtful for seal in self.left()) if self.gaps else False
+        self.gaps.sort(key=attrgetter("after"))
+
+    def _read(self, *, all_doubtful: bool) -> Iterator[Key]:
+        last, is_open = FIRST, False
+        for index, piece in enumerate(self._tree.pieces):
+            entries = list(self._entries(piece, self._decode))
+            is_doubtful = all_doubtful or None in entries
+            is_open = is_open or is_doubtful or self._tree.is_open(index)
+            for entry in filter(None, entries):
+                key = entry.key[: self._width]
+                yield (*key, entry.row["seal"], is_doubtful)
+                if not is_doubtful:
+                    self.gaps += [Gap(last, key)] if is_open else []
+                    last, is_open = key, False
+        if is_open or all_doubtful or self._tree.is_open(len(self._tree.pieces)):
+            self.gaps.append(Gap(last, LAST))
+
+    def take(self, key: Key, value: int) -> bool:
+        """Remove a seal. Returns whether it existed."""
+        return self._db.execute(self._delete, (*key, value)).rowcount > 0
+
+    def put(self, seal: Seal) -> None:
+        self._db.execute(self._insert, (*seal.key, seal.value, seal.is_doubtful))
+
+    def left(self, *prefix: object) -> Iterator[Seal]:
+        """The seals whose keys begin with these values."""
+        where = " AND ".join([*(f"k{number} = ?" for number in range(len(prefix))), "TRUE"])
+        rows = self._db.execute(f"SELECT * FROM {self._table} WHERE {where}", prefix)
+        return (Seal(row[:-2], *row[-2:]) for row in rows)
+
+    def drop_doubtful(self) -> None:
+        self._db.execute(f"DELETE FROM {self._table} WHERE is_doubtful")
