@@ -9,6 +9,7 @@ import pytest
 
 from tests.faults.backups.saved_blobs import MORE, change, files_read, saved_file
 from tests.faults.backups.saved_store import FILES, SavedStore, files_in
+from tests.faults.salvage.database_damage import flip_bit, place_of
 from tests.support.commands import run, run_command
 from tests.support.encryption import content, encrypting_server, key_file, refused
 from tests.support.status_client import wait_for_problem, wait_until_mended
@@ -72,6 +73,18 @@ def test_salvage_takes_a_lost_database_and_damaged_files_from_a_url(store):
     read = files_read(store, "salvage", store.data, new, "--backup", store.url, status=1)
     assert read == [damaged.relative_to(store.data / "objects").as_posix()]
     assert not (new / "downloaded-backup").exists()
+    assert store.objects(new) == FILES | MORE
+
+
+@pytest.mark.full
+def test_salvage_takes_a_damaged_row_from_a_url(store):
+    store.put(MORE)
+    store.back_up()
+    database, new = store.data / "metadata.db", store.folder / "new"
+    at = place_of(database, "current", b"more-0")
+    flip_bit(database, at)
+    flip_bit(database, at + 1)
+    assert files_read(store, "salvage", store.data, new, "--backup", store.url) == []
     assert store.objects(new) == FILES | MORE
 
 

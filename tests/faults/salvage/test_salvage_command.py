@@ -92,7 +92,8 @@ def test_damaged_rows_are_corrected_taken_from_the_backup_or_named(
 ) -> None:
     backup, database = old.directory / "backup", data(old) / "metadata.db"
     assert run_command("backup", data(old), backup).returncode == 0
-    client(old).put_object(Bucket="kept", Key="newer", Body=OBJECTS["large"])
+    for key, body in (("empty", b""), ("newer", OBJECTS["large"])):
+        client(old).put_object(Bucket="kept", Key=key, Body=body)
     old.stop()
     for key, bits in ((b"empty", [0]), (b"small", [0, 1]), (b"newer", [0, 1])):
         at = place_of(database, "current", key) + 1

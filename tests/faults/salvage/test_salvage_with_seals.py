@@ -135,7 +135,8 @@ def test_damaged_rows_without_backup_are_named_and_not_kept(
     assert salvage.found("lost", "the setting configuration is lost")
     assert salvage.found("lost", "the older version or delete marker")
     assert sum(active_keys(salvage.rows).values()) < sum(active_keys(salvage.before).values())
-    assert salvage.rows["locks"][0]["hold"]
+    (held,) = salvage.found("changed", "it has a legal hold now")
+    assert any(lock["hold"] for lock in salvage.rows["locks"] if lock["key"] == held["key"].encode())
     assert not salvage.unexpected()
     assert_sealed_and_clean(salvage)
 
@@ -199,12 +200,9 @@ def test_replaced_object_of_the_backup_is_not_used(salvage: Salvage) -> None:
 
 
 def test_flipped_counter_is_no_loss(salvage: Salvage) -> None:
-    usage = next(row for row in salvage.before["usage"] if row["objects"] == 400)
-    flip_bit(
-        salvage.database,
-        place_of(salvage.database, "usage", (400).to_bytes(2) + usage["bytes"].to_bytes(3)),
-        5,
-    )
+    usage = next(row for row in salvage.before["usage"] if row["objects"] > 1 and row["bytes"] > 2**16)
+    size = usage["bytes"].to_bytes(usage["bytes"].bit_length() // 8 + 1)
+    flip_bit(salvage.database, place_of(salvage.database, "usage", size) - 1, 6)  # more objects
     salvage.run(status=0)
 
 
