@@ -28,7 +28,14 @@ from bleepstore.http.identifiers import new_request_id
 from bleepstore.http.mounting import below_root
 from bleepstore.http.reply_writer import Message, Send
 from bleepstore.http.request_body import Receive, RequestBody
-from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataFull, MetadataUnavailable, Refused
+from bleepstore.metadata import (
+    BucketRecord,
+    MetadataBusy,
+    MetadataDamaged,
+    MetadataFull,
+    MetadataUnavailable,
+    Refused,
+)
 from bleepstore.optional.parts import FEATURES
 from bleepstore.storage import StorageFault
 from bleepstore.text.strict_json import read_json
@@ -167,7 +174,8 @@ def admin_error(fault: Exception, x: Exchange) -> S3Error:
         log.warning("%s is refused, request %s: %s", x.operation.name, x.request_id, fault)
         if isinstance(fault, MetadataFull):
             return AdminError("InsufficientStorage")
-        return AdminError("ServiceUnavailable", str(fault) or None)
+        code = "InternalError" if isinstance(fault, MetadataDamaged) else "ServiceUnavailable"
+        return AdminError(code, str(fault) or None)
     log.error("%s failed, request %s", x.operation.name, x.request_id, exc_info=fault)
     return AdminError("InternalError")
 

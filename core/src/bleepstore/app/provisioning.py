@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import logging
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import asdict, replace
 from functools import partial
 from typing import Any
@@ -24,7 +25,7 @@ from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.config import bucket_references
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, MetadataFull
+from bleepstore.metadata import BucketRecord, MetadataDamaged, MetadataFull
 from bleepstore.metadata.commands import PutBucketDocument, PutIamDocuments, SetQuota
 from bleepstore.objects.name_rules import check_bucket_name
 from bleepstore.s3.cors_headers import CORS_DOCUMENT, METHODS
@@ -119,9 +120,11 @@ async def warn_of_keys(services: Services, *, key_file: bool) -> None:
     assert isinstance(users, StoredUsers)
     if buckets := await unowned_buckets(auth, services.metadata):
         log.warning("%s", buckets)
-    if key_file and (unable := await users.unable_to_sign()):
-        log.warning("%s", unable)
-    owners = await users.owners([auth.access_key, *(account.access_key for account in auth.users)])
+    owners: dict[str, str] = {}
+    with suppress(MetadataDamaged):  # the engine has recorded the problem, and the other users can work
+        if key_file and (unable := await users.unable_to_sign()):
+            log.warning("%s", unable)
+        owners = await users.owners([auth.access_key, *(account.access_key for account in auth.users)])
     for access_key, name in owners.items():
         log.warning(
             "user %s cannot sign with the access key %s, because an account in `auth` has the same one; "

@@ -11,7 +11,7 @@ from contextlib import suppress
 from bleepstore.auth.policies.actions import POLICY
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, MetadataUnavailable, Refused
+from bleepstore.metadata import BucketRecord, MetadataDamaged, MetadataUnavailable, Refused
 from bleepstore.upkeep.store_listing import all_buckets
 
 log = logging.getLogger("bleepstore")
@@ -24,7 +24,8 @@ async def bind_stored_policies(services: Services) -> None:
     with suppress(MetadataUnavailable):  # some engines cannot list all buckets
         async for bucket in all_buckets(services):
             if POLICY in bucket.documents:
-                await _bind(services, bucket)
+                with suppress(MetadataDamaged):  # such a policy allows nothing
+                    await _bind(services, bucket)
 
 
 async def _bind(services: Services, bucket: BucketRecord) -> None:

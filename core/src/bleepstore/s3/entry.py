@@ -30,10 +30,11 @@ from bleepstore.http.mounting import below_root
 from bleepstore.http.reply_writer import AsgiWriter, Message, ReplyWriter, Send
 from bleepstore.http.request_body import Receive
 from bleepstore.http.request_head import Headers
+from bleepstore.metadata import MetadataDamaged
 from bleepstore.objects.body import BodyStream
 from bleepstore.pacer import REQUEST_COST, Pacer
 from bleepstore.s3.console_redirect import redirect_to_console
-from bleepstore.s3.error_replies import ACCOUNT_ID, CONTROL_PATH, error_reply, note_fault
+from bleepstore.s3.error_replies import ACCOUNT_ID, CONTROL_PATH, error_reply, note_fault, s3_error
 from bleepstore.s3.reply_observers import call_observers, fast_call
 from bleepstore.storage import StorageFault
 from bleepstore.turns import next_turn
@@ -192,6 +193,9 @@ class S3Entry:
             return self._error_reply(error, x)
         except ClientGone:
             raise
+        except MetadataDamaged as fault:  # outside of an operation: the user, the rules for CORS
+            self._refused.note(x, failure := s3_error(fault, x))
+            return self._error_reply(failure, x)
         except Exception:
             log.exception("%s %s failed, request %s", x.method, x.raw_path, x.request_id)
             return self._error_reply(S3Error("InternalError"), x)

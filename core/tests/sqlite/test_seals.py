@@ -1,0 +1,114 @@
+"""A damaged row is neither used nor changed, and the error names the command that helps."""
+
+import asyncio
+import contextlib
+import sqlite3
+from pathlib import Path
+from typing import Any
+
+import pytest
+from bleepstore.app import create_app
+from bleepstore.client import AsgiTransport, Client, ClientError
+from bleepstore.metadata import MetadataDamaged
+from bleepstore.metadata.rename_commands import RenameObject
+from bleepstore.secret import Secret
+from bleepstore.settings import AuthSettings, MetadataSettings, Settings
+from bleepstore.testing.metadata import Store
+
+pytestmark = pytest.mark.anyio
+
+SALVAGE = "bleepstore salvage"
+
+
+def execute(folder: Path, statement: str) -> list[Any]:
+    """A change by this connection gets no seal, like a flipped bit."""
+    with contextlib.closing(sqlite3.connect(folder / "metadata.db")) as database, database:
+        return database.execute(statement).fetchall()
+
+
+def store_of(engine: Any) -> Store:
+    store = Store(lambda: engine)
+    store.engine = engine
+    return store
+
+
+@pytest.mark.parametrize(
+    "damage",
+    [
+        "UPDATE current SET modified = modified + 1 WHERE key = CAST('bad' AS BLOB)",
+        pytest.param("DELETE FROM current WHERE key = CAST('bad' AS BLOB)", marks=pytest.mark.full),
+        pytest.param("DELETE FROM current_seals WHERE key = CAST('bad' AS BLOB)", marks=pytest.mark.full),
+    ],
+)
+async def test_no_worker_can_overwrite_delete_copy_or_rename_a_damaged_row(
+    start_engine: Any, tmp_path: Path, damage: str
+) -> None:
+    writer, worker = [store_of(await start_engine()) for _ in range(2)]
+    bucket = await writer.make_bucket()
+    bad, good = [await writer.new_object(bucket, key) for key in ("bad", "good")]
+    execute(tmp_path, damage)
+    rows = execute(tmp_path, "SELECT * FROM current")
+    for store in (writer, worker):
+        *errors, intact = await asyncio.gather(
+            store.find(bucket, "bad"),
+            store.put(bucket, "bad"),
+            store.delete(bucket, "bad"),
+            store.copy(bucket, "new", bad),
+            store.copy(bucket, "bad", good),
+            store.apply(RenameObject, bucket=bucket.id, key="new", source="bad", seq=bad.seq),
+            store.apply(RenameObject, bucket=bucket.id, key="bad", source="good", seq=good.seq),
+            store.delete(bucket, "absent"),  # it is in the same transaction
+            return_exceptions=True,
+        )
+        assert [(type(error), SALVAGE in str(error)) for error in errors] == [(MetadataDamaged, True)] * 7
+        assert intact is False
+    assert execute(tmp_path, "SELECT * FROM current") == rows
+    assert execute(tmp_path, "SELECT * FROM garbage") == []
+
+
+@contextlib.asynccontextmanager
+async def serving(folder: Path) -> Any:
+    auth = AuthSettings(access_key="test", secret_key=Secret("test"), key_file=folder / "key")
+    app = create_app(
+        Settings(auth=auth, metadata=MetadataSettings(durability="relaxed")), data=folder / "data"
+    )
+    async with app.lifespan():
+        yield Client(AsgiTransport(app), "test", Secret("test"))
+
+
+@pytest.mark.ci
+async def test_delete_objects_reports_only_the_damaged_key(tmp_path: Path) -> None:
+    async with serving(tmp_path) as client:
+        await client.create_bucket("box")
+        for key in "abc":
+            await client.document("PUT", f"/box/{key}", body=b"data")
+        execute(tmp_path / "data", "UPDATE current SET size = 5 WHERE key = CAST('b' AS BLOB)")
+        body = "".join(f"<Object><Key>{key}</Key></Object>" for key in "abc")
+        result = await client.document("POST", "/box", {"delete": ""}, f"<Delete>{body}</Delete>".encode())
+    assert [key.text for key in result.iterfind("{*}Deleted/{*}Key")] == ["a", "c"]
+    (error,) = result.findall("{*}Error")
+    assert (error.findtext("{*}Key"), error.findtext("{*}Code")) == ("b", "InternalError")
+    assert SALVAGE in error.findtext("{*}Message")
+
+
+@pytest.mark.ci
+async def test_server_starts_with_a_damaged_user_and_each_api_names_salvage(tmp_path: Path) -> None:
+    async with serving(tmp_path) as client:
+        await client.create_bucket("box")
+        await client.iam("CreateUser", UserName="ann")
+        key = await client.iam("CreateAccessKey", UserName="ann")
+    access_key, secret_key = (key.findtext(f".//{{*}}{name}") for name in ("AccessKeyId", "SecretAccessKey"))
+    execute(tmp_path / "data", "UPDATE iam SET seq = seq + 1 WHERE name = 'user/ann'")
+    async with serving(tmp_path) as client:
+        await client.document("GET", "/box")
+        user = Client(client.transport, access_key, Secret(secret_key))
+        errors = await asyncio.gather(
+            user.document("GET", "/box/key"),
+            user.admin("GET", "own-folders"),
+            user.sts("GetCallerIdentity"),
+            client.iam("GetUser", UserName="ann"),
+            client.iam("DeleteUser", UserName="ann"),
+            return_exceptions=True,
+        )
+    assert all(isinstance(error, ClientError) for error in errors)
+    assert [(error.status, SALVAGE in error.message) for error in errors] == [(500, True)] * 5
