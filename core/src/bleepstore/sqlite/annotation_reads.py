@@ -10,11 +10,11 @@ from bleepstore.metadata.commands import ANNOTATION_LEVEL
 from bleepstore.metadata.object_annotations import MAX_ANNOTATIONS, Annotation, AnnotationReads
 from bleepstore.sqlite.apply.annotation_rows import COLUMNS, OF_VERSION
 from bleepstore.sqlite.reader import Reader, checked_inline
-from bleepstore.sqlite.rows import load_attributes
+from bleepstore.sqlite.rows import JOIN_INLINE, load_attributes
 
 _VALUE = (
-    f"SELECT {COLUMNS}, crc, data FROM annotations LEFT JOIN inline USING (blob) "
-    f"WHERE {OF_VERSION} AND name = ?"
+    f"SELECT c.*, i.crc, i.data FROM (SELECT {COLUMNS} FROM annotations WHERE {OF_VERSION} AND name = ?) c "
+    f"{JOIN_INLINE.format('TRUE')}"
 )
 _PAGE = (
     f"SELECT {COLUMNS} FROM annotations WHERE {OF_VERSION} "

@@ -38,10 +38,13 @@ from bleepstore.sqlite.rows import (
     BUCKET_COLUMNS,
     GARBAGE_COLUMNS,
     INTENT_COLUMNS,
+    IS_NULL_VERSION,
+    JOIN_INLINE,
     KEPT_SEQ,
     LOCK,
     OBJECT_COLUMNS,
     OF_KEPT_ID,
+    READ_INLINE,
     REPLICA_SEQ,
     UPLOAD_COLUMNS,
     bucket_record,
@@ -53,7 +56,14 @@ from bleepstore.sqlite.rows import (
 )
 from bleepstore.sqlite.schema import connect
 from bleepstore.sqlite.seal_tables import seal
-from bleepstore.sqlite.seals import NEWEST, OLDEST, attach_empty_seals, check, check_where, has_seal_tables
+from bleepstore.sqlite.seals import (
+    NEWEST,
+    attach_empty_seals,
+    check,
+    check_no_null,
+    check_where,
+    has_seal_tables,
+)
 
 T = TypeVar("T")
 
@@ -61,12 +71,11 @@ _SEAL = "(SELECT seal FROM current_seals WHERE bucket_id = ?1 AND key = ?2)"
 _OBJECT = f"SELECT {OBJECT_COLUMNS}, {_SEAL} FROM current c WHERE c.bucket_id = ?1 AND c.key = ?2"
 _OBJECT_DATA = (
     f"SELECT {OBJECT_COLUMNS}, {_SEAL}, i.crc, i.data FROM current c "
-    "LEFT JOIN inline i ON c.inline AND i.blob = c.blob WHERE c.bucket_id = ?1 AND c.key = ?2"
+    f"{JOIN_INLINE.format('c.inline')} WHERE c.bucket_id = ?1 AND c.key = ?2"
 )
 _VERSION = f"SELECT {OBJECT_COLUMNS}, c.marker FROM ({{}}) c"
 _VERSION_DATA = (
-    f"SELECT {OBJECT_COLUMNS}, c.marker, i.crc, i.data FROM ({{}}) c "
-    "LEFT JOIN inline i ON c.inline AND i.blob = c.blob"
+    f"SELECT {OBJECT_COLUMNS}, c.marker, i.crc, i.data FROM ({{}}) c {JOIN_INLINE.format('c.inline')}"
 )
 _VERSION_COLUMNS = OBJECT_COLUMNS.replace("c.", "")
 _IN_BOTH_TABLES = (
@@ -75,7 +84,7 @@ _IN_BOTH_TABLES = (
 )
 # One statement: between two statements, a version could move from one table to the other.
 _BY_ID = _IN_BOTH_TABLES.format("seq = ?3 AND version = ?4")
-_BY_NULL = _IN_BOTH_TABLES.format("version IS NULL")
+_BY_NULL = _IN_BOTH_TABLES.format(IS_NULL_VERSION)
 _LATEST_MARKER = (
     "SELECT version, modified, marker AND since IS NULL FROM history WHERE bucket_id = ? AND key = ? "
     "ORDER BY seq DESC LIMIT 1"
@@ -250,7 +259,10 @@ class Reader:
     def _check_older(self, bucket: int, key: str, version: str, seq: int | None) -> None:
         """Check the row of a version id in ``history``. ``seq``: that of the row, if it was found."""
         if seq is None and version == NULL_VERSION:
-            self.check_where("history", OLDEST, (bucket, key.encode()))
+            try:
+                check_no_null(self._connection, bucket, key.encode())
+            except sqlite3.Error as error:
+                raise self._unavailable(error) from error
         else:
             seq = seq or self.kept_seq(bucket, key, version) or version_seq(version)
             self.check("history", bucket, key.encode(), seq)
@@ -277,7 +289,7 @@ class Reader:
             self.check_where("history", NEWEST, (bucket, key.encode()))
             return DeleteMarker(row[0], row[1]) if row is not None and row[2] else None
         if version == NULL_VERSION:
-            row = self._one(f"{_MARKER} AND version IS NULL", (bucket, key.encode()))
+            row = self._one(f"{_MARKER} AND {IS_NULL_VERSION}", (bucket, key.encode()))
         else:
             row = self._by_id(f"{_MARKER} AND seq = ? AND version = ?", bucket, key, version)
         self._check_older(bucket, key, version, None if row is None else row[2])
@@ -290,7 +302,7 @@ class Reader:
             await self.prefetcher.fetch(_OBJECT_DATA if data else _OBJECT, (found.id, key.encode()))
 
     def inline(self, blob: str) -> bytes | None:
-        row = self._one("SELECT crc, data FROM inline WHERE blob = ?", (blob,))
+        row = self._one(READ_INLINE, (blob,))
         return None if row is None else checked_inline(row[0], row[1], blob)
 
     def upload(self, bucket: str, key: str, upload: str) -> tuple[BucketRecord | None, UploadRecord | None]:

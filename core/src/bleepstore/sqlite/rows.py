@@ -72,6 +72,21 @@ REPLICA_SEQ = "SELECT seq FROM replicas WHERE bucket_id = ? AND key = ? AND vers
 OF_KEPT_ID = f"bucket_id = ?1 AND key = ?2 AND version IN (?3, '{IMPORTED_VERSION}' || ?3)"
 """Selects the row of a replica or of an imported version in ``replicas``."""
 KEPT_SEQ = f"SELECT seq FROM replicas WHERE {OF_KEPT_ID}"
+IS_NULL_VERSION = "version IS NULL AND +version IS NULL"
+"""The first term uses the index ``history_null``, which has no seals. The second one reads the row itself."""
+_INLINE_ROW = "rowid = (SELECT rowid FROM inline WHERE blob = ?1) AND +blob = ?1"
+"""A damaged index could lead to the intact bytes of another blob. So the name in the row is compared too."""
+READ_INLINE = f"SELECT crc, data FROM inline WHERE {_INLINE_ROW}"
+DELETE_INLINE = f"DELETE FROM inline WHERE {_INLINE_ROW}"
+JOIN_INLINE = """LEFT JOIN inline x ON {0} AND x.blob = c.blob
+    LEFT JOIN inline i ON i.rowid = x.rowid AND +i.blob = c.blob"""
+"""The same for the rows ``c`` that fulfil a condition."""
+HIDDEN_NULL = f"""
+    SELECT 1 FROM (SELECT seq FROM history_seals WHERE bucket_id = ?1 AND key = ?2 ORDER BY seq LIMIT 1000) s
+    WHERE NOT EXISTS (SELECT 1 FROM history
+            WHERE bucket_id = ?1 AND key = ?2 AND seq = s.seq AND typeof(version) = 'text')
+        AND seq NOT IN (SELECT seq FROM history WHERE bucket_id = ?1 AND key = ?2 AND {IS_NULL_VERSION})"""
+"""Finds a seal among the oldest of a key whose row has no version id, and is not in that index either."""
 PART_COLUMNS = "number, size, etag, modified, checksum"
 KEY_COLUMNS = "id, kms_key, generation, provider, provider_key, wrapped"
 KEY_CHECKSUM = "key-checksum/"

@@ -17,6 +17,7 @@ from typing import Any
 
 from bleepstore.sqlite.integrity import MISMATCH, DamagedRow
 from bleepstore.sqlite.restore_notes import LAST_RESTORE
+from bleepstore.sqlite.rows import HIDDEN_NULL
 from bleepstore.sqlite.seal_tables import SEALED, seal, seal_statements
 
 _FORM = f"seal({seal(repr(SEALED))}, NULL, -1, 0.5, x'00ff', 'é' || char(0) || 'a')"
@@ -28,8 +29,6 @@ TRUSTED = f"""SELECT tables FROM seal_progress, state WHERE form = {_FORM} AND r
 """The number of sealed tables. No row: no seal can be trusted."""
 NEWEST = "bucket_id = ?1 AND key = ?2 ORDER BY seq DESC LIMIT 1"
 """The condition for the newest row of a key in ``history``."""
-OLDEST = "bucket_id = ?1 AND key = ?2 ORDER BY seq LIMIT 20"
-"""The condition for the rows in ``history`` where the version ``null`` of a key usually is."""
 
 log = logging.getLogger("bleepstore.sqlite")
 
@@ -80,6 +79,13 @@ def check_where(database: sqlite3.Connection, table: str, where: str, values: An
     # The table may have got its last seals since the first comparison.
     if table in sealed_tables(database) and not database.execute(query, values).fetchone()[0]:
         raise DamagedRow(table)
+
+
+def check_no_null(database: sqlite3.Connection, bucket: int, key: bytes) -> None:
+    """Raises DamagedRow if damage may be the reason why ``history`` has no version ``null`` of a key."""
+    values = bucket, key
+    if database.execute(HIDDEN_NULL, values).fetchone() and "history" in sealed_tables(database):
+        raise DamagedRow("history")
 
 
 def checked_rows(

@@ -18,7 +18,7 @@ from bleepstore.sqlite.apply.references import INLINE, release
 from bleepstore.sqlite.apply.skipped_rows import is_intact
 from bleepstore.sqlite.apply.transaction import Transaction
 from bleepstore.sqlite.intact_pages import LAST_TEXT, KeyRange
-from bleepstore.sqlite.rows import REPLICA_SEQ, dump_attributes
+from bleepstore.sqlite.rows import DELETE_INLINE, REPLICA_SEQ, dump_attributes
 from bleepstore.sqlite.seals import check, check_where
 
 PURGED_VALUES = 8
@@ -79,7 +79,7 @@ def purge_annotations(transaction: Transaction, command: PurgeAnnotations) -> No
     if not blobs:
         check_where(db, "annotation_garbage", "TRUE", ())  # else the caller would never end
     transaction.next()
-    db.executemany("DELETE FROM inline WHERE blob = ?", blobs)
+    db.executemany(DELETE_INLINE, blobs)
     db.executemany("DELETE FROM annotation_garbage WHERE blob = ?", blobs)
 
 

@@ -31,6 +31,7 @@ from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow, drop
 from bleepstore.sqlite.apply.replication_queue import Version
 from bleepstore.sqlite.apply.transaction import Transaction, Write
 from bleepstore.sqlite.rows import (
+    IS_NULL_VERSION,
     KEPT_SEQ,
     OF_KEPT_ID,
     PROPERTY_COLUMNS,
@@ -38,7 +39,7 @@ from bleepstore.sqlite.rows import (
     dump_properties,
     load_properties,
 )
-from bleepstore.sqlite.seals import NEWEST, OLDEST, check, check_where, checked_rows
+from bleepstore.sqlite.seals import NEWEST, check, check_no_null, check_where, checked_rows
 
 _COLUMNS = f"bucket_id, key, {CURRENT_COLUMNS}, {PROPERTY_COLUMNS}, parts"
 _VALUES = ", ".join("?" * len(_COLUMNS.split(", ")))
@@ -76,9 +77,9 @@ def find(transaction: Transaction, bucket: int, key: bytes, version: str) -> Fou
     if row is not None and (row.version or NULL_VERSION) == version:
         return Found(row, marker=False, is_current=True)
     if version == NULL_VERSION:
-        null = _older(transaction, bucket, key, "version IS NULL")
+        null = _older(transaction, bucket, key, IS_NULL_VERSION)
         if null is None:
-            check_where(transaction.connection, "history", OLDEST, (bucket, key))
+            check_no_null(transaction.connection, bucket, key)
         else:
             check(transaction.connection, "history", bucket, key, null.row.seq)
         return null

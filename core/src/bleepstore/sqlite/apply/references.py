@@ -16,6 +16,7 @@ from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from bleepstore.metadata.encryption import Encryption, stored_size
+from bleepstore.sqlite.rows import DELETE_INLINE
 from bleepstore.sqlite.seal_tables import SEALED, fits
 from bleepstore.sqlite.seals import check, check_where
 
@@ -67,7 +68,7 @@ def release(connection: sqlite3.Connection, seq: int, blob: str, token: str | No
         else:
             connection.execute("DELETE FROM blobs WHERE id = ?", (blob,))
     elif inline:
-        connection.execute("DELETE FROM inline WHERE blob = ?", (blob,))
+        connection.execute(DELETE_INLINE, (blob,))
     elif token is None:
         connection.execute("INSERT INTO garbage (seq, blob) VALUES (?, ?)", (seq, blob))
 

@@ -9,6 +9,7 @@ from zlib_ng.zlib_ng import crc32
 from bleepstore.metadata import commands as c
 from bleepstore.metadata._inline_mending import MendInline
 from bleepstore.sqlite.apply.transaction import Transaction
+from bleepstore.sqlite.rows import DELETE_INLINE
 
 FIRST_ACCOUNT = "first_account"
 """Name of the row in ``notes`` with the canonical id of the first account."""
@@ -18,7 +19,7 @@ def forget_garbage(transaction: Transaction, command: c.ForgetGarbage) -> None:
     transaction.next()
     blobs = [(blob,) for blob in command.blobs]
     transaction.connection.executemany(
-        "DELETE FROM inline WHERE blob IN (SELECT blob FROM garbage WHERE blob = ?)", blobs
+        f"{DELETE_INLINE} AND EXISTS (SELECT 1 FROM garbage WHERE blob = ?1)", blobs
     )
     transaction.connection.executemany("DELETE FROM garbage WHERE blob = ?", blobs)
 
