@@ -2,19 +2,26 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 import sqlite3
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
 from bleepstore.sqlite.integrity import find_damage
+from bleepstore.sqlite.schema import connect
+from bleepstore.sqlite.seal_tables import SEALED
+from bleepstore.sqlite.seals import sealed_tables
 from bleepstore.sqlite.wal_frames import USUAL_SIZE, read_frames
+from botocore.exceptions import ClientError
 
 from tests.modes.cluster.log_damage import flip_bit, log_folder
+from tests.support.accounts import FIRST
 from tests.support.cluster.cluster_nodes import Node, client, running
 from tests.support.commands import run_command
+from tests.support.query_calls import connect as connect_client
 from tests.support.status_client import wait_for_problem, wait_until_mended
 from tests.support.waiting import wait_for
 from tests.support.wire.signed_wire import Wire
@@ -59,16 +66,22 @@ def check_mended(node: Node) -> None:
     s3.put_object(Bucket="bucket", Key=KEYS[0], Body=KEYS[0].encode())
     assert [entry["Key"] for entry in s3.list_objects_v2(Bucket="bucket")["Contents"]] == KEYS
     assert [s3.get_object(Bucket="bucket", Key=key)["Body"].read().decode() for key in KEYS] == KEYS
-    with closing(sqlite3.connect(f"file:{database(node)}?mode=ro", uri=True)) as db:
-        assert not find_damage(db)
+    with closing(connect(database(node), read_only=True)) as db:
+        db.execute("BEGIN")
+        assert (find_damage(db), sealed_tables(db)) == ([], [*SEALED])
     assert not [*database(node).parent.glob("metadata.db-damaged*"), *database(node).parent.glob("*-copy-*")]
+
+
+def flip(node: Node, table: str, text: str) -> None:
+    """Flip a bit of a text in a small table of a stopped node."""
+    page = page_of(node, table)
+    flip_bit(database(node), database(node).read_bytes().index(text.encode(), page.start, page.stop))
 
 
 def test_node_copies_database_after_scrub_found_a_changed_key(nodes: list[Node]) -> None:
     node = nodes[0]
     node.stop()
-    page = page_of(node, "current")
-    flip_bit(database(node), database(node).read_bytes().index(KEYS[5].encode(), page.start, page.stop))
+    flip(node, "current", KEYS[5])
     node.start()
     scrub = run_command("scrub", node.directory / "data", "--config", node.configure())
     assert scrub.returncode == 1, scrub.stdout + scrub.stderr
@@ -87,11 +100,38 @@ def test_node_copies_database_after_a_read_found_damage(nodes: list[Node]) -> No
     check_mended(node)
 
 
+@pytest.mark.full
+@pytest.mark.parametrize(
+    ("table", "text", "workers"),
+    [("bucket_documents", "Deny", 2), ("buckets", "us-east-1", 1), ("iam", "anna", 1)],
+)
+def test_node_with_flipped_rights_allows_nothing_and_copies_database(
+    nodes: list[Node], table: str, text: str, workers: int
+) -> None:
+    node, denied = nodes[1], {"Action": "s3:GetObjectTagging", "Resource": "arn:aws:s3:::bucket/*"}
+    policy = {"Statement": [{"Effect": "Deny", "Principal": "*", **denied}]}
+    client(node).put_bucket_policy(Bucket="bucket", Policy=json.dumps(policy))
+    if table == "iam":
+        connect_client(node.url, "iam", FIRST).create_user(UserName="anna")
+    node.stop()
+    flip(node, table, text)
+    node.workers = workers
+    node.start()
+    assert Wire(node).ask("GET", f"/bucket/{KEYS[0]}?tagging").status in (403, 500, 503)
+    if table == "iam":
+        with suppress(ClientError):
+            users = connect_client(node.url, "iam", FIRST).list_users()["Users"]
+            assert "anna" in [user["UserName"] for user in users]
+    wait_for(lambda: REPLACED in node.log.read_text(), "copy")
+    check_mended(node)
+    assert {Wire(node).ask("GET", f"/bucket/{KEYS[0]}?tagging").status for _ in range(10)} == {403}
+
+
 def test_node_copies_database_after_an_entry_met_damage(nodes: list[Node]) -> None:
     node = nodes[2]
     node.stop()
     client(nodes[0]).put_object(Bucket="bucket", Key=KEYS[1], Body=KEYS[1].encode())
-    zero(node, page_of(node, "current"))
+    flip(node, "current", KEYS[1])
     node.start()
     wait_for(lambda: REPLACED in node.log.read_text(), "copy")
     check_mended(node)

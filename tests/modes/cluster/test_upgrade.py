@@ -2,16 +2,24 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from pathlib import Path
 
 import pytest
+from bleepstore.problems import Problems
+from bleepstore.sqlite.integrity import DAMAGED_METADATA, damaged_metadata, find_damage
+from bleepstore.sqlite.schema import connect
+from bleepstore.sqlite.seal_tables import SEALED
+from bleepstore.sqlite.seals import sealed_tables
 from bleepstore_backend_local.blobs.label_attribute import read_label
 
 from tests.support import stored_versions
+from tests.support.cluster.cluster_commands import cluster
 from tests.support.cluster.cluster_nodes import Node, client, running
 from tests.support.encryption import refused
 from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of, runs_release
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
 WITHOUT_ENCRYPTION = "e4efe20"
@@ -37,6 +45,19 @@ def write_and_read(nodes: list[Node], name: str) -> None:
             one.get_object(Bucket="upgraded", Key="missing")
 
 
+def wait_until_sealed(node: Node) -> None:
+    """Wait until all rows of a node have a seal, and check that none raises a false alarm."""
+
+    def is_sealed() -> bool:
+        with closing(connect(node.directory / "data" / "metadata.db", read_only=True)) as db:
+            db.execute("BEGIN")
+            assert not find_damage(db)
+            return sealed_tables(db) == [*SEALED]
+
+    wait_for(is_sealed, f"seals of {node.name}")
+    assert not Problems(node.directory / "data").recorded(DAMAGED_METADATA)
+
+
 def check_encryption_is_refused(node: Node) -> None:
     """The nodes of the earlier release would send encrypted bytes to clients."""
     s3 = stored_versions.client(node)
@@ -58,10 +79,44 @@ def test_nodes_of_two_releases_are_one_store(tmp_path: Path, release: str) -> No
                 node.stop()
                 node.code = next_code
                 node.start()
+                if release == LAST_RELEASE and not next_code:
+                    wait_until_sealed(node)
         write_and_read(nodes, "end")
         for node in nodes:  # the labels that new nodes wrote have survived the way back
             files = (node.directory / "data/objects/blobs").glob("*/*")
             assert any(read_label(path, path.name) for path in files), node.name
+
+
+def replace_database(node: Node) -> None:
+    """Make a node copy the database of another one."""
+    problems = Problems(node.directory / "data")
+    problems.record(damaged_metadata("planted"))
+    wait_for(lambda: not problems.recorded(DAMAGED_METADATA), "copy")
+
+
+@pytest.mark.full
+def test_nodes_with_and_without_seals_copy_from_each_other(tmp_path: Path) -> None:
+    code = environment_of("75fe60f", tmp_path / "code")
+    with running(tmp_path, None, count=2, codes=[code]) as nodes:
+        old, new = nodes
+        client(old).create_bucket(Bucket="upgraded")
+        write_and_read(nodes, "keys")
+        # First the copy has no seals. Then the old node gets seals, which its writes make stale.
+        for node in new, old, new:
+            replace_database(node)
+            write_and_read(nodes, "keys")
+            wait_until_sealed(new)
+        old.stop()
+        old.code = {}
+        old.start()
+        write_and_read(nodes, "keys")
+        wait_until_sealed(old)
+        wait_for(lambda: old.tables() == new.tables(), "equal tables")
+        assert [node.log.read_text().count("was replaced by") for node in nodes] == [0, 2]
+        status, text = cluster(new, "export", str(tmp_path / "single"))
+        assert status == 0, text
+        with closing(connect(tmp_path / "single" / "metadata.db", read_only=True)) as db:
+            assert (find_damage(db), sealed_tables(db)) == ([], [*SEALED])
 
 
 @pytest.mark.full

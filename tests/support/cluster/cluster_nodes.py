@@ -16,6 +16,9 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, TypeVar
 
+from bleepstore.sqlite.schema import connect
+from bleepstore.sqlite.seal_comparison import find_damaged_rows
+from bleepstore.sqlite.seal_tables import SEALED
 from bleepstore.storage import StorageFault
 from bleepstore_metadata_raft.cluster_status import cluster_status
 from bleepstore_metadata_raft.internal_http.client import Client
@@ -31,7 +34,7 @@ T = TypeVar("T")
 
 PORT = 9100
 """Internal HTTP of each node; the log takes the next two."""
-OWN_TABLES = ("notes",)
+OWN_TABLES = ("notes", "seal_progress", *(f"{table}_seals" for table in SEALED))
 """What nodes do not have in common."""
 _BLOB = re.compile("[0-9a-f]{32}")
 _ELECTED = re.compile(rb"(\d{4}/\d\d/\d\d [\d:.]+) .*new stream leader for '\$G > bleepstore'")
@@ -162,9 +165,10 @@ class Node(ServerProcess):
         return self.call(lambda: asyncio.run(ask()))
 
     def tables(self) -> dict[str, str]:
-        """A hash of each table that all nodes have in common."""
-        path = self.directory / "data" / "metadata.db"
-        with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as db:
+        """A hash of each table that all nodes have in common. All rows must fit their seals."""
+        with closing(connect(self.directory / "data" / "metadata.db", read_only=True)) as db:
+            db.execute("BEGIN")
+            assert find_damaged_rows(db) == [], self.name
             names = [name for (name,) in db.execute("SELECT name FROM sqlite_master WHERE type = 'table'")]
             return {name: _hash(db, name) for name in names if name not in OWN_TABLES}
 
@@ -191,7 +195,10 @@ class Node(ServerProcess):
 
 def _hash(db: sqlite3.Connection, table: str) -> str:
     digest = hashlib.sha256()
-    for line in sorted(repr(row) for row in db.execute(f'SELECT * FROM "{table}"')):
+    rows = db.execute(f'SELECT * FROM "{table}"').fetchall()
+    if table == "state":  # release 0.5 writes ``gains`` without its last space
+        rows = [[value.rstrip() if isinstance(value, str) else value for value in row] for row in rows]
+    for line in sorted(map(repr, rows)):
         digest.update(line.encode())
     return digest.hexdigest()[:16]
 

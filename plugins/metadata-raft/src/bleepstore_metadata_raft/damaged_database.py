@@ -24,7 +24,7 @@ from bleepstore.sqlite.wal_damage import DamagedLog
 from bleepstore.storage import StorageFault
 
 from bleepstore_metadata_raft.clock_check import clock
-from bleepstore_metadata_raft.database_check import is_damaged
+from bleepstore_metadata_raft.database_check import check_tables, is_damaged
 from bleepstore_metadata_raft.follower import FetchCopy
 from bleepstore_metadata_raft.start_check import StartCheck
 from bleepstore_metadata_raft.writer import LogWriter
@@ -33,6 +33,10 @@ INTERVAL = 1.0
 """Seconds between two checks for recorded damage."""
 MAX_DELAY = 300.0
 """Seconds between two attempts to get a copy."""
+READ_AT_START = ("buckets", "bucket_documents", "iam", "usage", "intents")
+"""The server may not start if a row of these small tables is damaged."""
+START_TIMEOUT = 5.0
+"""Seconds for which a starting node with damage waits until a copy begins."""
 DAMAGED = (
     "{path}: is damaged; if this node is a member of a cluster, start it while another member runs, and it "
     "copies the metadata; otherwise use `bleepstore salvage DIR NEW`"
@@ -87,7 +91,18 @@ class DatabaseRepair:
         self._fetch = fetch
         self._problems = Problems(database.parent)
         self._copy_at, self._backoff = 0.0, Backoff(2 * INTERVAL, MAX_DELAY)
+        self._is_copying = False
         writer.check.is_witness = not damaged_path(database).exists()
+
+    async def before_start(self) -> None:
+        """Wait for the repair of damage that could make the start fail. :meth:`run` must be running."""
+        try:
+            await check_tables(self._database, READ_AT_START)
+        except sqlite3.Error as error:
+            record_damage(self._database, error)
+        end = monotonic() + START_TIMEOUT
+        while self._problems.recorded(DAMAGED_METADATA) and (self._is_copying or monotonic() < end):  # noqa: ASYNC110
+            await asyncio.sleep(INTERVAL / 10)
 
     async def run(self) -> None:
         """Repair recorded damage until the node fails or the task is cancelled."""
@@ -117,9 +132,13 @@ class DatabaseRepair:
             self._report_waiting()
         elif monotonic() >= self._copy_at and self._problems.recorded(DAMAGED_METADATA):
             # The node applies no entries in the meantime, so that the copy is not older than its database.
-            async with writer.follower.paused():
-                await writer.follower.replace_database(await self._fetch(wait=False))
-                self._resolve()
+            self._is_copying = True
+            try:
+                async with writer.follower.paused():
+                    await writer.follower.replace_database(await self._fetch(wait=False))
+                    self._resolve()
+            finally:
+                self._is_copying = False
 
     def _report_waiting(self) -> None:
         for problem in self._problems.recorded(DAMAGED_METADATA):

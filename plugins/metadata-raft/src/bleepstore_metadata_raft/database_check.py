@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import sqlite3
+from collections.abc import Collection
 from pathlib import Path
 
 from bleepstore.sqlite.integrity import find_broken_structure, is_damage
 from bleepstore.sqlite.schema import connect
+from bleepstore.sqlite.seal_comparison import find_damaged_rows_in_steps
 from bleepstore.sqlite.statement_threads import in_thread
 
 
@@ -19,8 +21,6 @@ class DamageFound(sqlite3.DatabaseError):
 
 async def check_database(database: Path) -> None:
     """Read the whole file. Raises sqlite3.Error, also for the first damage."""
-    from bleepstore.sqlite.seal_comparison import find_damaged_rows_in_steps  # most nodes never need it
-
     try:
         with contextlib.closing(connect(database, read_only=True)) as connection:
             findings = await in_thread(connection, find_broken_structure, connection)
@@ -29,6 +29,13 @@ async def check_database(database: Path) -> None:
         findings = ["the schema is malformed"]
     if findings:
         raise DamageFound(findings[0])
+
+
+async def check_tables(database: Path, tables: Collection[str]) -> None:
+    """Compare only the rows of these tables with their seals. Raises sqlite3.Error."""
+    with contextlib.closing(connect(database, read_only=True)) as connection:
+        if findings := await find_damaged_rows_in_steps(connection, tables):
+            raise DamageFound(findings[0])
 
 
 async def is_damaged(database: Path) -> bool:

@@ -297,8 +297,10 @@ class RaftEngine(SqliteEngine):
         assert isinstance(writer, LogWriter)
         try:
             self.recovery = LogRecovery(writer, self._log, self.client, self._path, others, self._report_halt)
-            writer.run_until_stop(self.recovery.run(), DatabaseRepair(writer, self._path, self._fetch).run())
+            repair = DatabaseRepair(writer, self._path, self._fetch)
+            writer.run_until_stop(self.recovery.run(), repair.run())
             await self._join(writer, self._start_check)
+            await repair.before_start()
         except BaseException:
             await self._close_writer(writer)
             raise

@@ -9,9 +9,13 @@ import math
 import sqlite3
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from itertools import groupby
 from pathlib import Path
 from typing import Any, Protocol
 
+from bleepstore.metadata import commands as c
+from bleepstore.metadata import job_commands, replication_commands
+from bleepstore.metadata.bucket_copies import CopyRows
 from bleepstore.metadata.commands import Command
 from bleepstore.sqlite.integrity import is_damage, record_damage
 from bleepstore.sqlite.statement_threads import in_thread
@@ -20,7 +24,7 @@ from bleepstore.storage import StorageFault, Unavailable
 from bleepstore_metadata_raft.database_check import check_database
 from bleepstore_metadata_raft.log import Log, LogShortened, LogTruncated, LogUnavailable
 from bleepstore_metadata_raft.log_check import LogCheck
-from bleepstore_metadata_raft.log_entry import Entry
+from bleepstore_metadata_raft.log_entry import Entry, StoreTaskCommand
 from bleepstore_metadata_raft.replica import Applied, BaseMissing, CopyTooOld, Replica
 
 FULL_DISK_DELAY = 1.0
@@ -33,8 +37,19 @@ OLD_COPY_DELAY = 1.0
 """Seconds before the next copy, if a copy lacked entries that this node has applied."""
 MAY_BE_DAMAGE = (sqlite3.IntegrityError, AssertionError, AttributeError, LookupError, TypeError, ValueError)
 """A command may fail with these if it has used a damaged row before any check."""
+ON_THE_LOOP = (
+    *(c.CreateUpload, c.CompleteUpload, c.AbortUpload, c.CopyObject, c.RestoreVersion, c.RekeyVersion),
+    *(CopyRows, c.ForgetGarbage, replication_commands.WalkExisting, replication_commands.QueueVersions),
+    *(job_commands.AddJobTasks, job_commands.RecordJobTasks, job_commands.ForgetJobTasks),
+)
+"""These change a limited number of rows. In a thread, each seal would wait for the interpreter lock."""
 
 log = logging.getLogger("bleepstore.cluster")
+
+
+def _is_short(entry: Entry) -> bool:
+    commands = (one.command if isinstance(one, StoreTaskCommand) else one for one in entry.commands)
+    return all(command.is_short or isinstance(command, ON_THE_LOOP) for command in commands)
 
 
 class FetchCopy(Protocol):
@@ -156,7 +171,8 @@ class Follower:
                 await self._check.passed()
                 return
             decoded = [(number, self._listener.decode(data)) for number, data in entries]
-            self._listener.process_applied(await self._apply(decoded))
+            for _, group in groupby(decoded, lambda pair: _is_short(pair[1])):
+                self._listener.process_applied(await self._apply([*group]))
             if time.monotonic() >= self._copy_check_at and await self._has_copied_database(entries[-1][0]):
                 return
 
@@ -202,7 +218,7 @@ class Follower:
         while True:
             async with self._applying:
                 try:
-                    if all(command.is_short for _, entry in entries for command in entry.commands):
+                    if all(_is_short(entry) for _, entry in entries):
                         return self._replica.apply(entries)
                     return await in_thread(self._connection, self._replica.apply, entries)
                 except MAY_BE_DAMAGE as error:
