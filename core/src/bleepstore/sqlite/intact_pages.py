@@ -82,9 +82,10 @@ class KeyRange(NamedTuple):
 
 async def check_range(reader: Reader, keys: KeyRange, limit: int = -1) -> None:
     """Check the first rows of each table; by default all. Raises MetadataDamaged."""
-    for table in keys.tables:
+    for number, table in enumerate(keys.tables):
+        if number:
+            await asyncio.sleep(0)
         reader.check_where(table, keys.limited(limit, table), keys.values)
-        await asyncio.sleep(0)
 
 
 async def intact_page(

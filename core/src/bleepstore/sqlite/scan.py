@@ -28,7 +28,6 @@ from bleepstore.metadata import (
     InlineBlob,
     MetadataUnavailable,
     Search,
-    UploadRecord,
 )
 from bleepstore.metadata.bucket_copies import stored_name
 from bleepstore.metadata.commands import ANNOTATION_LEVEL, QUOTA_LEVEL, AddOverhead
@@ -44,7 +43,7 @@ from bleepstore.sqlite.integrity import (
     record_damage,
     unreadable,
 )
-from bleepstore.sqlite.rows import IS_ENCRYPTED, OVERHEAD, UPLOAD_COLUMNS, USAGE, upload_record, usage_values
+from bleepstore.sqlite.rows import IS_ENCRYPTED, OVERHEAD, USAGE, usage_values
 from bleepstore.sqlite.schema import connect
 from bleepstore.sqlite.statement_threads import in_thread
 from bleepstore.storage import ENDINGS, Blob
@@ -95,19 +94,6 @@ _HOLDERS = """
              WHERE u.completed IS NULL{annotations})
     SELECT h.blob, b.name, h.key, h.version, h.upload FROM holding h JOIN buckets b ON b.id = h.bucket_id
     ORDER BY h.blob, b.name, h.key"""
-_EXPIRED = (
-    *(  # one statement for each of the two indexes
-        f"SELECT {UPLOAD_COLUMNS} FROM deleted_buckets d CROSS JOIN uploads u ON u.bucket_id = d.id "
-        f"WHERE u.completed IS {state} LIMIT :limit"
-        for state in ("NULL", "NOT NULL")
-    ),
-    f"SELECT {UPLOAD_COLUMNS} FROM uploads u WHERE created < :before "
-    "AND bucket_id NOT IN (SELECT id FROM deleted_buckets) "
-    "AND NOT EXISTS (SELECT 1 FROM parts p WHERE p.list = u.segments AND p.modified >= :before) "
-    "ORDER BY created LIMIT :limit",
-)
-
-
 _SURPLUS = """
     SELECT max(
         CASE WHEN (SELECT max(seq) FROM events) - (SELECT min(seq) FROM events) < :limit THEN 0
@@ -318,15 +304,6 @@ class Scan:
         """The command that completes the count of a bucket's overhead, if that is incomplete."""
         rows = await self.rows(_MISSING_OVERHEAD, {**usage_values(owner, bucket), "limit": -1})
         return [AddOverhead(id="", at=0, bucket=bucket, since=since, bytes=size) for since, size in rows]
-
-    async def expired_uploads(self, before: int, limit: int) -> Sequence[UploadRecord]:
-        """Uploads of deleted buckets, then uploads without changes since ``before``, oldest first."""
-        rows: list[Any] = []
-        async with self._connection() as connection:
-            for query in _EXPIRED:
-                values = {"before": before, "limit": limit - len(rows)}
-                rows += await connection.execute_fetchall(query, values)
-        return [upload_record(row) for row in rows]
 
     async def copy_versions(self, bucket: int, file: Path, prefix: str, *, older: bool) -> None:
         """Copy versions of a bucket to a new SQLite file, in one read transaction.

@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 
 from bleepstore.events import Event
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, MetadataEngine
+from bleepstore.metadata import BucketRecord, MetadataDamaged, MetadataEngine
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.turns import in_turns
 from bleepstore.upkeep.cleanup import BATCH
@@ -31,7 +31,7 @@ class EventOwners:
 
     async def only_owner(self, name: str) -> str | None:
         """The canonical id for all stored events with this bucket name. ``None``: they may have several."""
-        first, latest = await self._bucket(name, 0), await self._metadata.bucket(name)
+        first, latest = await self._bucket(name, 0), await self._present(name)
         return first.owner if first is not None and latest is not None and first.id == latest.id else None
 
     async def group(self, events: Sequence[Event]) -> Mapping[str, Sequence[Event]]:
@@ -51,8 +51,14 @@ class EventOwners:
             grouped.setdefault(owner, []).append(event)
         return grouped
 
+    async def _present(self, name: str) -> BucketRecord | None:
+        try:
+            return await self._metadata.bucket(name)
+        except MetadataDamaged:  # the events of other buckets must not wait
+            return None
+
     async def _bucket(self, name: str, seq: int) -> BucketRecord | None:
-        bucket = await self._metadata.bucket(name)
+        bucket = await self._present(name)
         # Read last, so that it includes a change during the read above.
         if (former := await self._metadata.notified_bucket(name, seq)) is not None:
             return former[0]

@@ -16,11 +16,12 @@ Nothing is written to the cloud.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
 from bleepstore.http.dates import iso_time
-from bleepstore.metadata import BucketRecord, Intent, ObjectEntry, ObjectRecord, Refused
+from bleepstore.metadata import BucketRecord, Intent, MetadataDamaged, ObjectEntry, ObjectRecord, Refused
 from bleepstore.objects.gateway.engines import blob_of
 from bleepstore.objects.gateway.intent_resolution import resolve_if_interrupted
 from bleepstore.objects.gateway.upstream_encryption import is_sse_c
@@ -109,8 +110,9 @@ class Rescan:
             await for_each(rows, partial(self._check_row, bucket))
 
     async def _add_if_unknown(self, bucket: BucketRecord | None, found: UpstreamObject) -> None:
-        if await self._upstream.row(bucket, found.key) is None:
-            await self._compare(bucket, found)
+        with suppress(MetadataDamaged):  # the first listing has reported it
+            if await self._upstream.row(bucket, found.key) is None:
+                await self._compare(bucket, found)
 
     # --- interrupted writes -----------------------------------------------------------------------------
 
@@ -131,7 +133,7 @@ class Rescan:
                     self._add_finding("pending", intent.bucket_name, intent.key, detail, "resolved")
                     return
                 detail += "; another process is working on it"
-            except (StorageFault, Refused) as fault:
+            except (StorageFault, Refused, MetadataDamaged) as fault:
                 detail += f"; its result is not known yet: {fault}"
         self._pending.add((intent.bucket, intent.key))
         self._add_finding("pending", intent.bucket_name, intent.key, detail)
@@ -143,7 +145,11 @@ class Rescan:
         self._seen.add(hash(found.key))
         if bucket is not None and (bucket.id, found.key) in self._pending:
             return
-        row = await self._upstream.row(bucket, found.key)
+        try:
+            row = await self._upstream.row(bucket, found.key)
+        except MetadataDamaged as fault:
+            self._add_finding("unreadable", found.bucket, found.key, str(fault))
+            return
         if row is None:
             text = "the store does not know this object"
             await self._report_difference("unknown", bucket, found.bucket, found.key, None, text, "added")
@@ -182,7 +188,11 @@ class Rescan:
             return
         if self._upstream.is_hidden(bucket.name, entry.key):
             return
-        row = await self._upstream.row(bucket, entry.key)
+        try:
+            row = await self._upstream.row(bucket, entry.key)
+        except MetadataDamaged as fault:
+            self._add_finding("unreadable", bucket.name, entry.key, str(fault))
+            return
         if row is None:
             return
         name = row.blob or self._upstream.gateway.storage.name_of(bucket.name, entry.key)

@@ -18,7 +18,7 @@ from typing import Any
 from bleepstore import xml
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable, Refused
+from bleepstore.metadata import MetadataBusy, MetadataDamaged, MetadataFull, MetadataUnavailable, Refused
 from bleepstore.monitoring.failing_work import report_crash
 from bleepstore.storage import StorageFault
 from bleepstore.terminal import counted
@@ -130,6 +130,9 @@ class Delivery:
                 continue
             try:
                 await target.put(self._services, key, "".join(texts).encode())
+            except MetadataDamaged as error:
+                self._note_refusal(digest, target.owner, f"the access log of {target.source} waits: {error}")
+                return False
             except OUTAGES:
                 raise
             except Exception as error:

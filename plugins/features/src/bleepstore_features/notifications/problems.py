@@ -6,11 +6,11 @@ from collections.abc import Sequence
 
 from bleepstore.events import NOTIFICATION
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord
+from bleepstore.metadata import BucketRecord, MetadataDamaged
 from bleepstore.monitoring.failing_work import by_account, one_line
 from bleepstore.problems import Problem
 from bleepstore.turns import in_turns
-from bleepstore.upkeep.store_listing import all_buckets
+from bleepstore.upkeep.store_listing import readable_buckets
 
 from bleepstore_features.notifications import TARGET_FAILING
 from bleepstore_features.notifications.rules import aws_service, read_rules
@@ -55,14 +55,19 @@ class OrphanedRules:
         """Searches again after a bucket has changed."""
         seq = services.metadata.iam_seq
         if seq is None or seq != self._seq:
-            buckets = [bucket async for bucket in all_buckets(services) if NOTIFICATION in bucket.documents]
+            buckets = [
+                bucket async for bucket in readable_buckets(services) if NOTIFICATION in bucket.documents
+            ]
             self._problems, self._seq = await self._search(services, buckets), seq
         return self._problems
 
     async def _search(self, services: Services, buckets: Sequence[BucketRecord]) -> Sequence[Problem]:
         targets, cases, arns = Targets.of(services), [], dict[int, frozenset[str]]()
         async for bucket in in_turns(buckets):
-            document = await services.metadata.bucket_document(bucket.id, NOTIFICATION)
+            try:
+                document = await services.metadata.bucket_document(bucket.id, NOTIFICATION)
+            except MetadataDamaged:  # this is a problem of its own
+                continue
             if not document:
                 continue
             digest = hash(document)

@@ -17,7 +17,7 @@ from bleepstore.auth.regions import location_of
 from bleepstore.event_messages import body
 from bleepstore.events import NOTIFICATION, Event
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord
+from bleepstore.metadata import BucketRecord, MetadataDamaged
 from bleepstore.notifications import Notification
 from bleepstore.settings import TargetSettings
 from bleepstore.xml.shapes import (
@@ -161,10 +161,21 @@ class TargetRules:
         """By name of the bucket. Also used for the last events of a deleted bucket."""
         self._reported: set[int] = set()
         """Ids of the buckets that have a rule, but are not sources of the target."""
+        self._damaged: set[str] = set()
 
     async def message(self, event: Event) -> Notification | None:
         """The message about an event; ``None`` if no rule selects it."""
-        stored = await self._rules_of(event) if is_notified(event) else None
+        try:
+            stored = await self._rules_of(event) if is_notified(event) else None
+        except MetadataDamaged as fault:
+            if self._services.metadata.replicated:
+                raise  # this node takes the database of another one
+            if event.bucket not in self._damaged:
+                self._damaged.add(event.bucket)
+                log.warning(
+                    "events of bucket %s are not sent to %s: %s", event.bucket, self._target.name, fault
+                )
+            return None
         if stored is None:
             return None
         rule = next((rule for rule in stored.rules if rule.matches(event.name, event.key)), None)
