@@ -30,6 +30,10 @@ _PAGE = f"""
             AND c.key = (SELECT min(key) FROM current WHERE bucket_id = :source AND key > page.key)
         WHERE rows < :rows AND c.key <= :last)
     SELECT max(key), max(rows) FROM page"""
+_PLAIN_PAGE = """SELECT max(key), count(*), max(parts OR segments IS NOT NULL) FROM (
+    SELECT key, parts, segments FROM current WHERE bucket_id = :source AND key > :cursor AND key <= :last
+    ORDER BY key LIMIT :rows)"""
+"""The same result in much less time, if the last column is false and the bucket has no annotations."""
 _STORED_SIZE = f"""size + CASE WHEN json_valid(attributes) AND json_extract(attributes, '$[4][1]')
     THEN {TAG} * ((size + {BLOCK - 1}) / {BLOCK}) ELSE 0 END"""
 """The same as :func:`bleepstore.metadata.encryption.stored_size`."""
@@ -69,7 +73,9 @@ def copy_page(transaction: Transaction, target: int, rows: int) -> bool:
     query = "SELECT source, cursor, last FROM bucket_copies WHERE target = ?"
     source, cursor, last = db.execute(query, (target,)).fetchone()
     values = {"source": source, "cursor": cursor, "last": last, "rows": rows}
-    end, found = db.execute(_PAGE, values).fetchone()
+    end, found, has_parts = db.execute(_PLAIN_PAGE, values).fetchone()
+    if has_parts or transaction.facts(source).annotated:
+        end, found = db.execute(_PAGE, values).fetchone()
     if found < rows:
         end = last
     _copy(transaction, source, target, cursor + b"\0", end)

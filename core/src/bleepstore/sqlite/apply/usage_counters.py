@@ -65,7 +65,7 @@ class UsageCounters:
 
     def gains(self) -> str:
         """The gains of all buckets as JSON, for the row of ``state``. For its last space, see ``seals``."""
-        return f"{[*self._gains.values()]} "
+        return repr([*self._gains.values()]) + " "
 
     def limited(self, bucket: int) -> tuple[Usage, ...]:
         """The usage of a bucket and that of its owner, each only if it has a quota."""
