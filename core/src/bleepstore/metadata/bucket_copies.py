@@ -70,6 +70,7 @@ class BeginCopy(Command):
 class CopyRows(Command):
     """Copy the next rows. Result: whether the copy is finished. Refused: NO_SUCH_BUCKET if it was dropped."""
 
+    is_short = True
     level = COPY_LEVEL
 
     target: int

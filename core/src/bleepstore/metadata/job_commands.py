@@ -54,6 +54,7 @@ class ChangeJob(Command):
 class AddJobTasks(Command):
     """Append tasks. Result: None. Refused: JOB_STATE unless the job is Preparing and has ``total`` tasks."""
 
+    is_short = True
     level = JOB_LEVEL
 
     job: int
@@ -69,6 +70,7 @@ class RecordJobTasks(Command):
     Tasks that have an outcome keep it.
     """
 
+    is_short = True
     frees = True
     level = JOB_LEVEL
 
@@ -89,6 +91,7 @@ class ForgetJobTasks(Command):
     Refused: JOB_STATE.
     """
 
+    is_short = True
     frees = True
     level = JOB_LEVEL
 

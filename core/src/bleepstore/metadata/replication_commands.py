@@ -21,6 +21,7 @@ class WalkExisting(Command):
     A new configuration starts the walk again. Refused: NO_SUCH_BUCKET.
     """
 
+    is_short = True
     level = REPLICATION_LEVEL
 
     bucket: int
@@ -36,6 +37,7 @@ class QueueVersions(Command):
     Refused: NO_SUCH_BUCKET.
     """
 
+    is_short = True
     level = REPLICATION_LEVEL
 
     bucket: int

@@ -46,8 +46,8 @@ class Command:
     """Base class of all commands."""
 
     is_short: ClassVar[bool] = False
-    """Whether it touches only a few rows, however large the store is: the writer then applies it on the event
-    loop, between requests."""
+    """Whether it touches a limited number of rows, however large the store is. The writer then applies it on
+    the event loop: in a thread, the checksum of each row would wait for the interpreter lock."""
     frees: ClassVar[bool] = False
     """Whether it frees disk space: it is then applied even if the disk is full."""
     level: ClassVar[int] = 1

@@ -32,6 +32,7 @@ class RekeyVersion(Command):
     Refused: NO_SUCH_BUCKET; OBJECT_CHANGED if the version was deleted or does not have ``replaces``.
     """
 
+    is_short = True
     level = ENCRYPTION_LEVEL
 
     bucket: int

@@ -61,6 +61,8 @@ class CopyObject(Command, WithProperties):
     with another key than ``properties`` names.
     """
 
+    is_short = True
+
     bucket: int
     key: str
     source: Source
@@ -84,6 +86,7 @@ class RestoreVersion(Command):
     not the latest version any more), SOURCE_CHANGED (the older version was deleted), QUOTA_EXCEEDED.
     """
 
+    is_short = True
     raises_level = False  # older releases can read the result
 
     bucket: int

@@ -86,6 +86,7 @@ class ForgetGarbage(Command):
     The bytes of inline blobs are deleted from the database.
     """
 
+    is_short = True
     frees = True
 
     blobs: tuple[str, ...]

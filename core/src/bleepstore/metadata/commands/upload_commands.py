@@ -20,6 +20,8 @@ from bleepstore.metadata.replication import Replica
 class CreateUpload(Command, WithProperties):
     """Begin a multipart upload. Result: UploadRecord. Refused: NO_SUCH_BUCKET, QUOTA_EXCEEDED."""
 
+    is_short = True
+
     bucket: int
     key: str
     upload: str
@@ -80,6 +82,8 @@ class CompleteUpload(Command):
     ``reservation`` (see :class:`CommitObject`) the generation is not checked again either.
     """
 
+    is_short = True
+
     bucket: int
     key: str
     upload: str
@@ -106,6 +110,7 @@ class AbortUpload(Command):
     Refused: NO_SUCH_BUCKET, NO_SUCH_UPLOAD, UPLOAD_CHANGED; HELD while an intent would complete it.
     """
 
+    is_short = True
     frees = True
 
     bucket: int
