@@ -52,7 +52,12 @@ class SqliteCopyReads(CopyReads):
             return None
         found = self._copies(f"{_OF_SOURCE} AND {is_named}", source=bucket.name, id=bucket.id, name=name)
         if not found:
-            self._reader.check_where("buckets", "name = ?1", (f"{bucket.name}{HIDDEN}{name}",))
+            values = {"source": bucket.name, "name": name}
+            # Any snapshot of the bucket may have had that version.
+            where = IS_SNAPSHOT_OF.replace("b.", "") if name.isdigit() else "name = :source || '@' || :name"
+            self._reader.check_where("buckets", where, values)
+            origins = f"bucket_id IN (SELECT id FROM buckets WHERE {where}) AND name = '{COPY_OF}'"
+            self._reader.check_where("bucket_documents", origins, values)
         return next(iter(found), None)
 
     async def fork(self, name: str) -> BucketCopy | None:
