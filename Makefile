@@ -55,6 +55,7 @@ help:
 	@echo "make fuzz [SECONDS=120] [TARGETS=...]          run each fuzzing target for some seconds"
 	@echo "make crash [ROUNDS=500] [CUTS=500] [BACKEND=aws|gcp|azure]   test crashes and power failures"
 	@echo "make damages [COUNT=100] [FIRST_SEED=0]        test scrub and salvage with random damages of the database"
+	@echo "make flips [FLIPS=1000] [UNCHECKED=1]          test requests and background work with flipped bits in the database"
 	@echo "make fill-disks                                fill three disks of one server (needs root)"
 	@echo "make torture [MINUTES=30] [SEED=...] [LOG=postgres]   test failures of cluster nodes under load"
 	@echo "make torture-log                               test a damaged log in each order of starts"
@@ -116,6 +117,7 @@ include tests/support/emulators/emulators.mk
 include tests/modes/gateways/gateways.mk
 include tests/faults/durability/crash.mk
 include tests/faults/salvage/damages.mk
+include tests/faults/flips/flips.mk
 include tests/faults/disks/filling.mk
 include tests/modes/cluster/torture.mk
 include tests/release/containers/containers.mk
