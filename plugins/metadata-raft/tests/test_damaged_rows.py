@@ -12,7 +12,7 @@ from bleepstore.metadata import MetadataDamaged, MetadataFull
 from bleepstore.metadata import commands as c
 from bleepstore.problems import Problems
 from bleepstore.sqlite.disk_reserve import DiskReserve
-from bleepstore.sqlite.integrity import DAMAGED_METADATA, find_damage
+from bleepstore.sqlite.integrity import DAMAGED_METADATA, DamagedRow, find_damage
 from bleepstore.sqlite.schema import connect
 from bleepstore.sqlite.seal_filling import FillSeals
 from bleepstore.sqlite.seal_tables import SEALED
@@ -127,6 +127,23 @@ async def test_damaged_garbage_record_does_not_make_nodes_differ(pair: Any, chan
     await check_mended(one, two, bucket)
 
 
+@pytest.mark.parametrize("error", [DamagedRow("current"), ValueError("not JSON")])
+async def test_command_that_fails_in_the_middle_of_a_query_gets_a_copy(pair: Any, error: Exception) -> None:
+    one, two, bucket = pair
+    state = two.engine._writer.replica._state
+
+    def fail(command: c.Command) -> None:
+        del state.apply
+        unfinished = state.connection.execute("SELECT name FROM sqlite_master")
+        assert unfinished.fetchone()
+        raise error
+
+    damage(two, "UPDATE current SET size = size + 1")
+    state.apply = fail
+    await one.delete(bucket, "k")
+    await check_mended(one, two, bucket)
+
+
 async def test_damaged_node_gives_no_copy_and_both_report_it(pair: Any) -> None:
     one, two, bucket = pair
     for store in one, two:
@@ -179,3 +196,4 @@ async def test_new_log_and_leaving_keep_the_seals(pair: Any) -> None:
     writer.refusal = "stop at once"
     leave(two.engine._path)
     assert is_sealed(two)
+    assert rows(two, "SELECT applied_index FROM state") == [(0,)]  # else commands would skip no damaged row

@@ -56,7 +56,7 @@ def leave_cluster(database: sqlite3.Connection, store_id: str | None = None) -> 
     with database:
         database.execute("DELETE FROM notes WHERE name GLOB 'cluster*'")
         database.execute("DELETE FROM log_writers")
-        database.execute("UPDATE state SET store_id = coalesce(?, store_id)", (store_id,))
+        database.execute("UPDATE state SET store_id = coalesce(?, store_id), applied_index = 0", (store_id,))
 
 
 @contextlib.contextmanager

@@ -6,6 +6,7 @@ import contextlib
 import json
 import logging
 import sqlite3
+import traceback
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import asdict, dataclass, field
 from hashlib import sha256
@@ -231,7 +232,9 @@ class Replica:
                 self._write_note(CLUSTER, self.roster.dump())
             state.save()
             connection.execute("COMMIT")
-        except BaseException:
+        except BaseException as error:
+            # The frames may hold unfinished queries, and SQLite replaces no database that is being read.
+            traceback.clear_frames(error.__traceback__)
             if connection.in_transaction:
                 connection.execute("ROLLBACK")
             self._load()
