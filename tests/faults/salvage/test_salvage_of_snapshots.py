@@ -142,7 +142,7 @@ def test_snapshot_that_lost_a_row_is_reported(salvage, damage):
 @pytest.mark.full
 def test_snapshot_may_be_unfinished_without_the_table_of_copies(salvage):
     on_store(salvage.data, lambda store: store.copy("photos", "trial", is_fork=True, rows=1))
-    salvage.zero("bucket_copies")
+    salvage.zero("bucket_copies", "bucket_copies_seals")
     salvage.run()
     assert salvage.buckets_with("may be unfinished") == ["photos@monday"]
     assert salvage.names == ["photos", "photos@monday"]
@@ -166,7 +166,7 @@ def test_fork_that_was_finished_after_the_backup_is_kept_if_it_has_its_own_rows(
     on_store(salvage.data, lambda store: store.copy("photos", "trial", is_fork=True, rows=1))
     run("backup", salvage.data, salvage.backup)
     on_store(salvage.data, finish)
-    salvage.zero(*NAMES, "bucket_copies", *([] if has_rows else ["current"]))
+    salvage.zero(*NAMES, "bucket_copies", "bucket_copies_seals", *([] if has_rows else ["current"]))
     salvage.run()
     assert ("trial" in salvage.names, "trial@" in salvage.names) == (has_rows, False)
     assert salvage.snapshot() == OLD
