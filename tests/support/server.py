@@ -239,6 +239,15 @@ class ServerProcess:
         ) as database:
             return database.execute(query).fetchall()
 
+    def check_rows(self) -> None:
+        """Fail if a row of its database differs from its checksum, or if a request has met such a row."""
+        from bleepstore.sqlite.schema import connect
+        from bleepstore.sqlite.seal_comparison import find_damaged_rows
+
+        with closing(connect(self.data / "metadata.db", read_only=True)) as database:
+            assert find_damaged_rows(database) == []
+        assert self.log_lines("does not match its checksum") == []
+
     def files_with(self, *samples: bytes) -> list[str]:
         """The names of the files in the data directory that contain any of these bytes."""
         names = []

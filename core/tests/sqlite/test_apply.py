@@ -38,6 +38,7 @@ from bleepstore.sqlite.apply.machine import APPLY, State
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD
 from bleepstore.sqlite.apply.usage_counters import COUNT
 from bleepstore.sqlite.rows import OVERHEAD, USAGE, dump_attributes, load_attributes, usage_values
+from bleepstore.sqlite.seal_comparison import find_damaged_rows
 from bleepstore.sqlite.seal_filling import FillSeals
 from bleepstore.sqlite.shrinking import Shrink
 from hypothesis import HealthCheck, given, settings
@@ -318,7 +319,8 @@ def test_database_read_again_after_a_rollback_goes_on_the_same(
 
 
 def check_blobs(db: sqlite3.Connection) -> None:
-    """Check the reference counts of all blobs against a full count."""
+    """Check the reference counts of all blobs against a full count, and all seals."""
+    assert find_damaged_rows(db) == []
     names = Counter(
         blob
         for (blob,) in db.execute(

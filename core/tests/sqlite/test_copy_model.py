@@ -27,6 +27,7 @@ from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD
 from bleepstore.sqlite.apply.references import LIST_COLUMNS
 from bleepstore.sqlite.apply.usage_counters import COUNT
 from bleepstore.sqlite.rows import OVERHEAD, USAGE, load_attributes, usage_values
+from bleepstore.sqlite.seal_comparison import find_damaged_rows
 
 from core.tests.sqlite.copy_histories import MAKERS, OWNER, Commands
 from core.tests.sqlite.test_apply import VERSIONS
@@ -98,6 +99,7 @@ class Model:
                 assert all(limit is None or after <= limit for limit in quota)
             if step % 10 == 0:
                 self.check()
+        assert find_damaged_rows(self.db) == []
         return self
 
     def apply(self, command):

@@ -12,6 +12,7 @@ def server(tmp_path_factory):
     server = encrypting_server(tmp_path_factory.mktemp("encryption"))
     try:
         yield server.start()
+        server.check_rows()
     finally:
         server.kill()
 

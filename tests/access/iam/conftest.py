@@ -23,6 +23,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServerProcess]:
     server = ServerProcess(tmp_path_factory.mktemp("iam"), workers=2)
     try:
         yield server.start()
+        server.check_rows()
         assert server.stop() == 0
     finally:
         server.kill()

@@ -9,6 +9,7 @@ def server(tmp_path_factory):
     server = job_server(tmp_path_factory.mktemp("jobs"))
     try:
         yield server.start()
+        server.check_rows()
     finally:
         server.kill()
 

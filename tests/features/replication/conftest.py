@@ -9,6 +9,7 @@ def server(tmp_path_factory):
     server = replicating_server(tmp_path_factory.mktemp("replication"), retry_interval="300ms")
     try:
         yield server.start()
+        server.check_rows()
     finally:
         server.kill()
 

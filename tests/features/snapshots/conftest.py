@@ -9,6 +9,7 @@ def server(tmp_path_factory):
     server = snapshot_server(tmp_path_factory.mktemp("snapshots"))
     try:
         yield server.start()
+        server.check_rows()
     finally:
         server.kill()
     assert not server.log_lines("Traceback")

@@ -11,6 +11,7 @@ def server(tmp_path_factory):
     server = encrypting_server(tmp_path_factory.mktemp("model"), server=settings)
     try:
         yield server.start()
+        server.check_rows()
     finally:
         server.kill()
     assert not server.log_lines("Traceback")

@@ -264,7 +264,9 @@ def load_properties(columns: Sequence[Any]) -> ObjectProperties:
 
 # The attributes are one column, because they are always read together.
 # Keys are sorted, so that a command gives the same row whether or not it was encoded and decoded before.
-_dumps = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), sort_keys=True).encode
+_dumps = json.JSONEncoder(
+    ensure_ascii=False, check_circular=False, separators=(",", ":"), sort_keys=True
+).encode
 _scan = json.JSONDecoder().scan_once  # type: ignore[attr-defined]  # decode() without its two checks
 _encryption_fields = attrgetter(*(field.name for field in fields(Encryption)))
 IS_ENCRYPTED = "json_extract(attributes, '$[4][1]') > 0"
