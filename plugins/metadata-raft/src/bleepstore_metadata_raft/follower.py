@@ -13,9 +13,6 @@ from itertools import groupby
 from pathlib import Path
 from typing import Any, Protocol
 
-from bleepstore.metadata import commands as c
-from bleepstore.metadata import job_commands, replication_commands
-from bleepstore.metadata.bucket_copies import CopyRows
 from bleepstore.metadata.commands import Command
 from bleepstore.sqlite.integrity import is_damage, record_damage
 from bleepstore.sqlite.statement_threads import in_thread
@@ -37,19 +34,14 @@ OLD_COPY_DELAY = 1.0
 """Seconds before the next copy, if a copy lacked entries that this node has applied."""
 MAY_BE_DAMAGE = (sqlite3.IntegrityError, AssertionError, AttributeError, LookupError, TypeError, ValueError)
 """A command may fail with these if it has used a damaged row before any check."""
-ON_THE_LOOP = (
-    *(c.CreateUpload, c.CompleteUpload, c.AbortUpload, c.CopyObject, c.RestoreVersion, c.RekeyVersion),
-    *(CopyRows, c.ForgetGarbage, replication_commands.WalkExisting, replication_commands.QueueVersions),
-    *(job_commands.AddJobTasks, job_commands.RecordJobTasks, job_commands.ForgetJobTasks),
-)
-"""These change a limited number of rows. In a thread, each seal would wait for the interpreter lock."""
 
 log = logging.getLogger("bleepstore.cluster")
 
 
 def _is_short(entry: Entry) -> bool:
+    """Whether the loop applies it. In a thread, each seal would wait for the interpreter lock."""
     commands = (one.command if isinstance(one, StoreTaskCommand) else one for one in entry.commands)
-    return all(command.is_short or isinstance(command, ON_THE_LOOP) for command in commands)
+    return all(command.is_short for command in commands)
 
 
 class FetchCopy(Protocol):
