@@ -19,6 +19,7 @@ from bleepstore.metadata import ObjectProperties
 from bleepstore.metadata.commands import CommitObject, Content
 from bleepstore.settings import MetadataSettings, Settings
 from bleepstore.sqlite.plugin import SqliteSettings
+from bleepstore.sqlite.seals import keep_seals
 from bleepstore.terminal import NO_STORE
 from bleepstore.upkeep.cleanup import remove_garbage
 from bleepstore.upkeep.scrub import Finding, Scrub
@@ -348,6 +349,7 @@ def test_running_server_scrubs_overdue_slices_by_default(store: Store) -> None:
     ScrubProgress(began=0, scheduled=0, worked=0, next_slice=int(ending, 16)).save(store.data)
     old = store.blob_of("large")
     database = sqlite3.connect(store.data / "metadata.db")
+    keep_seals(database)
     database.execute(
         "UPDATE current SET blob = ? WHERE key = CAST('large' AS BLOB)", (old.name[:-2] + ending,)
     )

@@ -9,6 +9,7 @@ import sqlite3
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from pathlib import Path
+from time import monotonic
 from typing import Any
 
 from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable
@@ -22,7 +23,9 @@ from bleepstore.sqlite.statement_threads import in_thread
 ROWS = 300
 """Rows of one step."""
 PAUSE = 0.01
-"""Seconds between two steps."""
+"""Minimum seconds between two steps."""
+PAUSE_FACTOR = 4
+"""A pause is this many times as long as its step, so that a busy or slow machine fills more slowly."""
 INTERVAL = 1.0
 """Seconds between two checks for missing seals. A node may get the database of an older release."""
 UNFINISHED = f"SELECT done, total FROM seal_progress WHERE tables < {len(SEALED)}"
@@ -95,6 +98,7 @@ def _next_rows(database: sqlite3.Connection, table: str, cursor: list[Any], limi
 async def fill_in_background(path: Path, reader: Reader, apply: Callable[..., Awaitable[Any]]) -> None:
     """Runs until it is cancelled. ``apply`` runs a command."""
     while True:
+        begun = monotonic()
         try:
             for done, total in (unfinished := reader.few_rows(UNFINISHED, ())):
                 counted = await _count_rows(path) if done and total is None else None
@@ -102,7 +106,8 @@ async def fill_in_background(path: Path, reader: Reader, apply: Callable[..., Aw
         except (MetadataBusy, MetadataFull, MetadataUnavailable, sqlite3.Error) as error:
             log.debug("rows could not get their checksums, next attempt later: %s", error)
             unfinished = []
-        await asyncio.sleep(PAUSE if unfinished else INTERVAL)
+        pause = max(PAUSE, PAUSE_FACTOR * (monotonic() - begun))
+        await asyncio.sleep(min(pause, INTERVAL) if unfinished else INTERVAL)
 
 
 async def _count_rows(path: Path) -> int:
