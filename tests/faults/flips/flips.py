@@ -44,7 +44,7 @@ UNNOTICED, WRONG, ALLOWED, DELETED, UNRECORDED, UNEXPLAINED = FAULTS = (
     "a denied request was allowed",
     "background work deleted an intact object or its bytes",
     "a read gave 500, and no problem was recorded",
-    "the start failed without the `salvage` command",
+    "the start or scrub failed without the `salvage` command",
 )
 KEPT = {"current": "*", "history": "*", "locks": "*", "segments": "*", "uploads": "*", "inline": "blob, data"}
 """The columns by which rows are compared before and after the background work."""
@@ -102,9 +102,11 @@ class Flips:
                 if life.is_clean and life.before != self.right.before and life.after == self.right.after:
                     self._damage(flip, is_checked=is_checked)  # background work has deleted the damaged row
                     life.is_clean = asyncio.run(self._only_scrub())
+        except Exception as error:
+            is_refusal = isinstance(error, StartFailed) and "bleepstore salvage" in str(error)
+            found = {REFUSED if is_refusal else UNEXPLAINED: repr(error)}
+        else:
             found = dict(self._judge(life, stored))
-        except StartFailed as error:
-            found = {REFUSED if "bleepstore salvage" in str(error) else UNEXPLAINED: str(error)}
         self.counts.update(found.keys())
         return [f"{kind}: {example}" for kind, example in found.items() if kind in FAULTS]
 
