@@ -141,8 +141,8 @@ def test_damaged_row_that_an_older_release_has_saved_is_noticed_by_its_readers(s
     assert refusal in store.run("export", store.url, tmp_path / "out", status=2)
     output = store.run("restore", tmp_path / "new", store.url, status=2)
     assert refusal in output
-    run(*salvage_as_printed(output, tmp_path / "salvaged"), status=1)
-    assert store.objects(tmp_path / "salvaged").items() >= LATER.items()
+    run(*salvage_as_printed(output, tmp_path / "salvaged"))
+    assert store.objects(tmp_path / "salvaged") == FILES | LATER
     store.run("restore", tmp_path / "new", store.url, "--number", 1)
     assert refusal in store.run("backups", "get", "s3://photos/", tmp_path / "new", status=2)
     assert store.objects(tmp_path / "new") == FILES
