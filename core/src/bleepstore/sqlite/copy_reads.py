@@ -21,7 +21,8 @@ from bleepstore.metadata.commands import COPY_LEVEL
 from bleepstore.sqlite.copy_differences import differences
 from bleepstore.sqlite.copy_quota import check_quota
 from bleepstore.sqlite.copy_tables import IS_SNAPSHOT_OF
-from bleepstore.sqlite.intact_pages import KeyRange, checked_page
+from bleepstore.sqlite.intact_pages import checked_page
+from bleepstore.sqlite.key_ranges import KeyRange
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.rows import BUCKET_COLUMNS, bucket_record
 

@@ -53,9 +53,10 @@ from bleepstore.sqlite.apply.dialect_note import DIALECT_QUERY
 from bleepstore.sqlite.apply.references import segment_spans
 from bleepstore.sqlite.apply.upkeep_commands import FIRST_ACCOUNT
 from bleepstore.sqlite.copy_reads import SqliteCopyReads
-from bleepstore.sqlite.intact_pages import KeyRange, checked_page
+from bleepstore.sqlite.intact_pages import checked_page
 from bleepstore.sqlite.job_reads import SqliteJobReads
 from bleepstore.sqlite.key_listing import objects_page, uploads_page
+from bleepstore.sqlite.key_ranges import KeyRange
 from bleepstore.sqlite.read_horizon import ReadHorizon
 from bleepstore.sqlite.reader import LEVEL, Reader
 from bleepstore.sqlite.rehearsal_reads import SqliteRehearsalReads

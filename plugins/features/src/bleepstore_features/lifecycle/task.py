@@ -151,7 +151,7 @@ class Walk:
         count = 0
         async for listed in uploads(metadata, self._bucket):
             upload = await self._checked(listed)
-            due = upload and rules.upload_expiration(upload.key, upload.created)
+            due = None if upload is None else rules.upload_expiration(upload.key, upload.created)
             if upload is not None and due is not None and due.at <= self.now:
                 await self._add(partial(self._abort, upload))
             if (count := count + 1) % PAGE == 0:
