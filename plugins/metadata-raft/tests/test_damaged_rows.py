@@ -11,8 +11,9 @@ import pytest
 from bleepstore.metadata import MetadataDamaged, MetadataFull
 from bleepstore.metadata import commands as c
 from bleepstore.problems import Problems
+from bleepstore.sqlite.damaged_values import DamagedRow
 from bleepstore.sqlite.disk_reserve import DiskReserve
-from bleepstore.sqlite.integrity import DAMAGED_METADATA, DamagedRow, find_damage
+from bleepstore.sqlite.integrity import DAMAGED_METADATA, find_damage
 from bleepstore.sqlite.schema import connect
 from bleepstore.sqlite.seal_filling import FillSeals
 from bleepstore.sqlite.seal_tables import SEALED

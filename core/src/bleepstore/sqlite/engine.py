@@ -47,7 +47,7 @@ from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.reads import SqliteReads
 from bleepstore.sqlite.scan import Scan
 from bleepstore.sqlite.schema import connect, open_writer
-from bleepstore.sqlite.seal_filling import fill_in_background
+from bleepstore.sqlite.seal_task import fill_in_background
 from bleepstore.sqlite.shrinking import Shrinking
 from bleepstore.sqlite.statement_threads import in_thread
 from bleepstore.sqlite.writer import Writer

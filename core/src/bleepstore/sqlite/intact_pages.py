@@ -14,7 +14,7 @@ from contextlib import suppress
 from typing import Any, Generic, TypeVar
 
 from bleepstore.metadata import MetadataDamaged
-from bleepstore.sqlite.integrity import any_text
+from bleepstore.sqlite.damaged_values import any_text
 from bleepstore.sqlite.key_ranges import Key, KeyRange
 from bleepstore.sqlite.reader import Reader
 from bleepstore.turns import in_turns

@@ -6,28 +6,18 @@ value that leaves the order of the keys intact, so the rows are also compared wi
 
 from __future__ import annotations
 
-import contextlib
 import sqlite3
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 from bleepstore.metadata import MetadataDamaged, MetadataUnavailable
 from bleepstore.problems import Problem, Problems
+from bleepstore.sqlite.damaged_values import MAX_FINDINGS, MISMATCH, any_text
 from bleepstore.storage import Damaged
 
-MAX_FINDINGS = 10
 DAMAGED_METADATA = "damaged-metadata"
 """The kind of the problem."""
 SALVAGE = "`bleepstore salvage DIR NEW` builds a new store from the rows that can be read"
-MISMATCH = "a row of the table {} does not match its checksum"
-
-
-class DamagedRow(sqlite3.DatabaseError):
-    """A row differs from its seal. It is not a refusal, because other replicas would accept the command."""
-
-    def __init__(self, table: str) -> None:
-        super().__init__(MISMATCH.format(table))
-        self.sqlite_errorcode = sqlite3.SQLITE_CORRUPT
 
 
 class DamagedInline(Damaged):
@@ -77,16 +67,6 @@ def is_damage(error: BaseException) -> bool:
         return True  # from a trigger
     code = getattr(error, "sqlite_errorcode", 0) & 0xFF
     return isinstance(error, sqlite3.Error) and code in (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
-
-
-@contextlib.contextmanager
-def any_text(database: sqlite3.Connection) -> Iterator[None]:
-    """In this block, a text that is not UTF-8 is read with replacement characters."""
-    before, database.text_factory = database.text_factory, lambda text: text.decode(errors="replace")
-    try:
-        yield
-    finally:
-        database.text_factory = before
 
 
 def find_damage(database: sqlite3.Connection) -> Sequence[str]:

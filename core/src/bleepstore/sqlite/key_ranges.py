@@ -6,7 +6,8 @@ import sqlite3
 from collections.abc import Sequence
 from typing import Any, NamedTuple, TypeAlias
 
-from bleepstore.sqlite.integrity import any_text, is_damage
+from bleepstore.sqlite.damaged_values import any_text
+from bleepstore.sqlite.integrity import is_damage
 from bleepstore.sqlite.seals import sealed_tables
 
 Key: TypeAlias = tuple[Any, ...]

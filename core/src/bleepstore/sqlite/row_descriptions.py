@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from bleepstore.sqlite.integrity import MISMATCH, any_text
+from bleepstore.sqlite.damaged_values import MISMATCH, any_text
 from bleepstore.sqlite.seal_tables import SEALED
 
 _BUCKET_COLUMNS = {"buckets": "id", "bucket_copies": "target", "copied_keys": "target"}

@@ -7,7 +7,7 @@ import sqlite3
 from collections.abc import Collection, Iterator
 from typing import Any
 
-from bleepstore.sqlite.integrity import MAX_FINDINGS
+from bleepstore.sqlite.damaged_values import MAX_FINDINGS
 from bleepstore.sqlite.row_descriptions import DamagedKey, describe_rows
 from bleepstore.sqlite.seal_tables import SEALED, fits
 from bleepstore.sqlite.seals import sealed_tables

@@ -1,37 +1,19 @@
-"""Seals the rows that an older release has written, in short steps between the writes of clients."""
+"""The command FillSeals, which seals some of the rows that an older release has written."""
 
 from __future__ import annotations
 
-import asyncio
-import contextlib
-import logging
 import sqlite3
-from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from pathlib import Path
-from time import monotonic
 from typing import Any
 
-from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable
 from bleepstore.metadata.commands import Command
-from bleepstore.sqlite.integrity import any_text
-from bleepstore.sqlite.reader import Reader
-from bleepstore.sqlite.schema import connect
+from bleepstore.sqlite.damaged_values import any_text
 from bleepstore.sqlite.seal_tables import SEALED, key_order
-from bleepstore.sqlite.statement_threads import in_thread
 
 ROWS = 300
 """Rows of one step."""
-PAUSE = 0.01
-"""Minimum seconds between two steps."""
-PAUSE_FACTOR = 4
-"""A pause is this many times as long as its step, so that a busy or slow machine fills more slowly."""
-INTERVAL = 1.0
-"""Seconds between two checks for missing seals. A node may get the database of an older release."""
 UNFINISHED = f"SELECT done, total FROM seal_progress WHERE tables < {len(SEALED)}"
 """The rows that were sealed, and their number at the beginning or NULL. No row: all tables are sealed."""
-
-log = logging.getLogger("bleepstore.sqlite")
 
 
 @dataclass(slots=True, kw_only=True)
@@ -93,24 +75,3 @@ def _next_rows(database: sqlite3.Connection, table: str, cursor: list[Any], limi
         query = f"SELECT {sealed.columns} FROM {table} WHERE {where} ORDER BY {key_order(table)} LIMIT ?"
         rows += database.execute(query, (*values, limit - len(rows)))
     return rows
-
-
-async def fill_in_background(path: Path, reader: Reader, apply: Callable[..., Awaitable[Any]]) -> None:
-    """Runs until it is cancelled. ``apply`` runs a command."""
-    while True:
-        begun = monotonic()
-        try:
-            for done, total in (unfinished := reader.few_rows(UNFINISHED, ())):
-                counted = await _count_rows(path) if done and total is None else None
-                await apply(FillSeals(id="", at=0, total=counted))
-        except (MetadataBusy, MetadataFull, MetadataUnavailable, sqlite3.Error) as error:
-            log.debug("rows could not get their checksums, next attempt later: %s", error)
-            unfinished = []
-        pause = max(PAUSE, PAUSE_FACTOR * (monotonic() - begun))
-        await asyncio.sleep(min(pause, INTERVAL) if unfinished else INTERVAL)
-
-
-async def _count_rows(path: Path) -> int:
-    query = "SELECT " + " + ".join(f"(SELECT count(*) FROM {table})" for table in SEALED)
-    with contextlib.closing(connect(path, read_only=True)) as connection:
-        return int(await in_thread(connection, lambda: connection.execute(query).fetchone()[0]))

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from functools import cache
 from typing import Any
 
-from bleepstore.sqlite.integrity import MISMATCH, DamagedRow
+from bleepstore.sqlite.damaged_values import MISMATCH, DamagedRow
 from bleepstore.sqlite.restore_notes import LAST_RESTORE
 from bleepstore.sqlite.rows import HIDDEN_NULL
 from bleepstore.sqlite.seal_tables import SEALED, seal, seal_statements
