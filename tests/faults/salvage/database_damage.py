@@ -72,8 +72,9 @@ def place_of(database: Path, table: str, data: bytes) -> int:
     return next(at for at in places if at >= 0)
 
 
-def change(database: Path, statement: str) -> None:
+def change(database: Path, statement: str, *, with_seals: bool = True) -> None:
     """Change values as flipped bits would have done before the rows got their seals."""
     with contextlib.closing(sqlite3.connect(database)) as connection, connection:
-        keep_seals(connection)
+        if with_seals:
+            keep_seals(connection)
         assert connection.execute(statement).rowcount

@@ -166,7 +166,9 @@ def test_fork_that_was_finished_after_the_backup_is_kept_if_it_has_its_own_rows(
     on_store(salvage.data, lambda store: store.copy("photos", "trial", is_fork=True, rows=1))
     run("backup", salvage.data, salvage.backup)
     on_store(salvage.data, finish)
-    salvage.zero(*NAMES, "bucket_copies", "bucket_copies_seals", *([] if has_rows else ["current"]))
+    salvage.zero(
+        *NAMES, "bucket_copies", "bucket_copies_seals", *([] if has_rows else ["current", "current_seals"])
+    )
     salvage.run()
     assert ("trial" in salvage.names, "trial@" in salvage.names) == (has_rows, False)
     assert salvage.snapshot() == OLD
