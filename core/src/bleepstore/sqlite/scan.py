@@ -36,8 +36,8 @@ from bleepstore.metadata.search import FoundObject, search_slices
 from bleepstore.shares import Slots
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD, LIMITED, without_annotations
 from bleepstore.sqlite.apply.usage_counters import COUNT
+from bleepstore.sqlite.damaged_values import DamagedRow
 from bleepstore.sqlite.integrity import (
-    DamagedRow,
     find_broken_structure,
     is_damage,
     record_damage,
