@@ -39,6 +39,7 @@ CASES = {
     "GET": ("GET", "/bucket/{key}", b""),
     "HEAD": ("HEAD", "/bucket/{key}", b""),
     "listing": ("GET", "/bucket?list-type=2&max-keys=10&prefix={key:.8}", b""),
+    "overwrite": ("PUT", "/bucket/{key}", b"y" * 1000),
     "DELETE": ("DELETE", "/bucket/{key}", b""),
 }
 """Method, target and body. A listing has ten keys."""
@@ -58,9 +59,9 @@ class CountedServer:
         self._pid, self._folder, self._commands, self._connection = pid, folder, commands, connection
         self._now = float(counted_server.EPOCH)
 
-    def request(self, method: str, target: str, body: bytes = b"") -> None:
+    def request(self, method: str, target: str, body: bytes = b"", **headers: str) -> None:
         """Send head and body at once to a waiting server, so that it always takes the same steps."""
-        headers = {"Host": "127.0.0.1", **({"Content-Length": str(len(body))} if method == "PUT" else {})}
+        headers |= {"Host": "127.0.0.1", **({"Content-Length": str(len(body))} if method == "PUT" else {})}
         signer, now = Signer(FIRST.access_key, FIRST.secret_key), datetime.fromtimestamp(self._now, UTC)
         signed = signer.sign(method, target, headers, hashlib.sha256(body).hexdigest(), at=now)
         lines = "".join(f"{name}: {value}\r\n" for name, value in signed.headers.items())
@@ -159,7 +160,7 @@ def running(code: Mapping[str, str], folder: Path, valgrind: str | None) -> Iter
 
 
 def measure(server: CountedServer, requests_per_step: int) -> dict[str, float]:
-    """The instructions of the start, and of one request of each case."""
+    """The instructions of the start, of one request of each case, and of one object in a fork."""
 
     def send(case: str, numbers: Sequence[int]) -> None:
         method, target, body = CASES[case]
@@ -179,6 +180,11 @@ def measure(server: CountedServer, requests_per_step: int) -> dict[str, float]:
             server.step()
         after = server.count()
         counts[case], before = (after - before) / (STEPS * requests_per_step), after
+    send("PUT", range(STEPS * requests_per_step))
+    for name in ("first", "second"):  # the first fork imports the code, and the second one is counted
+        before = server.count()
+        server.request("PUT", f"/{name}", **{"X-Tigris-Fork-Source-Bucket": "bucket"})
+    counts["fork"] = (server.count() - before) / (STEPS * requests_per_step)
     return counts
 
 

@@ -12,7 +12,7 @@ from tests.support.repository import ROOT
 def test_server_answers_each_case_while_its_clock_stands_still(tmp_path, monkeypatch):
     monkeypatch.setattr(instructions, "QUIET_TIME", 0.001)
     with instructions.running({}, tmp_path / "server", None) as server:
-        assert list(instructions.measure(server, 1)) == ["start", *instructions.CASES]
+        assert list(instructions.measure(server, 1)) == ["start", *instructions.CASES, "fork"]
         with pytest.raises(RuntimeError, match="404"):
             server.request("GET", "/bucket/missing")
 
@@ -25,4 +25,4 @@ def test_two_counts_of_one_commit_agree():
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     ratios = [float(line.split("|")[-2]) for line in done.stdout.splitlines()[2:]]
-    assert ratios == [pytest.approx(1, abs=0.005)] * 6, done.stdout
+    assert ratios == [pytest.approx(1, abs=0.005)] * 8, done.stdout

@@ -12,7 +12,7 @@ from __future__ import annotations
 import logging
 import sqlite3
 from collections.abc import Iterator
-from functools import cache
+from functools import cache, lru_cache
 from typing import Any
 
 from bleepstore.sqlite.damaged_values import MISMATCH, DamagedRow
@@ -103,7 +103,7 @@ def _key_condition(table: str, length: int) -> str:
     return " AND ".join(f"{name} = ?{number}" for number, name in enumerate(names, 1))
 
 
-@cache
+@lru_cache(maxsize=256)
 def _comparison(table: str, where: str) -> str:
     """A seal also covers the key. So equal sums mean equal rows, and no join is needed."""
     rows = f"SELECT seal({SEALED[table].columns}) AS seal FROM {table} WHERE {where}"
