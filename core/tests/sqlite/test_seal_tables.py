@@ -4,6 +4,7 @@ import re
 from pathlib import Path
 
 from bleepstore.sqlite.rows import OBJECT_COLUMNS
+from bleepstore.sqlite.salvaging.table_shapes import table_shapes
 from bleepstore.sqlite.seal_tables import SEALED, fits, seal
 from bleepstore.sqlite.seals import begin_seals
 
@@ -33,8 +34,17 @@ def test_seals_cover_all_columns_except_the_counters_of_usage(new_database):
 def test_keys_of_seals_have_the_types_of_their_tables(new_database):
     begin_seals(database := new_database())
     for table in SEALED:
-        keys = types_of(database, f"{table}_seals").items() - {("seal", "INTEGER")}
+        keys = types_of(database, f"{table}_seals").items() - {("seal", "INTEGER"), ("mark", "TEXT")}
         assert keys <= types_of(database, table).items(), table
+
+
+def test_salvage_of_an_older_release_takes_no_seal_for_a_row(new_database):
+    begin_seals(database := new_database())
+    samples = {"INTEGER": 2, "TEXT": bytearray(b"a"), "BLOB": b"a"}
+    shapes = [shape for name, shape in table_shapes().items() if "seal" not in name]
+    for table in SEALED:
+        record = [samples[kind] for kind in types_of(database, f"{table}_seals").values()]
+        assert [shape.name for shape in shapes if shape.row(record, 1, exact=True)] == [], table
 
 
 def test_seal_of_a_row_is_the_same_in_each_python():

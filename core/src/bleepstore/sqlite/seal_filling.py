@@ -38,7 +38,8 @@ def fill_seals(database: sqlite3.Connection, command: FillSeals) -> None:
         marks = [f"?{number}" for number in range(1, sealed.columns.count(",") + 2)]
         # The triggers have sealed the rows that were written in the meantime.
         values = f"{', '.join(marks[: sealed.width])}, seal({', '.join(marks)})"
-        database.executemany(f"INSERT OR IGNORE INTO {table}_seals VALUES ({values})", rows)
+        insert = f"INSERT OR IGNORE INTO {table}_seals ({sealed.keys}, seal) VALUES ({values})"
+        database.executemany(insert, rows)
         left, done = left - len(rows), done + len(rows)
         if left == 0:
             cursor = [*rows[-1][: sealed.width], None, None, None][:4]

@@ -96,11 +96,15 @@ def key_order(table: str) -> str:
 
 
 def seal_statements() -> list[str]:
-    """The statements that create the tables. Release 0.5 accepts them as harmless (``foreign_schema``)."""
+    """The statements that create the tables. Release 0.5 accepts them as harmless (``foreign_schema``).
+
+    Its salvage assigns unknown pages to tables by the types of their values. With ``mark``, no table fits.
+    """
     return [
         *(
             f"CREATE TABLE IF NOT EXISTS {table}_seals "
-            f"({sealed.typed_keys}, seal INTEGER, PRIMARY KEY ({key_order(table)})) WITHOUT ROWID"
+            f"({sealed.typed_keys}, seal INTEGER, mark TEXT DEFAULT '', "
+            f"PRIMARY KEY ({key_order(table)})) WITHOUT ROWID"
             for table, sealed in SEALED.items()
         ),
         "CREATE INDEX IF NOT EXISTS buckets_seals_by_name ON buckets_seals (name)",

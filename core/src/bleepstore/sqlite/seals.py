@@ -1,7 +1,9 @@
 """Keeps the seals of rows up to date, and compares rows with them. See ``seal_tables``.
 
 Temporary triggers of the writing connection seal each new row, and refuse to change or delete a damaged one.
-Code that decides something by a row, or by the absence of a row, calls :func:`check`.
+Code that decides something by a row, or by the absence of a row, calls :func:`check`. A damaged key is out of
+order, and which rows it hides depends on the search and changes with each write. So a check must search as
+the read does, and no write to that table may come between the two.
 
 Older releases change rows without their seals. So seals are trusted only while ``state.gains`` ends with a
 space, which each commit of an older release removes, and while no older release has restored the store.
@@ -160,7 +162,8 @@ def _triggers() -> Iterator[str]:
         columns, is_sealed = sealed.columns.split(", "), f"(SELECT tables > {number} FROM seal_progress)"
         new, old = [f"NEW.{name}" for name in columns], ", ".join(f"OLD.{name}" for name in columns)
         fail = f"RAISE(ABORT, '{MISMATCH.format(table)}')"
-        add = f"""INSERT INTO {table}_seals VALUES ({", ".join(new[: sealed.width])}, seal({", ".join(new)}))
+        add = f"""INSERT INTO {table}_seals ({sealed.keys}, seal)
+            VALUES ({", ".join(new[: sealed.width])}, seal({", ".join(new)}))
             ON CONFLICT ({sealed.keys}) DO UPDATE SET seal = iif({is_sealed}, {fail}, excluded.seal);"""
         remove = f"""DELETE FROM {table}_seals WHERE {sealed.same_key("OLD")} AND seal = seal({old});
             SELECT {fail} WHERE changes() = 0 AND {is_sealed};"""

@@ -38,17 +38,17 @@ def copy(transaction: Transaction, source: Place, target: Place) -> None:
     """Give a new version the annotations of another one. Call it before that one is deleted."""
     db = transaction.connection
     check(db, "annotations", *source)
-    copied = db.execute(
+    shared = db.execute(
+        f"INSERT INTO blobs (id, size, kind, refs) SELECT blob, size, {INLINE}, 2 FROM annotations "
+        f"WHERE {OF_VERSION} ON CONFLICT (id) DO UPDATE SET refs = refs + 1",
+        source,
+    )
+    if not shared.rowcount:
+        return
+    db.execute(
         f"INSERT INTO annotations (bucket_id, key, seq, {COLUMNS}) "
         f"SELECT ?, ?, ?, {COLUMNS} FROM annotations WHERE {OF_VERSION}",
         (*target, *source),
-    )
-    if not copied.rowcount:
-        return
-    db.execute(
-        f"INSERT INTO blobs (id, size, kind, refs) SELECT blob, size, {INLINE}, 2 FROM annotations "
-        f"WHERE {OF_VERSION} ON CONFLICT (id) DO UPDATE SET refs = refs + 1",
-        target,
     )
     mark_bucket(transaction, target[0])
     if transaction.usage.counts_overhead(target[0]):

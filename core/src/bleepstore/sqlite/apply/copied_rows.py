@@ -16,6 +16,7 @@ from bleepstore.metadata.encryption import BLOCK, TAG
 from bleepstore.sqlite.apply import annotation_rows, overhead
 from bleepstore.sqlite.apply.references import LIST_COLUMNS
 from bleepstore.sqlite.apply.transaction import Transaction
+from bleepstore.sqlite.damaged_values import DamagedRow
 from bleepstore.sqlite.seals import check, check_where
 
 _ROWS = """FROM current c WHERE bucket_id = :source AND key BETWEEN :first AND :last
@@ -60,9 +61,9 @@ _COPY_LISTS = (
         f"SELECT new, {columns} FROM {_LISTS} CROSS JOIN {table} WHERE list = old"
         for table, columns in LIST_COLUMNS.items()
     ),
-    f"""UPDATE current SET segments = new FROM {_LISTS}
-        WHERE bucket_id = :target AND current.key BETWEEN :first AND :last AND current.key = l.key""",
 )
+_USE_COPIED_LISTS = f"""UPDATE current SET segments = new FROM {_LISTS}
+    WHERE bucket_id = :target AND current.key BETWEEN :first AND :last AND current.key = l.key"""
 _ANNOTATED = f"SELECT key, seq {_ROWS} AND EXISTS (SELECT 1 {_ANNOTATIONS}) ORDER BY key"
 
 
@@ -111,27 +112,32 @@ def _copy(transaction: Transaction, source: int, target: int, first: bytes, last
     objects, size, lists = db.execute(query, values).fetchone()
     if not objects:
         return
-    if transaction.facts(target).name.endswith(HIDDEN):
-        db.execute(_INTO_FORK, {**values, "owner": usage.owner(target)})
-    else:
-        db.execute(_INTO_SNAPSHOT, values)
+    # The source is read before ``current`` changes, because a damaged key could then hide rows.
+    annotated = []
+    if transaction.facts(source).annotated:
+        check_where(db, "annotations", "bucket_id = :source AND key BETWEEN :first AND :last", values)
+        annotated = db.execute(_ANNOTATED, values).fetchall()
     db.execute(_SHARE, values)
     if lists:
         for table in LIST_COLUMNS:
             check_where(db, table, f"list IN (SELECT segments {_ROWS})", values)
         for statement in _COPY_LISTS:
             db.execute(statement, {**values, "seq": transaction.seq})
-        transaction.seq += lists
+    if transaction.facts(target).name.endswith(HIDDEN):
+        db.execute(_INTO_FORK, {**values, "owner": usage.owner(target)})
+    else:
+        db.execute(_INTO_SNAPSHOT, values)
+    if lists and db.execute(_USE_COPIED_LISTS, {**values, "seq": transaction.seq}).rowcount != lists:
+        raise DamagedRow("current")
+    transaction.seq += lists
     more, counts_overhead = 0, usage.counts_overhead(target)
     if counts_overhead:
         query = f"SELECT sum({overhead.OF_VERSION}) {_ROWS}"
         (more,) = db.execute(query, {**values, "source": target}).fetchone()
     usage.add(target, objects, size, overhead=more)
-    if transaction.facts(source).annotated:
-        check_where(db, "annotations", "bucket_id = :source AND key BETWEEN :first AND :last", values)
-        for key, seq in db.execute(_ANNOTATED, values).fetchall():
-            annotation_rows.copy(transaction, (source, key, seq), (target, key, seq))
-            more += annotation_rows.overhead_of(transaction, (target, key, seq)) if counts_overhead else 0
+    for key, seq in annotated:
+        annotation_rows.copy(transaction, (source, key, seq), (target, key, seq))
+        more += annotation_rows.overhead_of(transaction, (target, key, seq)) if counts_overhead else 0
     db.execute(
         "UPDATE bucket_copies SET objects = max(objects - ?, 0), bytes = max(bytes - ?, 0) WHERE target = ?",
         (objects, size + more, target),

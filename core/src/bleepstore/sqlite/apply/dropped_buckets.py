@@ -10,7 +10,7 @@ from bleepstore.sqlite.apply.copy_commands import is_running, rename_bucket
 from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow
 from bleepstore.sqlite.apply.transaction import Transaction
 from bleepstore.sqlite.seal_tables import SEALED
-from bleepstore.sqlite.seals import check
+from bleepstore.sqlite.seals import check, check_where
 
 _NEXT_VERSION = f"""SELECT key, {{marker}},
         1 + max(parts, (SELECT count(*) FROM segments WHERE list = v.segments))
@@ -61,10 +61,14 @@ def drop_rows(transaction: Transaction, command: DropRows) -> bool:
     seq, left = transaction.next(), max(command.rows, 1)
     write = DeleteObject(id=command.id, at=command.at, bucket=target, key="")
     # A key never has older versions without its latest one.
-    for table, query in (("history", _NEXT_OLDER), ("current", _NEXT_CURRENT)):
+    for table, order, query in (
+        ("history", "key DESC, seq", _NEXT_OLDER),
+        ("current", "key DESC", _NEXT_CURRENT),
+    ):
         while left > 0 and (row := db.execute(query, (target,)).fetchone()):
             key, marker, rows, *columns = row
-            check(db, table, *(target, key, columns[0])[: SEALED[table].width])
+            check_where(db, table, f"bucket_id = ?1 ORDER BY {order} LIMIT 1", (target,))
+            check(db, table, *(target, key, columns[0])[: SEALED[table].width])  # as its deletion searches
             version = key_versions.Found(CurrentRow(*columns), marker == 1, query is _NEXT_CURRENT)
             key_versions.remove(transaction, write, key, version, seq)
             left -= rows

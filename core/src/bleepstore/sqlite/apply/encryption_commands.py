@@ -12,6 +12,7 @@ from bleepstore.sqlite.apply import key_versions, overhead, write_times
 from bleepstore.sqlite.apply.references import Span, add_segments, drop_bytes, release
 from bleepstore.sqlite.apply.transaction import Transaction
 from bleepstore.sqlite.rows import KEY_CHECKSUM, dump_attributes, key_checksum
+from bleepstore.sqlite.seals import check
 
 NO_PART = 0
 """Part number of segments that do not end where the parts of their object end."""
@@ -56,6 +57,7 @@ def rekey_version(transaction: Transaction, command: c.RekeyVersion) -> None:
         # The list gets a new id, so that a reader with the old key never finds the new blobs.
         if row.segments is not None:
             drop_bytes(db, seq, row.segments)
+            check(db, "parts", row.segments)
             db.execute("UPDATE parts SET list = ? WHERE list = ?", (seq, row.segments))
         spans = [
             Span(name, stored_size(n, command.encryption), None, inline, 0, n) for name, n in command.blobs

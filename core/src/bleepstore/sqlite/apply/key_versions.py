@@ -350,9 +350,11 @@ def _make_room(
     if old is not None:
         db.execute(_KEEP, (write.at, bucket, key))
         return
-    # The latest version may have been a marker. `since IS NULL` protects the dates of older versions.
+    if _newest(transaction, "since", bucket, key) != (None,):
+        return
+    # The latest version was a marker.
     db.execute(
-        "UPDATE history SET since = ?1 WHERE bucket_id = ?2 AND key = ?3 AND since IS NULL "
+        "UPDATE history SET since = ?1 WHERE bucket_id = ?2 AND key = ?3 "
         "AND seq = (SELECT max(seq) FROM history WHERE bucket_id = ?2 AND key = ?3)",
         (write.at, bucket, key),
     )

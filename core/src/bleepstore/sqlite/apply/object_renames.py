@@ -118,6 +118,7 @@ def _delete_source(
     deletion = DeleteObject(
         id=command.id, at=command.at, bucket=command.bucket, key=command.source, origin=command.origin
     )
+    transaction.current(command.bucket, command.source.encode())  # checks it again, after the destination
     key_versions.delete_latest(transaction, deletion, source)
     if command.token is not None:
         _record_token(transaction, command, version)

@@ -167,12 +167,14 @@ def drop_part(connection: sqlite3.Connection, seq: int, segments: int, number: i
         release(connection, seq, blob, token, STORED)
     connection.execute("DELETE FROM segments WHERE list = ? AND part = ?", (segments, number))
     connection.execute("DELETE FROM parts WHERE list = ? AND number = ?", (segments, number))
+    check(connection, "parts", segments, number)  # finds a seal without a row
 
 
 def drop_list(connection: sqlite3.Connection, seq: int, segments: int) -> None:
     """Release and remove a whole list."""
     drop_bytes(connection, seq, segments)
     connection.execute("DELETE FROM parts WHERE list = ?", (segments,))
+    check(connection, "parts", segments)  # finds a seal without a row
 
 
 def drop_bytes(connection: sqlite3.Connection, seq: int, segments: int) -> None:

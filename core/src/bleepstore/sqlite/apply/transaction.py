@@ -21,7 +21,7 @@ from bleepstore.sqlite.apply.event_headers import event_headers
 from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow
 from bleepstore.sqlite.apply.usage_counters import UsageCounters
 from bleepstore.sqlite.seal_tables import SEALED
-from bleepstore.sqlite.seals import begin_seals, check
+from bleepstore.sqlite.seals import begin_seals, check, checked_rows
 from bleepstore.sqlite.watch_tables import LAST_NUMBER
 
 MAX_BUCKETS = MOST_BUCKETS = 10_000  # with its old name
@@ -204,7 +204,7 @@ class Transaction:
     def put_document(self, bucket: int, name: str, body: bytes | None) -> None:
         """Set a document of a bucket; ``None`` removes it. Call it after :meth:`next`."""
         db = self.connection
-        check(db, "bucket_documents", bucket)  # the list of names must not lose one
+        check(db, "bucket_documents", bucket, name)
         if body is None:
             db.execute("DELETE FROM bucket_documents WHERE bucket_id = ? AND name = ?", (bucket, name))
         else:
@@ -213,7 +213,8 @@ class Transaction:
                 "ON CONFLICT (bucket_id, name) DO UPDATE SET body = excluded.body",
                 (bucket, name, body),
             )
-        rows = db.execute("SELECT name FROM bucket_documents WHERE bucket_id = ? ORDER BY name", (bucket,))
+        rows = checked_rows(db, "name", "bucket_documents", "bucket_id = ?1 ORDER BY name", (bucket,))
+        check(db, "buckets", bucket)
         documents = " ".join(name for (name,) in rows)
         db.execute("UPDATE buckets SET documents = ? WHERE id = ?", (documents, bucket))
         self.bucket_seq = self.seq

@@ -133,7 +133,8 @@ SEAL_PROGRESS = Shape(
 def seal_shapes() -> Mapping[str, Shape]:
     shapes = {SEAL_PROGRESS.name: SEAL_PROGRESS}
     for table, sealed in SEALED.items():
-        columns = [Column(*column.split()) for column in f"{sealed.typed_keys}, seal INTEGER".split(", ")]  # type: ignore[arg-type]
+        typed = (column.split() for column in f"{sealed.typed_keys}, seal INTEGER, mark TEXT".split(", "))
+        columns = [Column(name, kind) for name, kind in typed]
         shapes[f"{table}_seals"] = Shape(f"{table}_seals", columns, sealed.keys.split(", "))
     return shapes
 

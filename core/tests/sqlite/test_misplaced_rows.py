@@ -1,0 +1,122 @@
+"""A flipped bit in a key puts a row out of order, and then hides other rows as the table changes.
+
+Each command must still fail, or do the same as in a database without the flip.
+"""
+
+import contextlib
+import random
+import sqlite3
+
+import pytest
+from bleepstore.metadata import Refused
+from bleepstore.metadata.commands import CreateBucket, PutBucketDocument
+from bleepstore.sqlite import schema
+from bleepstore.sqlite.apply.machine import State
+from bleepstore.sqlite.integrity import is_damage
+from bleepstore.sqlite.seal_tables import SEALED
+
+from core.tests.sqlite.conftest import Database
+from core.tests.sqlite.copy_histories import Commands
+from tests.support.runs.chance import SEED, rounds
+
+PAGE = 512
+"""With small pages, few rows make a deep tree."""
+TABLES = ("bucket_documents", "current", "history", "locks", "blobs", "segments", "parts", "annotations")
+INTERIOR = 2
+FIRST_SEED = 1000 * int(SEED or 0)
+
+
+def database(image=None):
+    db = sqlite3.connect(":memory:", isolation_level=None, factory=Database, check_same_thread=False)
+    if image is None:
+        state = "INSERT INTO state VALUES (1, 'store', 1, 0, 0, 0, '[]')"
+        db.executescript(f"PRAGMA page_size = {PAGE}; {schema.DDL} {state}")
+    else:
+        db.deserialize(image)
+    return db
+
+
+def key_offsets(image, number):
+    """Where the first value of each row of a tree begins: https://www.sqlite.org/fileformat2.html."""
+    page = image[(number - 1) * PAGE : number * PAGE]
+    is_interior = page[0] == INTERIOR
+    if is_interior:
+        yield from key_offsets(image, int.from_bytes(page[8:12]))
+    for index in range(int.from_bytes(page[3:5])):
+        cell = int.from_bytes(page[8 + 4 * is_interior + 2 * index :][:2])
+        if is_interior:
+            yield from key_offsets(image, int.from_bytes(page[cell : cell + 4]))
+        record = cell + 4 * is_interior + (2 if page[cell + 4 * is_interior] & 0x80 else 1)
+        yield (number - 1) * PAGE + record + page[record]
+
+
+def with_flipped_key(db, chance):
+    """A copy of the database, and the table with the flip."""
+    image = bytearray(db.serialize())
+    filled = [table for table in TABLES if db.execute(f"SELECT 1 FROM {table}").fetchone()]
+    table = chance.choice(filled)
+    (root,) = db.execute("SELECT rootpage FROM sqlite_master WHERE name = ?", (table,)).fetchone()
+    image[chance.choice([*key_offsets(image, root)]) + chance.randrange(2)] ^= 1 << chance.randrange(7)
+    return database(image), table
+
+
+def result_of(state, command):
+    state.connection.execute("BEGIN")
+    try:
+        result = state.apply(command)
+    except Refused as refused:
+        result = refused.reason
+    except sqlite3.Error:
+        state.connection.execute("ROLLBACK")
+        state.load()
+        raise
+    state.save()
+    state.connection.execute("COMMIT")
+    return result
+
+
+def seals_of(db):
+    return {(table, *row) for table in SEALED for row in db.execute(f"SELECT * FROM {table}_seals")}
+
+
+@pytest.mark.parametrize("hit", range(2, 9))
+def test_new_document_never_makes_a_bucket_forget_its_others(hit):
+    state, stamp = State(database()), {"id": "0", "at": 1}
+    for bucket in range(1, 10):
+        documents = {"a": b"%d" % bucket}
+        result_of(state, CreateBucket(**stamp, name=f"b{bucket}", owner="o", region="r", documents=documents))
+    image, row = state.connection.serialize(), b"%ca%d" % (hit, hit)
+    assert image.count(row) == 1
+    state = State(database(image.replace(row, b"%ca%d" % (hit ^ 64, hit))))
+    for name in "bcd":
+        for bucket in range(1, 10):
+            with contextlib.suppress(sqlite3.DatabaseError):
+                result_of(state, PutBucketDocument(**stamp, bucket=bucket, name=name, body=b""))
+    lists = [names for (names,) in state.connection.execute("SELECT documents FROM buckets")]
+    assert {names[:1] for names in lists} == {"a"}
+    assert max(map(len, lists)) > 1
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("seed", range(FIRST_SEED, FIRST_SEED + rounds(10, 200)))
+def test_command_after_a_flipped_key_fails_or_does_the_same(seed):
+    intact = State(database())
+    commands = Commands(intact.connection, seed)
+    for command in commands.prelude():
+        result_of(intact, command)
+    for _ in range(200):
+        result_of(intact, commands.next())
+    copy, table = with_flipped_key(intact.connection, random.Random(seed))
+    damaged = State(copy)
+    damaged.applied = intact.applied = 1  # like a node, which skips no row
+    for step in range(200):
+        command = commands.next()
+        try:
+            result = result_of(damaged, command)
+        except sqlite3.Error as error:
+            if not is_damage(error):
+                raise
+            continue
+        assert result == result_of(intact, command), (table, command)
+        if step % 20 == 19:
+            assert seals_of(copy) == seals_of(intact.connection), (table, step)
