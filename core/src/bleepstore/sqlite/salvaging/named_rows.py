@@ -23,6 +23,8 @@ _SUBJECTS = {
     "jobs": "the batch job number {seq}",
     "replication_targets": "the state of the replication target {target}",
 }
+OF_LISTS = ("segments", "parts")
+"""A row of these tables may come with ``bucket_id``, ``key`` and ``version`` of its object or upload."""
 BucketName: TypeAlias = Callable[[int], str]
 
 
@@ -30,6 +32,8 @@ def row_finding(kind: str, table: str, row: Row, text: str, bucket_name: BucketN
     """``row`` needs only its key columns. ``{}`` in ``text`` stands for what the row describes."""
     number = row.get("id" if table == "buckets" else "bucket_id")
     subject = _SUBJECTS.get(table, f"an entry of the table {table}").format(**row)
+    if table in OF_LISTS and number:
+        subject = subject.removesuffix(f" of upload number {row['list']}")
     if table == "usage" and number:
         subject = "the quota"
     key = row["key"].decode(errors="replace") if number and "key" in row else None

@@ -6,6 +6,7 @@ decide which of them are used.
 
 from __future__ import annotations
 
+import json
 import sqlite3
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
@@ -16,7 +17,7 @@ from bleepstore.sqlite.apply.dialect_note import DIALECT
 from bleepstore.sqlite.salvaging.checked_rows import CheckedRows
 from bleepstore.sqlite.salvaging.findings import DAMAGE, LOST, Finding, Report
 from bleepstore.sqlite.salvaging.moved_versions import saved_forms
-from bleepstore.sqlite.salvaging.named_rows import row_finding
+from bleepstore.sqlite.salvaging.named_rows import OF_LISTS, row_finding
 from bleepstore.sqlite.salvaging.page_trees import PageTrees
 from bleepstore.sqlite.salvaging.readable_rows import Gap, TableRows
 from bleepstore.sqlite.salvaging.stored_seals import trusted_tables
@@ -78,6 +79,11 @@ CONTENTS = {
     "write_times": "the times of imports, which `undo` uses,",
 }
 """The tables whose gaps are reported. For the others, the repairs find out what is missing."""
+_LIST_HOLDERS = " UNION ALL ".join(
+    f"SELECT segments, bucket_id, key, {version} AS version FROM {table} "
+    "WHERE segments IN (SELECT value FROM json_each(?1))"
+    for table, version in (("uploads", "NULL"), ("current", "version"), ("history", "version"))
+)
 
 
 class Import:
@@ -93,6 +99,8 @@ class Import:
         """The snapshots and forks that were running in the backup, and whose state is lost."""
         self._saved_seals: list[str] = []
         """The tables of the backup that have trusted seals."""
+        self._recovered: list[tuple[str, Row, str]] = []
+        """The table, the row and the text of findings that wait until all tables are copied."""
 
     def copy(self, damaged: PageTrees, backup: PageTrees | None) -> None:
         sealed = [name for name in trusted_tables(damaged) if name not in REBUILT]
@@ -111,6 +119,7 @@ class Import:
                 self.report(Finding(DAMAGE, f"the table {name} has {len(table.gaps):,} damaged ranges"))
             if isinstance(table, CheckedRows):
                 self._recover(table, backup)
+        self._report_rows(DAMAGE, self._recovered)
         progress = damaged.trees[SEAL_PROGRESS.name]
         if progress.has_root and not (self.state and any(TableRows(damaged, SEAL_PROGRESS.name).rows())):
             self.report(Finding(DAMAGE, "the checksums of rows cannot be used, so changed rows may be kept"))
@@ -128,7 +137,7 @@ class Import:
         for row, how in table.recover(() if backup is None else saved_forms(table, backup, self.database)):
             self.insert(name, [row])
             if how is not None and table.recovered.total() <= NAMED:
-                self.report(row_finding(DAMAGE, name, row, f"the row of {{}} {how}", self.bucket_name))
+                self._recovered.append((name, row, f"the row of {{}} {how}"))
         for count, text in (
             (table.recovered.total() - NAMED, "further rows that are recovered"),
             (table.unchecked, "rows that are kept without a check, because their checksums are lost"),
@@ -136,6 +145,15 @@ class Import:
         ):
             if count > 0:
                 self.report(Finding(DAMAGE, f"the table {name} has {text}: {count:,}"))
+
+    def _report_rows(self, kind: str, rows: list[tuple[str, Row, str]]) -> None:
+        """Segments and parts are named by their objects, which takes one scan of all versions."""
+        lists = [row["list"] for table, row, _ in rows if table in OF_LISTS]
+        found = self.select(_LIST_HOLDERS, json.dumps(lists)) if lists else ()
+        holders = {holder["segments"]: holder for holder in found}
+        for table, row, text in rows:
+            holder = holders.get(row["list"], {}) if table in OF_LISTS else {}
+            self.report(row_finding(kind, table, row | holder, text, self.bucket_name))
 
     def _saved(self, backup: PageTrees, name: str) -> Iterator[Row]:
         """The rows of a backup, except those that its seals show to be damaged."""
@@ -225,9 +243,8 @@ class Import:
         for name, table in self.tables.items():
             if not isinstance(table, CheckedRows):
                 continue
-            for row in table.dropped:
-                text = "the row of {} is dropped: it has no checksum, so its name may be damaged"
-                self.report(row_finding(LOST, name, row, text, self.bucket_name))
+            text = "the row of {} is dropped: it has no checksum, so its name may be damaged"
+            self._report_rows(LOST, [(name, row, text) for row in table.dropped])
             columns = table.shape.key_columns or [str(table.shape.rowid_column)]
             for key in table.missing() if name in CONTENTS else ():
                 row = dict(zip(columns, key, strict=True))
