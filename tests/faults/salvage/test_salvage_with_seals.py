@@ -20,6 +20,7 @@ from tests.faults.salvage.database_damage import (
     opened,
     place_of,
     root_page,
+    swap_pages,
     write_at,
     zero_page,
 )
@@ -107,6 +108,8 @@ def test_one_flipped_bit_is_corrected_without_backup(
     flip_first_rows(salvage, columns, [bit])
     salvage.run(status=0)
     assert len(salvage.found("damage", "it matches its checksum")) == len(columns)
+    assert all("key" in finding for finding in salvage.found("damage", "part "))
+    assert not salvage.found("damage", "upload number")
     assert_unchanged(salvage)
 
 
@@ -167,6 +170,16 @@ def test_lost_pages_of_seals_cost_no_row(salvage: Salvage, damage: str) -> None:
     salvage.run(status=0)
     assert salvage.found("damage", "are kept without a check")
     assert salvage.rows["write_times"] == salvage.before["write_times"]
+    assert_unchanged(salvage)
+
+
+@pytest.mark.parametrize("tables", [("current",), ("current_seals",), ("current", "current_seals")])
+def test_leaves_at_wrong_places_cost_no_row(salvage: Salvage, tables: tuple[str, ...]) -> None:
+    for table in tables:
+        leaves = leaves_of(salvage.database, table)
+        swap_pages(salvage.database, leaves[1], leaves[-2])
+    salvage.run(status=0)
+    assert not salvage.found("damage", "without a check")
     assert_unchanged(salvage)
 
 

@@ -57,6 +57,26 @@ class CheckedRows(TableRows):
     def has_gaps(self) -> bool:
         return bool(self.gaps) or any(self._seals.left())
 
+    def rows(self) -> Iterator[Row]:
+        yield from super().rows()
+        yield from self._unplaced()
+        self._seals.drop_foreign()
+
+    def _unplaced(self) -> Iterator[Row]:
+        """After one damaged key, SQLite may fill whole pages at wrong places. Their rows fit their seals."""
+        adopted = {piece.page for piece in self._tree.pieces if self._tree.unplaced and piece.cell is None}
+        for piece in self._tree.unplaced:
+            if piece.page not in adopted:
+                yield from (entry.row for entry in self._entries(piece, self._confirmed) if entry)
+
+    def _confirmed(self, page: TreePage, cell: Cell) -> Iterator[Entry]:
+        """Another record is kept only for a correction, because its page may belong to another table."""
+        row = self.shape.row(page.record(cell), cell.rowid)
+        if row is not None and self._take(row):
+            yield Entry(self.shape.key(row), row, fits_seal=True)
+        else:
+            self._suspects.append(Record(page.payload(cell), cell.rowid, None))
+
     def missing(self, *prefix: object) -> Iterator[Key]:
         return (seal.key for seal in self._seals.left(*prefix))
 
@@ -70,7 +90,7 @@ class CheckedRows(TableRows):
         return self._has_misplaced or not self._seals.count or self._seals.is_in_gap(key)
 
     def _note_misplaced(self, entry: Entry, last: Key, following: Entry | None) -> None:
-        self._has_misplaced = True  # its seal is taken, so only the range shows that it is missing
+        self._has_misplaced = True  # its seal is lost, so only the range shows that it is missing
         super()._note_misplaced(entry, last, following)
 
     def _seal(self, row: Row) -> int:
@@ -105,7 +125,7 @@ class CheckedRows(TableRows):
             return
         key = self.shape.key(row)
         if self._seals.take(key, self._seal(row)) or self._take_as_stored(page, cell, row):
-            yield Entry(key, row)
+            yield Entry(key, row, fits_seal=True)
         elif self._has_lost_seal(key) and (len(self._suspects) >= DEFERRED or not self._seals.has_doubtful):
             self.unchecked += 1
             yield Entry(key, row)
@@ -128,6 +148,7 @@ class CheckedRows(TableRows):
             if (key := self.shape.key(row)) in self.damaged:
                 self._suspects = [record for record in self._suspects if record.key != key]
             yield row, how
+        self._seals.close_gaps()
         for row in self._sort_suspects(unmatched, suspected):
             self.unchecked += 1
             yield row, None

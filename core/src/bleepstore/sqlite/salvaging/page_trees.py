@@ -59,6 +59,10 @@ class Tree:
     """Pieces that may contain deleted rows."""
     bad_pages: set[int] = field(default_factory=set)
     """Pages to which it points, but which are not its own."""
+    unplaced: list[Piece] = field(default_factory=list)
+    """Pieces to which it points, but whose keys are out of order or unreadable. Seals can confirm them."""
+    is_reached: bool = False
+    """Whether each pointer from its root leads to one of ``pieces`` or ``unplaced``."""
 
     def before(self, index: int) -> Piece:
         return self.pieces[index - 1] if index else START
@@ -133,17 +137,19 @@ class PageTrees:
             and not page.cells
             and page.has_rowids != bool(shape.key_columns)
         ):
-            tree.last = START
+            tree.last, tree.is_reached = START, True
         elif root is not None:
+            tree.is_reached = True
             tree.pieces, tree.last = self._subtree(tree, root, START)
             tree.pieces.sort(key=_PLACE)
         return tree
 
     def _subtree(self, tree: Tree, top: int, first: Piece | None) -> tuple[list[Piece], Piece | None]:
         """The pieces below a page that are in their place, and the one that is joined to the end."""
-        walked: list[Piece | None] = []
-        self._walk(tree, top, walked, [])
-        walked = _without_displaced(walked, self._displaced)
+        reached: list[Piece | None] = []
+        self._walk(tree, top, reached, [])
+        walked = _without_displaced(reached, self._displaced)
+        tree.unplaced += [piece for piece, kept in zip(reached, walked, strict=True) if piece and not kept]
         pieces = [piece for piece in walked if piece is not None]
         self._used.update(piece.page for piece in pieces)
         for before, piece in zip([first, *walked], walked, strict=False):
@@ -158,6 +164,7 @@ class PageTrees:
         page = tree_page(self.file, number) if is_new and not is_free else None
         key = None if page is None else self._middle_key(tree.shape, page)
         if page is None or key is None:
+            tree.is_reached = False
             tree.bad_pages.add(number)
             self._displaced.add(number)
             walked.append(None)
@@ -166,9 +173,12 @@ class PageTrees:
         else:
             self._used.add(number)
             for index, cell in enumerate(page.cells):
-                if cell is not None:
-                    self._walk(tree, cell.child, walked, [*path, number])
                 key = None if cell is None else _key(tree.shape, page, cell)
+                if cell is None:
+                    tree.is_reached = False
+                else:
+                    self._walk(tree, cell.child, walked, [*path, number])
+                    tree.unplaced += [Piece(number, index, ((), 1))] if key is None else []
                 walked.append(None if key is None else Piece(number, index, (key, 1)))
             self._walk(tree, page.last_child, walked, [*path, number])
 

@@ -29,6 +29,8 @@ class Gap(NamedTuple):
 class Entry(NamedTuple):
     key: Key
     row: Row
+    fits_seal: bool = False
+    """Then it is certain, also if it is out of order."""
 
 
 class TableRows:
@@ -56,15 +58,16 @@ class TableRows:
         return (entry.row for entry in self._stored() if entry)
 
     def rows(self) -> Iterator[Row]:
-        """The rows that are certainly in use, in the order of their keys."""
+        """The rows that are certainly in use. Only rows that fit their seals may be out of order."""
         last, is_open = FIRST, False
-        for entry in self._ordered():
+        for entry, is_in_order in self._ordered():
             if entry is None:
                 is_open = True
                 continue
-            if is_open:
-                self._add_gap(last, entry.key)
-            last, is_open = entry.key, False
+            if is_in_order:
+                if is_open:
+                    self._add_gap(last, entry.key)
+                last, is_open = entry.key, False
             yield entry.row
         if is_open:
             self._add_gap(last, LAST)
@@ -121,8 +124,8 @@ class TableRows:
         if self._tree.is_open(len(self._tree.pieces)):
             yield None
 
-    def _ordered(self) -> Iterator[Entry | None]:
-        """Like :meth:`_stored`, but with ``None`` for entries that are out of order.
+    def _ordered(self) -> Iterator[tuple[Entry | None, bool]]:
+        """Each entry, and whether it is in order. A misplaced one becomes ``None`` unless it fits its seal.
 
         Of two entries in the wrong order, the one without which the order is right is misplaced. Often this
         is true for both.
@@ -135,17 +138,18 @@ class TableRows:
                 continue
             entry, (following, third) = window.popleft(), window
             if entry is None:
-                yield None
+                yield None, False
                 continue
             is_suspect, is_next_suspect = is_next_suspect or entry.key <= last, False
             if not is_suspect and following is not None and following.key <= entry.key:
                 is_suspect = last < following.key
                 is_next_suspect = third is None or entry.key < third.key
-            if is_suspect:
-                self._note_misplaced(entry, last, following)
-            else:
+            if not is_suspect:
                 last = entry.key
-            yield None if is_suspect else entry
+            elif not entry.fits_seal:
+                self._note_misplaced(entry, last, following)
+                entry = None
+            yield entry, not is_suspect
 
     def _note_misplaced(self, entry: Entry, last: Key, following: Entry | None) -> None:
         """A row with a damaged id of its bucket is dropped: it could be read with the rights of another."""

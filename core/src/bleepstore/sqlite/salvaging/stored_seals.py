@@ -8,9 +8,10 @@ from collections.abc import Iterator
 from operator import attrgetter
 from typing import NamedTuple
 
-from bleepstore.sqlite.salvaging.page_trees import PageTrees
-from bleepstore.sqlite.salvaging.readable_rows import FIRST, LAST, Gap, TableRows
+from bleepstore.sqlite.salvaging.page_trees import PageTrees, Piece
+from bleepstore.sqlite.salvaging.readable_rows import FIRST, LAST, Entry, Gap, TableRows
 from bleepstore.sqlite.salvaging.table_shapes import SEAL_PROGRESS, Key, Shape
+from bleepstore.sqlite.salvaging.tree_pages import Cell, TreePage
 from bleepstore.sqlite.seal_tables import seal
 from bleepstore.sqlite.seals import sealed_tables
 
@@ -48,6 +49,8 @@ class StoredSeals(TableRows):
         )
         self._insert = f"INSERT OR REPLACE INTO {self._table} VALUES ({'?, ' * len(names)}?, ?)"
         self._delete = f"DELETE FROM {self._table} WHERE {self._of_key} AND seal = ?"
+        self._has_all = self._tree.is_reached and not trees.file.has_lost_commits
+        """Whether each cell of the tree has given a seal of this table."""
         # After lost commits, the pages of rows and of seals may be from different times.
         values = self._read(all_doubtful=trees.file.has_lost_commits)
         self.count = database.executemany(self._insert, values).rowcount
@@ -55,19 +58,50 @@ class StoredSeals(TableRows):
         self.gaps.sort(key=attrgetter("after"))
 
     def _read(self, *, all_doubtful: bool) -> Iterator[Key]:
-        last, is_open = FIRST, False
-        for index, piece in enumerate(self._tree.pieces):
-            entries = list(self._entries(piece, self._decode))
-            is_doubtful = all_doubtful or None in entries
-            is_open = is_open or is_doubtful or self._tree.is_open(index)
-            for entry in filter(None, entries):
-                key = entry.key[: self._width]
-                yield (*key, entry.row["seal"], is_doubtful)
+        tree, last, is_open = self._tree, FIRST, False
+        has_holes = bool(tree.unplaced) or not tree.is_reached  # otherwise pieces are only out of order
+        for piece in tree.unplaced:
+            yield from ((*key, value, True) for key, value in self._of_piece(piece)[0])
+        for index, piece in enumerate(tree.pieces):
+            seals, is_damaged = self._of_piece(piece)
+            is_doubtful = all_doubtful or is_damaged
+            is_open = is_open or is_doubtful or (has_holes and tree.is_open(index))
+            for key, value in seals:
+                yield (*key, value, is_doubtful)
                 if not is_doubtful:
                     self.gaps += [Gap(last, key)] if is_open else []
                     last, is_open = key, False
-        if is_open or all_doubtful or self._tree.is_open(len(self._tree.pieces)):
+        if is_open or all_doubtful or (has_holes and tree.is_open(len(tree.pieces))):
             self.gaps.append(Gap(last, LAST))
+
+    def _of_piece(self, piece: Piece) -> tuple[list[tuple[Key, int]], bool]:
+        """The keys and values of its seals, and whether it is visibly damaged."""
+        entries = list(self._entries(piece, self._decode))
+        seals = [(entry.key[: self._width], entry.row["seal"]) for entry in entries if entry]
+        self._has_all = self._has_all and None not in entries
+        return seals, None in entries
+
+    def _decode(self, page: TreePage, cell: Cell) -> Iterator[Entry | None]:
+        """A seal whose key is not UTF-8 shows damage, but its value can still confirm a row."""
+        (entry,) = super()._decode(page, cell)
+        yield entry
+        if entry is None and (values := page.record(cell)) is not None:
+            valid = [_with_valid_text(value) for value in values]
+            if row := self.shape.row(valid, cell.rowid):
+                yield Entry(self.shape.key(row), row)
+
+    def drop_foreign(self) -> None:
+        """If no row has matched a seal of an unplaced leaf, the leaf may belong to another table."""
+        for piece in self._tree.unplaced:
+            seals, _ = self._of_piece(piece)
+            if len(seals) > 1 and all(Seal(key, value, True) in self.left(*key) for key, value in seals):
+                self._has_all = False
+                self._db.executemany(self._delete, ((*key, value) for key, value in seals))
+
+    def close_gaps(self) -> None:
+        """If all seals were read and each has its row, the gaps come only from keys that are out of order."""
+        if self._has_all and not any(self.left()):
+            self.gaps.clear()
 
     def take(self, key: Key, value: int) -> bool:
         """Remove a seal. Returns whether it existed."""
@@ -84,3 +118,11 @@ class StoredSeals(TableRows):
 
     def drop_doubtful(self) -> None:
         self._db.execute(f"DELETE FROM {self._table} WHERE is_doubtful")
+
+
+def _with_valid_text(value: object) -> object:
+    return (
+        type(value)(value.decode(errors="replace").encode())
+        if isinstance(value, bytes | bytearray)
+        else value
+    )
