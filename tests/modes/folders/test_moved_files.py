@@ -1,6 +1,8 @@
 """Files that another program moves are in each listing, under the old name or the new one."""
 
 import os
+import sqlite3
+from contextlib import closing
 
 import pytest
 
@@ -163,3 +165,20 @@ def test_rescan_deletes_rows_after_it_has_added_those_of_all_buckets(own_server)
     output = server.run("rescan", then=("--fix",), status=1)
     assert output.index("second/new") < output.index("first/old")
     assert "clean" in server.run("rescan")
+
+
+@pytest.mark.full
+def test_removed_file_does_not_wait_for_damaged_key_of_its_size(tmp_path):
+    server = started(folder_server(tmp_path, prelude=QUICK_ROUNDS + STEPS))
+    try:
+        place = Place(server)
+        server.s3.put_object(Bucket=place.bucket, Key=f"{place.prefix}damaged", Body=b"1")
+        with closing(sqlite3.connect(tmp_path / "data/metadata.db", timeout=60)) as database, database:
+            assert database.execute("UPDATE current SET etag = '' WHERE instr(key, 'damaged')").rowcount == 1
+        place.round()
+        place.round()  # only the second round tries to adopt the file
+        (place.path / "m/1.txt").unlink()
+        place.round()
+        assert place.keys() == ["damaged", "m/0.txt", *below("m")[2:]]
+    finally:
+        server.kill()

@@ -189,11 +189,12 @@ class BucketScan:
             for (key, seq, size), result in zip(batch, results, strict=True):
                 if isinstance(result, BaseException):
                     raise result
-                if not seq:
+                if not seq and result is not None:
                     (new_keys.note_adopted if result else new_keys.note_unlisted)(key, size)
             await self._pace()
 
-    async def _adopt(self, key: str, seq: int) -> bool:
+    async def _adopt(self, key: str, seq: int) -> bool | None:
+        """Returns ``None`` for a key with a damaged row. Its file is not new, so no row must wait for it."""
         bucket, current, is_adopted = self._bucket, self._round, False
         try:
             name = self._storage.name_of(bucket.name, key)
@@ -213,6 +214,7 @@ class BucketScan:
             current.failures += 1  # the walk reports the folder
         except MetadataDamaged:  # the engine has recorded the problem
             current.failures += 1
+            return None
         except (MetadataBusy, Unavailable):
             current.failures += 1
             self._is_complete = False
