@@ -2169,8 +2169,8 @@ components:
         prefix: {type: string}
         target: {type: string, description: "A name in replication.targets, or a bucket of this server."}
         state:
-          enum: [working, down, refusing, disabled]
-          description: The state of the target, or `disabled` if the rule is not enabled.
+          enum: [working, down, refusing, disabled, damaged]
+          description: The state of the target, `disabled` if the rule is not enabled, or `damaged` if its queue is.
         pending: {type: integer, description: Versions and delete markers that wait to be sent.}
         failed: {type: integer, description: "Those that have failed, or that wait for a refusing target."}
         lag_seconds: {type: number, description: For how long the oldest pending or failed version has waited.}

@@ -241,6 +241,9 @@ class SqliteReplicationReads(ReplicationReads):
         return await self._reader.long(lambda db: replication_lookups.originals(db, bucket, target, copies))
 
     async def backlogs(self, bucket: int) -> Sequence[Backlog]:
+        # Damaged rows stay when the others are sent. So a long queue need not be checked to its end.
+        first = f"bucket_id = ?1 ORDER BY key, seq, target LIMIT {SHORT_QUEUE}"
+        self._reader.check_where("replication_queue", first, (bucket,))
         beyond = "SELECT 1 FROM replication_queue WHERE bucket_id = ? LIMIT 1 OFFSET ?"
         if self._reader.few_rows(beyond, (bucket, SHORT_QUEUE)):
             rows = await self._scan.rows_in_turn(_BACKLOGS, (bucket,))

@@ -10,13 +10,16 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from bleepstore import xml
-from bleepstore.metadata import MetadataEngine
+from bleepstore.metadata import MetadataDamaged, MetadataEngine
 from bleepstore.metadata.replication import REFUSING, REPLICATION, Backlog, TargetState
 from bleepstore.metadata.replication_rules import ENABLED, ParsedReplicationRule, rule_of
 from bleepstore.xml.shapes import ReplicationConfiguration
 
 DISABLED = "disabled"
 """The state of a rule that is not enabled."""
+DAMAGED = "damaged"
+"""The state of the enabled rules of a bucket whose queue has a damaged row. It counts as a failed version."""
+DAMAGED_QUEUE = "Damaged: the queue has a damaged row and cannot be counted: see `bleepstore status`."
 
 
 class LastError(NamedTuple):
@@ -33,7 +36,7 @@ class RuleStatus:
     bucket: str
     rule: ParsedReplicationRule
     state: str
-    """The state of the target, or DISABLED."""
+    """The state of the target, DISABLED or DAMAGED."""
     pending: int = 0
     failed: int = 0
     """Includes all versions that wait for a refusing target."""
@@ -55,7 +58,16 @@ async def rule_statuses(metadata: MetadataEngine, bucket: int, name: str, now: i
     # The targets first: if a walk is complete, the queue that is read afterwards has all of its versions.
     targets = {target.target: target for target in await reads.targets(bucket)}
     enabled = [rule for rule, is_enabled in rules if is_enabled]
-    backlogs = _by_rule(enabled, await reads.backlogs(bucket) if enabled else ())
+    try:
+        backlogs = _by_rule(enabled, await reads.backlogs(bucket) if enabled else ())
+    except MetadataDamaged:
+        error = LastError(now, DAMAGED_QUEUE, None)
+        return [
+            RuleStatus(bucket=name, rule=rule, state=DAMAGED, failed=1, error=error)
+            if is_enabled
+            else RuleStatus(bucket=name, rule=rule, state=DISABLED)
+            for rule, is_enabled in rules
+        ]
     return [
         _status(name, rule, targets[rule.target], backlogs[rule.id], now)
         if is_enabled and rule.target in targets
