@@ -2,7 +2,9 @@
 
 import json
 import os
+import sqlite3
 from argparse import Namespace
+from contextlib import closing
 from dataclasses import replace
 
 import pytest
@@ -265,6 +267,23 @@ def test_verify_finds_files_that_were_damaged(full, tmp_path):
     ran = full.run("export", out, "--verify")
     assert ran.code == 1
     assert ran.lines[0].startswith("damaged music/song: in the copy, the data has the MD5 ")
+
+
+@pytest.mark.parametrize(
+    ("damage", "subject"),
+    [("modified = 1", "music/bad:"), ("key = x'62e164'", "music"), ("size = 'x'", "music")],
+)
+def test_export_reports_damaged_row_and_goes_on(place, files, tmp_path, damage, subject):
+    async def fill(services):
+        for name in ("music/a", "music/bad", "music/c", "photos/d"):
+            await put(services, *name.split("/"), b"la")
+
+    place.do(fill)
+    with closing(sqlite3.connect(place.folder / "metadata.db")) as database, database:
+        assert database.execute(f"UPDATE current SET {damage} WHERE key = x'626164'").rowcount == 1
+    ran = place.run("export", tmp_path / "out")
+    assert (ran.code, ran.out.startswith(f"damaged {subject}")) == (1, True), ran
+    assert set(files(tmp_path / "out")) == {INDEX, "music/a", "music/c", "photos/d"}
 
 
 def test_object_whose_bytes_are_wrong_is_not_exported(files, cloud, upstream, tmp_path):

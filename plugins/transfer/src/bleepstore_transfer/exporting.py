@@ -9,7 +9,7 @@ import asyncio
 import re
 from argparse import ArgumentParser, Namespace
 from collections.abc import AsyncIterator, Sequence
-from contextlib import aclosing, nullcontext
+from contextlib import aclosing, nullcontext, suppress
 from functools import partial
 from pathlib import Path
 
@@ -17,7 +17,7 @@ from bleepstore.arguments.bucket_addresses import merge_prefixes
 from bleepstore.backups.folder_records import check_outside
 from bleepstore.backups.point_options import add_point_options, check_apart, open_backup, refuse_point_options
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, ObjectEntry, ObjectRecord
+from bleepstore.metadata import BucketRecord, MetadataDamaged, ObjectRecord
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.objects.store import CHANGED
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
@@ -26,7 +26,7 @@ from bleepstore.storage.disk_files import is_present
 from bleepstore.terminal import CommandFailed
 from bleepstore.upkeep.rescanning.parallel_work import for_each
 from bleepstore.upkeep.rescanning.upstream_listing import gateway_of, is_same
-from bleepstore.upkeep.store_listing import all_buckets, all_rows, older_versions
+from bleepstore.upkeep.store_listing import PAGE, all_buckets, all_rows, older_versions
 
 from bleepstore_transfer import s3_endpoint
 from bleepstore_transfer.command_runner import CircuitBreaker, add_options, counting, run_on_store
@@ -36,6 +36,9 @@ from bleepstore_transfer.run_report import ObjectFault, Report
 from bleepstore_transfer.store_folders import is_data_directory
 from bleepstore_transfer.tree_target import TreeTarget
 from bleepstore_transfer.verifying import VerificationFailed, fault_of, verified
+
+LISTING_ERRORS = (MetadataDamaged, TypeError, AttributeError, ValueError, LookupError)
+"""Listings check no rows, so a damaged value can cause any of these."""
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -79,27 +82,56 @@ async def _export(options: Namespace, services: Services, report: Report) -> Non
         return
     export = Export(services, target, report, options)
 
-    async def sizes(_: Report) -> AsyncIterator[int]:
+    async def sizes(silent: Report) -> AsyncIterator[int]:
         for bucket in buckets:
-            async for entry in all_rows(services, bucket, prefix=options.prefix):
-                yield entry.size * (2 if options.verify else 1)
+            async for _, size in _keys(services, bucket, options.prefix, silent):
+                yield size * (2 if options.verify else 1)
 
     await target.start(report, dry_run=options.dry_run)
     try:
         async with counting(report, sizes):
             for bucket in buckets:
                 await target.bucket(bucket)
-                rows = all_rows(services, bucket, prefix=options.prefix)
-                await for_each(rows, partial(export.export_object, bucket), at_once=target.at_once)
-                if older := await older_versions(services, bucket, prefix=options.prefix):
-                    verb = "is" if older == 1 else "are"
-                    left = f"{older:,} {verb} not exported: an export has only the latest versions"
-                    report.add_note("older versions", bucket.name, "", left, number=older, versions=older)
+                keys = _keys(services, bucket, options.prefix, report)
+                await for_each(keys, partial(export.export_object, bucket), at_once=target.at_once)
+                await _report_older(services, bucket, options.prefix, report)
     finally:
         await target.stop()
     await _report_hidden(options, services, buckets, report)
     if services.objects.is_watched:
         await _report_unscanned(options, services, report)
+
+
+async def _keys(
+    services: Services, bucket: BucketRecord, prefix: str, report: Report
+) -> AsyncIterator[tuple[str, int]]:
+    """Yield the keys and sizes of the objects. If a damaged row ends the listing, go on without it."""
+    after = ""
+    try:
+        async for entry in all_rows(services, bucket, prefix=prefix):
+            after = entry.key
+            yield entry.key, int(entry.size)
+    except LISTING_ERRORS:
+        text = "an object whose row cannot be read is not exported: `bleepstore scrub` names it"
+        report.add_finding("damaged", bucket.name, "", text)
+        while page := await services.metadata.upstream_states(bucket, after=after, limit=PAGE):
+            after = page[-1][0]
+            for key, size, _, _ in page:
+                if key.startswith(prefix):
+                    yield key, size if isinstance(size, int) else 0
+
+
+async def _report_older(services: Services, bucket: BucketRecord, prefix: str, report: Report) -> None:
+    try:
+        older = await older_versions(services, bucket, prefix=prefix)
+    except LISTING_ERRORS:
+        report.add_finding("damaged", bucket.name, "", "its older versions cannot be counted")
+        return
+    if older:
+        text = (
+            f"{older:,} {'is' if older == 1 else 'are'} not exported: an export has only the latest versions"
+        )
+        report.add_note("older versions", bucket.name, "", text, number=older, versions=older)
 
 
 def _is_backup(options: Namespace, services: Services) -> bool:
@@ -143,9 +175,10 @@ async def _report_unscanned(options: Namespace, services: Services, report: Repo
             continue
         try:
             async for found in gateway.storage.objects(name, prefix=options.prefix):
-                _, row = await services.metadata.object(name, found.key)
-                if row is None or not is_same(row, found):
-                    report.add_finding("unknown", name, found.key, text)
+                with suppress(MetadataDamaged):  # the export has reported it
+                    _, row = await services.metadata.object(name, found.key)
+                    if row is None or not is_same(row, found):
+                        report.add_finding("unknown", name, found.key, text)
         except StorageFault as error:
             report.add_finding("unreadable", name, "", str(error))
 
@@ -178,15 +211,19 @@ class Export:
         self._breaker = CircuitBreaker()
         self._large = asyncio.Semaphore(s3_endpoint.AT_ONCE)
 
-    async def export_object(self, bucket: BucketRecord, entry: ObjectEntry) -> None:
+    async def export_object(self, bucket: BucketRecord, entry: tuple[str, int]) -> None:
         """Copy an object if the target does not have it. Report errors that concern only this object.
 
         Raises CommandFailed if the target is down.
         """
-        async with self._large if entry.size > SMALL else nullcontext():
-            _, row = await self._services.metadata.object(bucket.name, entry.key)
-            if row is not None:
-                await self._take(bucket, row)
+        key, size = entry
+        async with self._large if size > SMALL else nullcontext():
+            try:
+                _, row = await self._services.metadata.object(bucket.name, key)
+                if row is not None:
+                    await self._take(bucket, row)
+            except MetadataDamaged as error:
+                self._report.add_finding("damaged", bucket.name, key, f"not exported: {error}")
 
     async def _take(self, bucket: BucketRecord, row: ObjectRecord) -> None:
         self._report.progress.objects += 1
