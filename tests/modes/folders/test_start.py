@@ -1,7 +1,9 @@
 """``serve --files``: the banner, and the mistakes that are refused before anything is written."""
 
 import json
+import re
 import shlex
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -193,3 +195,20 @@ def test_second_writable_server_prints_only_its_refusal(here: Path, server: Serv
     last = output.splitlines()[-1]
     assert last.startswith(f"bleepstore: {here / 'share'} is already served by another writable server")
     assert last.endswith("with --read-only")
+
+
+@pytest.mark.full
+def test_steps_in_refusal_of_salvage_run_as_printed(here: Path, server: ServerProcess) -> None:
+    server.start().stop()
+    run("backup", server.data, here / "saved")
+    text = run_command("salvage", server.data, here / "new").stderr
+    restore, unmark, serve = map(shlex.split, re.findall("`([^`]+)`", text))
+    run(*restore[1:])
+    (here / "new").rename(here / "restored")
+    assert unmark[:-1] == ["rm", "-r"]
+    shutil.rmtree(unmark[-1])
+    new = ServerProcess(here, arguments=[*serve[1:], "--port", "0", "--console-address", "off"])
+    try:
+        new.start()
+    finally:
+        new.kill()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator, Sequence
 from contextlib import nullcontext
@@ -13,6 +14,7 @@ from bleepstore.sqlite.mount_points import why_no_new_store
 from bleepstore.sqlite.stored_keys import active_keys
 from bleepstore.sqlite.trial_mark import trial_file
 from bleepstore.storage.disk_files import is_present
+from bleepstore.storage.native import RESERVED
 from bleepstore.terminal import DONE, FOUND, CommandFailed, print_error, print_json, print_result
 
 from bleepstore_backend_local.backup.folder import DATABASE, check_outside, failures, places_of, summary
@@ -49,16 +51,8 @@ def configure(parser: ArgumentParser) -> None:
 
 def run(options: Namespace) -> int:
     """Salvage, print, and return the exit code. Raises CommandFailed."""
-    if options.settings.storage.backend == "files":
-        raise CommandFailed(
-            "a served folder needs no salvage: restore a backup of its metadata, or serve the folder with a "
-            "new data directory"
-        )
     if options.settings.storage.backend != "local":
-        raise CommandFailed(
-            "salvage works only for the storage backend local: for a gateway, restore a backup and run "
-            "`bleepstore rescan --fix`, or `bleepstore import --claim`"
-        )
+        raise CommandFailed(_other_recovery(options))
     database, objects = places_of(options.settings)
     assert objects is not None
     new: Path = options.new
@@ -100,6 +94,30 @@ def run(options: Namespace) -> int:
 def _is_empty(folder: Path, ignored: str = "") -> bool:
     names = (*OF_THE_FILE_SYSTEM, ignored)
     return not is_present(folder) or all(path.name in names for path in folder.iterdir())
+
+
+def _other_recovery(options: Namespace) -> str:
+    """The steps for a served folder or a gateway, which cannot be salvaged."""
+    new = shlex.quote(str(options.new.absolute()))
+    restore = f"With a backup, run `bleepstore restore {new} {shlex.quote(options.backup or 'BACKUP')}`"
+    loss = "This loses users, tags, ACLs and the settings of buckets"
+    if options.settings.storage.backend != "files":
+        return (
+            f"salvage works only for the storage backend local. For a gateway, stop the server. {restore}, "
+            f"then `bleepstore rescan {new} --fix`. Without a backup, run `bleepstore import {new} --claim`. "
+            f"{loss}. Then start the server with `bleepstore serve {new}`"
+        )
+    folder = options.settings.sections["storage.files"]
+    path = folder.path.absolute()
+    words = ["--files", str(path), *(f"--exclude={name}" for name in folder.exclude)]
+    words += ["--as-bucket", folder.as_bucket] * bool(folder.as_bucket) + ["--read-only"] * folder.read_only
+    # The mark of a read-only folder belongs to another store.
+    unmark = "" if folder.read_only else f"`rm -r {shlex.quote(str(path / RESERVED))}`, then "
+    return (
+        f"a served folder needs no salvage, because its files are intact. Stop the server. {restore}, then "
+        f"the command that it prints. Without a backup, run {unmark}`bleepstore serve {new} "
+        f"{shlex.join(words)}`. {loss}"
+    )
 
 
 def _check_apart(new: Path, sources: Sequence[Path]) -> None:
