@@ -6,7 +6,9 @@ from contextlib import closing
 
 import pytest
 from bleepstore.metadata import MetadataDamaged
+from bleepstore.problems import Problems
 from bleepstore.sqlite import engine, seal_filling
+from bleepstore.sqlite.integrity import damaged_metadata
 from bleepstore.sqlite.seal_filling import FillSeals
 from bleepstore.sqlite.seal_tables import SEALED
 from bleepstore.testing.metadata import Store
@@ -79,3 +81,11 @@ async def test_old_row_with_invalid_text_does_not_stop_the_fill(store, tmp_path)
     await store.object(store.bucket, "a")
     with pytest.raises(MetadataDamaged):
         await store.object(store.bucket, "b")
+
+
+async def test_first_fill_and_its_restart_hide_no_reported_damage(store, tmp_path):
+    Problems(tmp_path).record(damaged_metadata("a broken page"))
+    await run_older_release(store, tmp_path, DROP_SEALS)
+    await store.apply(FillSeals)
+    await store.reopen()
+    assert not Problems(tmp_path).recorded("hidden-damage")

@@ -8,12 +8,14 @@ from bleepstore.metadata import MetadataDamaged, ObjectProperties
 from bleepstore.metadata.commands import CommitObject, Content, SetQuota
 from bleepstore.objects.local import LocalReceived
 from bleepstore.problems import Problems
+from bleepstore.sqlite import seal_task
 from bleepstore.sqlite.seals import keep_seals
 from bleepstore.testing.metadata.version_tests import set_versioning
 from bleepstore.upkeep.cleanup import AbandonedWrites
 from bleepstore.upkeep.scrub import Scrub
 
 from core.tests.upkeep.test_abandoned import Left
+from tests.support.waiting import async_wait_for
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
@@ -130,3 +132,37 @@ async def test_damaged_state_is_reported_and_keeps_quotas(findings, store, bucke
     assert await store.engine.usage(bucket.owner, bucket.id) == usage
     assert (await store.new_object(bucket, "next")).seq > newest.seq
     assert not await store.engine.find_damage()
+
+
+@pytest.mark.parametrize(
+    ("cause", "restarts"),
+    [
+        ("UPDATE state SET gains = rtrim(gains)", True),
+        ("UPDATE seal_progress SET form = form + 1", True),
+        ("UPDATE seal_progress SET tables = 0", True),
+        ("UPDATE seal_progress SET tables = 0", False),
+    ],
+)
+async def test_damage_stays_reported_after_new_checksums(
+    services_of, store, bucket, change, cause, restarts, tmp_path, monkeypatch
+):
+    async def scrub():
+        await Scrub(services_of(metadata=store.engine, problems=problems), [].append).check_metadata()
+        return [problem.kind for problem in problems.recorded()]
+
+    async def is_ended():
+        return await scrub() == ["hidden-damage"]
+
+    monkeypatch.setattr(seal_task, "INTERVAL", 0.01)
+    problems = Problems(tmp_path)
+    await store.reopen()
+    await store.put(bucket, "key")
+    change("UPDATE current SET modified = 1")
+    assert await scrub() == ["damaged-metadata"]
+    change(cause)
+    assert await scrub() != []
+    if restarts:
+        await store.reopen()
+    await async_wait_for(is_ended)
+    assert "bucket/key" in problems.recorded()[0].text
+    assert problems.acknowledge("all") == ["hidden-damage"]

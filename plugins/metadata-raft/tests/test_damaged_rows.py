@@ -13,7 +13,7 @@ from bleepstore.metadata import commands as c
 from bleepstore.problems import Problems
 from bleepstore.sqlite.damaged_values import DamagedRow
 from bleepstore.sqlite.disk_reserve import DiskReserve
-from bleepstore.sqlite.integrity import DAMAGED_METADATA, find_damage
+from bleepstore.sqlite.integrity import DAMAGED_METADATA, damaged_metadata, find_damage, record_hidden_damage
 from bleepstore.sqlite.schema import connect
 from bleepstore.sqlite.seal_filling import FillSeals
 from bleepstore.sqlite.seal_tables import SEALED
@@ -143,6 +143,16 @@ async def test_command_that_fails_in_the_middle_of_a_query_gets_a_copy(pair: Any
     state.apply = fail
     await one.delete(bucket, "k")
     await check_mended(one, two, bucket)
+
+
+async def test_copy_ends_hidden_damage(pair: Any) -> None:
+    one, two, bucket = pair
+    recorded = Problems(two.engine._path.parent)
+    recorded.record(damaged_metadata("planted"))
+    record_hidden_damage(two.engine._path)
+    assert len(recorded.recorded()) == 2
+    await check_mended(one, two, bucket)
+    assert not recorded.recorded()
 
 
 async def test_damaged_node_gives_no_copy_and_both_report_it(pair: Any) -> None:

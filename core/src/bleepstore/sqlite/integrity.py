@@ -17,6 +17,8 @@ from bleepstore.storage import Damaged
 
 DAMAGED_METADATA = "damaged-metadata"
 """The kind of the problem."""
+HIDDEN_DAMAGE = "hidden-damage"
+"""The kind of the problem after damaged rows may have got new checksums."""
 SALVAGE = "`bleepstore salvage DIR NEW` builds a new store from the rows that can be read"
 
 
@@ -43,6 +45,28 @@ def damaged_metadata(finding: str) -> Problem:
         ),
         fails_requests=True,
     )
+
+
+def record_hidden_damage(database: Path) -> None:
+    """Call this before rows are sealed again. A scrub then finds no damage, although it still exists."""
+    problems = Problems(database.parent)
+    for damage in problems.recorded(DAMAGED_METADATA):
+        hidden = Problem(
+            kind=HIDDEN_DAMAGE,
+            severity="critical",
+            text=(
+                "The rows of the metadata got new checksums after damage was reported, so `scrub`, `salvage` "
+                f"and backups may no longer find it. The report was: {damage.text}"
+            ),
+            remedy=(
+                "Keep a backup from before this problem began, because new backups have the damage. Restore "
+                "it with `bleepstore restore NEW BACKUP`, or check the reported objects and settings and "
+                "write them again. Then run `bleepstore status --acknowledge hidden-damage`."
+            ),
+            since=damage.since,
+            is_loss=True,
+        )
+        problems.record(hidden)
 
 
 def with_remedy(error: BaseException) -> str:

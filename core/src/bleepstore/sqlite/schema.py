@@ -12,9 +12,9 @@ from bleepstore.metadata import MetadataFailed
 from bleepstore.sqlite.apply.usage_counters import count_all, has_damaged_counters
 from bleepstore.sqlite.file_modes import keep_private
 from bleepstore.sqlite.file_uri import file_uri
-from bleepstore.sqlite.integrity import SALVAGE, with_remedy
-from bleepstore.sqlite.seal_tables import seal
-from bleepstore.sqlite.seals import attach_empty_seals, begin_seals, has_seal_tables
+from bleepstore.sqlite.integrity import SALVAGE, record_hidden_damage, with_remedy
+from bleepstore.sqlite.seal_tables import SEALED, seal
+from bleepstore.sqlite.seals import TRUSTED, attach_empty_seals, begin_seals, has_seal_tables
 from bleepstore.sqlite.tables import ADDED_COLUMNS, ADDITIONS, DDL, MIGRATIONS
 from bleepstore.sqlite.wal_mismatch import FoldedNote
 
@@ -95,6 +95,8 @@ def open_writer(
             _create(connection, new_store_id())
         else:
             migrate(connection)
+            if _seals_a_table_again(connection):
+                record_hidden_damage(path)
             if seals_can_wait and not has_seal_tables(connection) and not _add_seal_tables(connection, path):
                 log.warning("%s: the disk is full, so rows get no checksums until the next start", path)
                 attach_empty_seals(connection)
@@ -110,6 +112,12 @@ def open_writer(
             connection.close()
         raise
     return connection
+
+
+def _seals_a_table_again(connection: sqlite3.Connection) -> bool:
+    """Whether seals will be replaced. A fill that was interrupted inside a table only goes on."""
+    query = f"{TRUSTED} AND (tables = {len(SEALED)} OR k1 IS NOT NULL)"
+    return has_seal_tables(connection) and connection.execute(query).fetchone() is None
 
 
 def _add_seal_tables(connection: sqlite3.Connection, path: Path) -> bool:

@@ -12,6 +12,7 @@ from time import monotonic
 from typing import Any
 
 from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable
+from bleepstore.sqlite.integrity import record_hidden_damage
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.schema import connect
 from bleepstore.sqlite.seal_filling import UNFINISHED, FillSeals
@@ -30,10 +31,15 @@ log = logging.getLogger("bleepstore.sqlite")
 
 async def fill_in_background(path: Path, reader: Reader, apply: Callable[..., Awaitable[Any]]) -> None:
     """Runs until it is cancelled. ``apply`` runs a command."""
+    was_finished = False
     while True:
         begun = monotonic()
         try:
-            for done, total in (unfinished := reader.few_rows(UNFINISHED, ())):
+            unfinished = reader.few_rows(UNFINISHED, ())
+            if unfinished and was_finished:
+                record_hidden_damage(path)
+            was_finished = not unfinished
+            for done, total in unfinished:
                 counted = await _count_rows(path) if done and total is None else None
                 await apply(FillSeals(id="", at=0, total=counted))
         except (MetadataBusy, MetadataFull, MetadataUnavailable, sqlite3.Error) as error:

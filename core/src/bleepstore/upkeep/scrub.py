@@ -180,7 +180,8 @@ class Scrub:
             self.totals.has_unchecked_rows = measures.get(PROGRESS, 1) < 1
         findings, problems = await self._metadata.find_damage(), self._services.problems
         if not findings:
-            problems.resolve(DAMAGED_METADATA)
+            if not self.totals.has_unchecked_rows:  # else the damage may be in one of these
+                problems.resolve(DAMAGED_METADATA)
             return True
         problems.record(problem := damaged_metadata(findings[0]))
         details = ["; ".join(batch) for batch in _batches(findings, MAX_FINDINGS)]

@@ -19,7 +19,7 @@ from typing import TypeVar
 from bleepstore.backoff import Backoff
 from bleepstore.metadata import MetadataFailed
 from bleepstore.problems import Problems
-from bleepstore.sqlite.integrity import DAMAGED_METADATA, record_damage
+from bleepstore.sqlite.integrity import DAMAGED_METADATA, HIDDEN_DAMAGE, record_damage
 from bleepstore.sqlite.wal_damage import DamagedLog
 from bleepstore.storage import StorageFault
 
@@ -148,6 +148,7 @@ class DatabaseRepair:
 
     def _resolve(self) -> None:
         log.warning("the damaged metadata of this node was replaced by that of the other nodes")
+        self._problems.resolve(HIDDEN_DAMAGE)
         self._problems.resolve(DAMAGED_METADATA)
         self._writer.follower.has_replaced_damage = False
         self._backoff.reset()
