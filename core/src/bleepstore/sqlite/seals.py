@@ -123,8 +123,8 @@ def begin_seals(database: sqlite3.Connection) -> None:
     is_new = database.execute("SELECT seq FROM state").fetchone() == (0,)
     if has_seal_tables(database) and not is_new:
         log.warning(
-            "another release has changed or restored the metadata, so its rows get new checksums; "
-            "damage from before now is not found"
+            "the checksums of the metadata's rows cannot be trusted, for example because an older release "
+            "has run, so the rows get new ones; damage from before now is not found"
         )
     with database:
         database.execute("BEGIN IMMEDIATE")
