@@ -127,7 +127,7 @@ def test_damaged_row_in_a_folder_is_noticed_by_its_readers(store, tmp_path):
     damage(folder)
     assert "bleepstore salvage" in run("restore", tmp_path / "new", folder, status=2)
     assert "photos/large" in run("scrub", folder, status=1)
-    assert "checksum" in run("export", folder, tmp_path / "out", status=2)
+    assert "damaged photos/large: " in run("export", folder, tmp_path / "out", status=1)
 
 
 def test_damaged_row_that_an_older_release_has_saved_is_noticed_by_its_readers(store, tmp_path):

@@ -203,7 +203,7 @@ def test_export_and_start_name_salvage(old: ServerProcess, tmp_path: Path) -> No
     old.stop()
     database = data(old) / "metadata.db"
     zero_page(database, root_page(database, "current"))
-    assert "bleepstore salvage" in run_command("export", data(old), tmp_path / "out").stderr
+    assert "bleepstore salvage" in run_command("export", data(old), tmp_path / "out").stdout
     zero_page(database, root_page(database, "state"))
     assert "bleepstore salvage" in run_command("serve", data(old), "--port", "0").stderr
     os.truncate(database, PAGE // 2)

@@ -169,14 +169,13 @@ def test_rescan_deletes_rows_after_it_has_added_those_of_all_buckets(own_server)
 
 @pytest.mark.full
 def test_removed_file_does_not_wait_for_damaged_key_of_its_size(tmp_path):
-    server = started(folder_server(tmp_path, prelude=QUICK_ROUNDS + STEPS))
+    prelude = f"{QUICK_ROUNDS}{STEPS}scan_round.STABLE_AGE, bucket_scan.ROWS = 0, 100"
+    server = started(folder_server(tmp_path, prelude=prelude))
     try:
         place = Place(server)
         server.s3.put_object(Bucket=place.bucket, Key=f"{place.prefix}damaged", Body=b"1")
         with closing(sqlite3.connect(tmp_path / "data/metadata.db", timeout=60)) as database, database:
             assert database.execute("UPDATE current SET etag = '' WHERE instr(key, 'damaged')").rowcount == 1
-        place.round()
-        place.round()  # only the second round tries to adopt the file
         (place.path / "m/1.txt").unlink()
         place.round()
         assert place.keys() == ["damaged", "m/0.txt", *below("m")[2:]]

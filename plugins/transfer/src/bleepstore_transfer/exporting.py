@@ -112,7 +112,7 @@ async def _keys(
             after = entry.key
             yield entry.key, int(entry.size)
     except LISTING_ERRORS:
-        text = "an object whose row cannot be read is not exported: `bleepstore scrub` names it"
+        text = "objects whose rows cannot be read are not exported: `bleepstore salvage` may recover them"
         report.add_finding("damaged", bucket.name, "", text)
         while page := await services.metadata.upstream_states(bucket, after=after, limit=PAGE):
             after = page[-1][0]
@@ -222,8 +222,9 @@ class Export:
                 _, row = await self._services.metadata.object(bucket.name, key)
                 if row is not None:
                     await self._take(bucket, row)
-            except MetadataDamaged as error:
-                self._report.add_finding("damaged", bucket.name, key, f"not exported: {error}")
+            except MetadataDamaged:
+                text = "its metadata is damaged or does not match its checksum: not exported"
+                self._report.add_finding("damaged", bucket.name, key, text)
 
     async def _take(self, bucket: BucketRecord, row: ObjectRecord) -> None:
         self._report.progress.objects += 1
