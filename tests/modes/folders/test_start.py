@@ -212,3 +212,12 @@ def test_steps_in_refusal_of_salvage_run_as_printed(here: Path, server: ServerPr
         new.start()
     finally:
         new.kill()
+
+
+@pytest.mark.full
+def test_refusal_of_salvage_for_a_gateway_names_only_the_new_directory(here: Path) -> None:
+    write(here / "old/metadata.db")
+    write(here / "c.yaml", b"storage: {backend: aws, aws: {bucket: b, endpoint_url: 'http://127.0.0.1:0'}}")
+    text = run("salvage", here / "old", here / "new", "--config", here / "c.yaml", status=2)
+    assert f"import --claim {here}/new --config {here}/c.yaml`" in text
+    assert f"{here}/old" not in text

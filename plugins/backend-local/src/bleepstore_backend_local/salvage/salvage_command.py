@@ -102,9 +102,12 @@ def _other_recovery(options: Namespace) -> str:
     restore = f"With a backup, run `bleepstore restore {new} {shlex.quote(options.backup or 'BACKUP')}`"
     loss = "This loses users, tags, ACLs and the settings of buckets"
     if options.settings.storage.backend != "files":
+        # With the option first, the command is not completed with the old data directory.
+        file = options.settings.server.configuration_file
+        claim = f"bleepstore import --claim {new}" + (f" --config {shlex.quote(file)}" if file else "")
         return (
             f"salvage works only for the storage backend local. For a gateway, stop the server. {restore}, "
-            f"then `bleepstore rescan {new} --fix`. Without a backup, run `bleepstore import {new} --claim`. "
+            f"then `bleepstore rescan {new} --fix`. Without a backup, run `{claim}`. "
             f"{loss}. Then start the server with `bleepstore serve {new}`"
         )
     folder = options.settings.sections["storage.files"]
