@@ -6,10 +6,12 @@ Each command must still fail, or do the same as in a database without the flip.
 import contextlib
 import random
 import sqlite3
+from itertools import islice
 
 import pytest
 from bleepstore.metadata import Refused
-from bleepstore.metadata.commands import CreateBucket, PutBucketDocument
+from bleepstore.metadata.commands import CountUsage, CreateBucket, PutBucketDocument, SetQuota
+from bleepstore.metadata.rehearsal_commands import AgeBucket
 from bleepstore.sqlite import schema
 from bleepstore.sqlite.apply.machine import State
 from bleepstore.sqlite.integrity import is_damage
@@ -22,6 +24,8 @@ from tests.support.runs.chance import SEED, rounds
 PAGE = 512
 """With small pages, few rows make a deep tree."""
 TABLES = ("bucket_documents", "current", "history", "locks", "blobs", "segments", "parts", "annotations")
+LEFT_OUT = AgeBucket, CountUsage, SetQuota
+"""The first is only for tests. The others count rows for the usage, which has no checksums."""
 INTERIOR = 2
 FIRST_SEED = 1000 * int(SEED or 0)
 
@@ -104,13 +108,13 @@ def test_command_after_a_flipped_key_fails_or_does_the_same(seed):
     commands = Commands(intact.connection, seed)
     for command in commands.prelude():
         result_of(intact, command)
-    for _ in range(200):
-        result_of(intact, commands.next())
+    history = (one for one in iter(commands.next, None) if not isinstance(one, LEFT_OUT))
+    for command in islice(history, 200):
+        result_of(intact, command)
     copy, table = with_flipped_key(intact.connection, random.Random(seed))
     damaged = State(copy)
     damaged.applied = intact.applied = 1  # like a node, which skips no row
-    for step in range(200):
-        command = commands.next()
+    for step, command in enumerate(islice(history, 200)):
         try:
             result = result_of(damaged, command)
         except sqlite3.Error as error:

@@ -13,7 +13,7 @@ from bleepstore.sqlite.apply import replication_progress, upload_parts, version_
 from bleepstore.sqlite.apply.transaction import Facts, Transaction
 from bleepstore.sqlite.copy_tables import IS_SNAPSHOT_OF
 from bleepstore.sqlite.rows import BUCKET_COLUMNS, bucket_record
-from bleepstore.sqlite.seals import checked_rows
+from bleepstore.sqlite.seals import check, checked_rows
 
 
 def create_bucket(transaction: Transaction, command: c.CreateBucket) -> BucketRecord:
@@ -92,6 +92,7 @@ def remove_bucket(transaction: Transaction, bucket: int) -> None:
         db.execute("DELETE FROM replication_targets WHERE bucket_id = ?", (bucket,))
         db.execute("DELETE FROM replicas WHERE bucket_id = ?", (bucket,))  # the ids of deleted versions
     db.execute("DELETE FROM write_times WHERE bucket_id = ?", (bucket,))  # older releases leave rows
+    check(db, "bucket_documents", bucket)
     db.execute("DELETE FROM bucket_documents WHERE bucket_id = ?", (bucket,))
     db.execute("DELETE FROM buckets WHERE id = ?", (bucket,))
     transaction.forget_facts(bucket)

@@ -27,7 +27,9 @@ LIST_COLUMNS = {
     "parts": "number, size, etag, modified, checksum",
 }
 """The tables of a list, with their columns after ``list``."""
-_REFS = "SELECT refs FROM blobs WHERE id = ?1 UNION ALL SELECT NULL FROM blobs_seals WHERE id = ?1 LIMIT 1"
+_REFS = """SELECT iif(+id = ?1, refs, NULL) FROM blobs WHERE id = ?1
+    UNION ALL SELECT NULL FROM blobs_seals WHERE id = ?1 LIMIT 1"""
+"""NULL for a seal without a row, and for another row, which a search next to a damaged key can find."""
 _SPANS = f"""SELECT {SEALED["segments"].columns},
         (SELECT seal FROM segments_seals WHERE list = ?1 AND part = s.part AND n = s.n)
     FROM segments s WHERE list = ?1 AND start < ?3
@@ -59,7 +61,7 @@ def share(connection: sqlite3.Connection, span: Span) -> None:
 def release(connection: sqlite3.Connection, seq: int, blob: str, token: str | None, inline: int) -> None:
     """Remove a reference to a blob. ``inline``: its bytes are in the database and are deleted at once."""
     row = connection.execute(_REFS, (blob,)).fetchone()
-    if row is not None and row[0] is None:  # a seal without a row: the blob may be shared
+    if row is not None and row[0] is None:
         check(connection, "blobs", blob)
         row = None
     if row is not None:
@@ -159,7 +161,8 @@ def shared_row(
 
 def drop_part(connection: sqlite3.Connection, seq: int, segments: int, number: int) -> None:
     """Release and remove one part of a list."""
-    check(connection, "segments", segments, number)
+    for table in LIST_COLUMNS:
+        check(connection, table, segments, number)
     rows = connection.execute(
         "SELECT blob, token FROM segments WHERE list = ? AND part = ?", (segments, number)
     ).fetchall()
@@ -167,18 +170,18 @@ def drop_part(connection: sqlite3.Connection, seq: int, segments: int, number: i
         release(connection, seq, blob, token, STORED)
     connection.execute("DELETE FROM segments WHERE list = ? AND part = ?", (segments, number))
     connection.execute("DELETE FROM parts WHERE list = ? AND number = ?", (segments, number))
-    check(connection, "parts", segments, number)  # finds a seal without a row
 
 
 def drop_list(connection: sqlite3.Connection, seq: int, segments: int) -> None:
     """Release and remove a whole list."""
     drop_bytes(connection, seq, segments)
+    check(connection, "parts", segments)
     connection.execute("DELETE FROM parts WHERE list = ?", (segments,))
-    check(connection, "parts", segments)  # finds a seal without a row
 
 
 def drop_bytes(connection: sqlite3.Connection, seq: int, segments: int) -> None:
     """Release and remove the spans of a list. The rows in ``parts`` stay."""
+    check(connection, "segments", segments)
     check_where(connection, "blobs", "id IN (SELECT blob FROM segments WHERE list = ?1)", (segments,))
     # One statement for all blobs that are not shared, because a list can have 10,000 parts.
     connection.execute(
@@ -193,7 +196,6 @@ def drop_bytes(connection: sqlite3.Connection, seq: int, segments: int) -> None:
     for blob, token in shared:
         release(connection, seq, blob, token, STORED)
     connection.execute("DELETE FROM segments WHERE list = ?", (segments,))
-    check(connection, "segments", segments)  # finds a seal without a row
 
 
 def drop_upload(

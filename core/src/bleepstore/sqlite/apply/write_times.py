@@ -31,8 +31,10 @@ def record_before_encryption(transaction: Transaction, write: Write, row: Curren
 
 
 def delete(transaction: Transaction, bucket: int, key: bytes, seq: int) -> None:
+    # Next to a damaged key, a search can find another row. The last term compares the row itself.
     transaction.connection.execute(
-        "DELETE FROM write_times WHERE bucket_id = ? AND key = ? AND seq = ?", (bucket, key, seq)
+        "DELETE FROM write_times WHERE bucket_id = ?1 AND key = ?2 AND seq = ?3 AND +seq = ?3",
+        (bucket, key, seq),
     )
 
 
