@@ -160,8 +160,6 @@ def test_acknowledged_writes_after_a_flipped_key_are_kept_unchanged(
     assert [finding for finding in findings if finding["kind"] != "damage"] == []
     assert done.returncode == 0
     expected, salvaged = all_rows(intact), all_rows(tmp_path / "new" / "metadata.db")
-    for row in (*expected["history"], *salvaged["history"]):
-        row["since"] = bool(row["since"]) if row["marker"] else row["since"]  # salvage may have to set it
     for compared in {*TABLES, "buckets", "parts", "uploads"} - {"iam"}:
         assert salvaged[compared] == expected[compared], compared
     documents = [{row["name"]: row["body"] for row in rows["iam"]} for rows in (expected, salvaged)]
