@@ -43,7 +43,14 @@ def files_with_data(database: Path) -> Sequence[Path]:
     harmless = {_next_to(database, ending) for ending in (*_WITHOUT_DATA, "server")}
     logs = {_next_to(database, ending) for ending in _LOGS}
     others = sorted(set(database.parent.glob(f"{database.name}-*")) - harmless)
-    return [path for path in others if path not in logs or path.stat().st_size]
+    return [path for path in others if path not in logs or _size(path)]
+
+
+def _size(log: Path) -> int:
+    try:
+        return log.stat().st_size
+    except FileNotFoundError:  # another worker has just created the database
+        return 0
 
 
 def is_unused(database: Path, objects: Path | None, buckets: Collection[str]) -> bool:
