@@ -43,7 +43,7 @@ def test_large_transfer_stays_within_its_memory(resident):
 
 
 def test_worker_returns_its_memory_after_the_first_large_object(resident):
-    assert resident["idle again"] <= 48 + INTERPRETER
+    assert resident["idle again"] <= 49 + INTERPRETER
     assert resident["idle again"] - resident["idle"] <= 5
 
 

@@ -154,6 +154,7 @@ def keep_seals(database: sqlite3.Connection) -> bool:
     for statement in _triggers():
         database.execute(statement)
     database.execute("RELEASE triggers")
+    database.execute("PRAGMA shrink_memory")  # the pages of a new database would stay in the cache
     return True
 
 
