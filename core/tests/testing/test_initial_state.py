@@ -11,6 +11,8 @@ from types import SimpleNamespace
 
 import boto3
 import pytest
+from bleepstore.sqlite.seal_comparison import find_damaged_rows
+from bleepstore.sqlite.seal_tables import seal
 from bleepstore.testing import Server
 from bleepstore.testing.events import Events
 from botocore.config import Config
@@ -54,9 +56,12 @@ def content(server):
     data = Path(server._folder, "data")
     tables = {}
     with closing(sqlite3.connect(f"file:{next(data.rglob('metadata.db'))}?mode=ro", uri=True)) as db:
+        db.create_function("seal", -1, seal)
+        assert find_damaged_rows(db) == []
         db.row_factory = sqlite3.Row
         db.execute("BEGIN")
-        for (table,) in db.execute("SELECT name FROM sqlite_master WHERE type = 'table'").fetchall():
+        query = "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT GLOB '*seal*'"
+        for (table,) in db.execute(query).fetchall():
             rows = [
                 repr([value for name, value in dict(row).items() if name not in COUNTERS])
                 for row in db.execute(f"SELECT * FROM {table}")

@@ -36,7 +36,8 @@ def test_requests_run_the_same_statements_while_another_bucket_has_rules(start, 
     server.s3.create_bucket(Bucket="plain")
     buckets = ("plain", versioned_bucket(server.s3, "versioned"))
     before = {bucket: statements(server, trace, bucket, f"first-of-{bucket}") for bucket in buckets}
-    assert not [line for line in trace.read_text().splitlines() if re.search("(FROM|INTO) replica", line)]
+    lines = [line for line in trace.read_text().splitlines() if not line.startswith("CREATE TEMP TRIGGER")]
+    assert not [line for line in lines if re.search("(FROM|INTO) replica", line)]
 
     source, copy = versioned_bucket(server.s3), versioned_bucket(server.s3)
     put_rules(server.s3, source, rule(copy))
