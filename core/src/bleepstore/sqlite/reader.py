@@ -80,8 +80,10 @@ _VERSION_DATA = (
 _VERSION_COLUMNS = OBJECT_COLUMNS.replace("c.", "")
 _IN_BOTH_TABLES = (
     f"SELECT {_VERSION_COLUMNS}, NULL AS marker FROM current WHERE bucket_id = ?1 AND key = ?2 AND {{0}} "
-    f"UNION ALL SELECT {_VERSION_COLUMNS}, marker FROM history WHERE bucket_id = ?1 AND key = ?2 AND {{0}}"
+    f"UNION ALL SELECT {_VERSION_COLUMNS}, marker IS NOT 0 FROM history "
+    "WHERE bucket_id = ?1 AND key = ?2 AND {0}"
 )
+"""``marker`` is NULL only for the row of ``current``, also if a row of ``history`` is damaged."""
 # One statement: between two statements, a version could move from one table to the other.
 _BY_ID = _IN_BOTH_TABLES.format("seq = ?3 AND version = ?4")
 _BY_NULL = _IN_BOTH_TABLES.format(IS_NULL_VERSION)
