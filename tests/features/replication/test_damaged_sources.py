@@ -29,7 +29,7 @@ def test_status_reports_queue_that_has_lost_a_row(start):
     source, copy = versioned_bucket(server.s3), versioned_bucket(server.s3)
     put_rules(server.s3, source, rule(copy))
     with closing(sqlite3.connect(server.directory / "data/metadata.db", timeout=60)) as database, database:
-        seal = "INSERT INTO replication_queue_seals SELECT id, x'61', 1, ?, 7 FROM buckets WHERE name = ?"
+        seal = "INSERT INTO replication_queue_seals SELECT id, x'61', 1, ?, 7, '' FROM buckets WHERE name = ?"
         assert database.execute(seal, (copy, source)).rowcount == 1
     _, row = run("replication", "status", source, "--endpoint", server.url).splitlines()
     assert row.split()[3:6] == ["damaged", "0", "1"]
