@@ -60,7 +60,7 @@ def record_hidden_damage(database: Path) -> None:
             ),
             remedy=(
                 "Keep a backup from before this problem began, because new backups have the damage. Restore "
-                "it with `bleepstore restore NEW BACKUP`, or check the reported objects and settings and "
+                "it with `bleepstore restore DIR BACKUP`, or check the reported objects and settings and "
                 "write them again. Then run `bleepstore status --acknowledge hidden-damage`."
             ),
             since=damage.since,
