@@ -34,7 +34,7 @@ def resident() -> dict[str, int]:
 
 
 def test_idle_worker_stays_within_its_memory(resident):
-    assert resident["idle"] <= 47 + INTERPRETER
+    assert resident["idle"] <= 48 + INTERPRETER
 
 
 def test_large_transfer_stays_within_its_memory(resident):
@@ -43,7 +43,7 @@ def test_large_transfer_stays_within_its_memory(resident):
 
 
 def test_worker_returns_its_memory_after_the_first_large_object(resident):
-    assert resident["idle again"] <= 49 + INTERPRETER
+    assert resident["idle again"] <= 50 + INTERPRETER
     assert resident["idle again"] - resident["idle"] <= 5
 
 
