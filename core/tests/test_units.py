@@ -19,8 +19,8 @@ def test_duration_refuses_other_texts(text: str) -> None:
 
 
 def test_formatted_duration_has_the_two_largest_units() -> None:
-    texts = [*map(format_duration, (0, 59.9, 60, 3725, 90_061))]
-    assert texts == ["0 s", "59 s", "1 min 0 s", "1 h 2 min", "1 d 1 h"]
+    texts = [*map(format_duration, (0, 59.9, 60, 3725, 86_400, 86_460, 90_061))]
+    assert texts == ["0 s", "59 s", "1 min", "1 h 2 min", "1 d", "1 d", "1 d 1 h"]
 
 
 def test_formatted_size_is_rounded_before_its_unit_is_chosen() -> None:

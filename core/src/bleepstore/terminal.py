@@ -11,6 +11,7 @@ import json
 import shutil
 import sys
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
+from datetime import UTC, datetime, timedelta, timezone
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, TextIO
 
@@ -137,11 +138,27 @@ def format_bytes(count: float) -> str:
 
 
 def format_duration(seconds: float) -> str:
-    """Seconds in the two largest units: ``3 d 4 h``. Since API 2.5."""
+    """Seconds in the two largest units, without one that is zero: ``3 d 4 h``, ``1 d``. Since API 2.5."""
     for (unit, name), (following, smaller) in pairwise(((86400, "d"), (3600, "h"), (60, "min"), (1, "s"))):
         if seconds >= unit:
-            return f"{int(seconds // unit)} {name} {int(seconds % unit // following)} {smaller}"
+            rest = int(seconds % unit // following)
+            return f"{int(seconds // unit)} {name}" + (f" {rest} {smaller}" if rest else "")
     return f"{int(seconds)} s"
+
+
+def format_time(moment: datetime | str | int, *, milliseconds: bool = False) -> str:
+    """A time in the local zone: ``2026-01-31 10:05:00 UTC+01:00``. Options accept it. Since API 2.7.
+
+    A text is in ISO 8601, as replies have it. A number is the milliseconds since 1970.
+    """
+    if isinstance(moment, str):
+        moment = datetime.fromisoformat(moment)
+    elif not isinstance(moment, datetime):
+        moment = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=moment)
+    with contextlib.suppress(OverflowError, ValueError):  # a lock can end on the last day of the year 9999
+        moment = moment.astimezone()
+    clock = moment.replace(tzinfo=None).isoformat(" ", "milliseconds" if milliseconds else "seconds")
+    return f"{clock} {timezone(moment.utcoffset() or timedelta())}"
 
 
 def format_bar(part: float, whole: float) -> str:
