@@ -263,7 +263,13 @@ def commands_of(plugins):
 
 @pytest.mark.parametrize(
     ("name", "requires_api", "wins"),
-    [("serve", "(1, 0)", False), ("mv", "(2, 0)", True), ("mv", "(2, 4)", False), ("user", "(1, 0)", True)],
+    [
+        ("serve", "(1, 0)", False),
+        ("mv", "(2, 0)", True),
+        ("mv", "(2, 4)", False),
+        ("user", "(1, 0)", True),
+        ("trace", "(2, 6)", True),
+    ],
 )
 def test_command_replaces_only_a_newer_built_in_one(distribution, found, name, requires_api, wins):
     body = COMMAND.format(name=name) + BACKEND.format(name="disk")

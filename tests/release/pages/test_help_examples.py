@@ -16,7 +16,7 @@ from tests.support.jobs import TAGGING, arn, generated, job_server
 from tests.support.waiting import wait_for
 from tests.support.warm_program import warm_program
 
-SERVERS = {"serve": "Ctrl-C", "server": "API: ", "console": "Ctrl-C"}
+SERVERS = {"serve": "Ctrl-C", "server": "API: ", "console": "Ctrl-C", "trace": "Ctrl-C"}
 """Commands that do not end, and their output when they work."""
 WITH_SERVER = (
     *("status", "health", "config", "plugins", "plugin", "completion", "presign", "find", "sql", "mv"),
@@ -124,8 +124,9 @@ def test_examples_for_a_store_work(tmp_path, programs):
             for command in runnable(*WITH_SERVER):
                 prepare(server, shell, command)
                 shell.run(command)
-            with shell.serving(parsers()["console"].examples[0], SERVERS["console"]):
-                pass
+            for example in (parsers()["console"].examples[0], *parsers()["trace"].examples):
+                with shell.serving(example, "Ctrl-C"):
+                    pass
             assert server.s3.get_object(Bucket="music", Key="song.mp3")["Body"].read() == b"song"
             assert server.stop() == 0
         finally:

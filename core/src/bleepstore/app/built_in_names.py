@@ -72,6 +72,7 @@ ADDED: dict[Version, dict[str, str]] = {
         """,
     },
     (2, 7): {
+        "command": "trace",
         "admin call": """
             CancelBackupFiles CheckMoveFiles ConfirmClock CopyFromBackup GetBackupFiles GetBackupRun
             ListBackups RemoveEmptyFolders SearchBackups StartBackup

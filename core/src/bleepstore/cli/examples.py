@@ -11,6 +11,8 @@ EXAMPLES = (
     "bleepstore status",
     "bleepstore health http://127.0.0.1:9000",
     "bleepstore health http://127.0.0.1:9000 --files --wait 2h  # before you stop the next node",
+    "bleepstore trace --errors  # failed requests with their causes, until Ctrl-C",
+    "bleepstore trace -v --bucket photos  # with query and headers",
     'bleepstore find photos cat  # keys that contain "cat"',
     "bleepstore find photos --words 'cat *.jpg'",
     "bleepstore find s3://photos/2026/ --biggest --limit 10",

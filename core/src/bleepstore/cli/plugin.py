@@ -17,6 +17,7 @@ COMMANDS = {
             "bleepstore.cli.admin.status_command",
         ),
         ("health", "check whether a server is ready (exit code 0) or not (1)", "bleepstore.cli.health"),
+        ("trace", "follow requests, and show why they are refused", "bleepstore.cli.admin.trace_command"),
     ),
     "Objects": (
         (

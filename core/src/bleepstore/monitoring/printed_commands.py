@@ -33,7 +33,7 @@ STORE_COMMANDS = {
 """The commands whose first argument is the data directory, each with its number of further arguments."""
 SERVER_COMMANDS = (
     *("admin", "alerts", "batch", "events", "fork", "lifecycle"),
-    *("replication", "snapshot", "undo", "user"),
+    *("replication", "snapshot", "trace", "undo", "user"),
 )
 """The commands that connect to a running server. They have ``--config`` and ``--endpoint``."""
 _WITH_KEY = ("backup", "backups", "restore", "salvage")

@@ -2,31 +2,39 @@
 
 from __future__ import annotations
 
-from argparse import ArgumentParser, Namespace
-from collections.abc import Sequence
+import select
+import sys
+from argparse import SUPPRESS, ArgumentParser, Namespace
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 
 from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.cli.admin.output import Json, Shown, add_options, print_shown, styled
 from bleepstore.cli.options import admin_client
-from bleepstore.terminal import DONE, format_bytes, print_error, print_json
+from bleepstore.client.blocking import BlockingClient, Refusal
+from bleepstore.terminal import DONE, CommandFailed, counted, format_bytes, print_error, print_json
 
 LAST = 20
 """Default of ``--last``."""
-WAIT = 5
-"""Seconds that the server waits for a new request before it answers."""
+WAIT = 1
+"""Seconds that the server waits for a new request before it answers. A closed pipe is noticed after them."""
 COLOURS = {2: "green", 3: "cyan", 4: "yellow", 5: "red"}
+WITHOUT_DETAILS = {
+    "AccessDenied": "--verbose needs the action bleepstore:TraceRequests: ask an administrator to allow it",
+    "InvalidArgument": "--verbose needs a server that is newer than 0.5: upgrade the server",
+}
+"""By the code with which a server refuses only the details of requests, the error of the command."""
+NO_DETAILS = "not recorded: no trace was running, or newer requests have replaced them"
 
 
-def configure(parser: ArgumentParser) -> None:
-    parser.add_argument(
-        "--last",
-        "-n",
-        type=int,
-        default=LAST,
-        metavar="N",
-        help=f"show N requests (default: {LAST})",
-    )
-    parser.add_argument("--follow", "-f", action="store_true", help="show new requests until Ctrl-C")
+def configure(parser: ArgumentParser, *, follows: bool = False) -> None:
+    """``follows``: whether the command follows new requests without ``--follow``."""
+    help_ = f"{'begin with the last' if follows else 'show'} N requests (default: {LAST})"
+    parser.add_argument("--last", "-n", type=int, default=LAST, metavar="N", help=help_)
+    help_ = SUPPRESS if follows else "show new requests until Ctrl-C"
+    parser.add_argument("--follow", "-f", action="store_true", default=follows, help=help_)
+    help_ = "also show path, query, headers, and the keys of a batch delete"
+    parser.add_argument("--verbose", "-v", action="store_true", help=help_)
     parser.add_argument("--errors", action="store_true", help="only failed requests")
     parser.add_argument("--bucket", type=whole_bucket, metavar="NAME", help="only requests to this bucket")
     help_ = "only requests of this user or account; '-' for requests without a valid signature"
@@ -35,20 +43,42 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    # Parameters that are not given are not sent, because older servers refuse them.
-    wanted = {"bucket": options.bucket, "user": options.user, "errors": 1 if options.errors else None}
     with admin_client(options) as server:
-        page = server.call("GET", "requests", after="", **wanted)
+        page = _page(server, options, after="")
         last = page["requests"]
         _print(last[max(len(last) - options.last, 0) :], options)
-        if not last and not options.follow:
+        if options.follow:
+            print_error(f"waiting for requests to {server.endpoint}; Ctrl-C stops")
+        elif not last:
             print_error("no requests match; use --follow to wait for new ones")
-        while options.follow:
-            page = server.call("GET", "requests", after=page["after"], wait=WAIT, **wanted)
+        while options.follow and not _is_output_closed():
+            page = _page(server, options, after=page["after"], wait=WAIT)
             if page["missed"]:
                 print_error("some requests are missing: there were more than the server keeps")
             _print(page["requests"], options)
     return DONE
+
+
+def _page(server: BlockingClient, options: Namespace, **query: str | int | None) -> Json:
+    """A reply of ListRequests. Raises CommandFailed."""
+    # Parameters that are not given are not sent, because older servers refuse them.
+    query |= {"bucket": options.bucket, "user": options.user, "errors": 1 if options.errors else None}
+    try:
+        return server.call("GET", "requests", **query, details=1 if options.verbose else None)
+    except Refusal as error:
+        if not options.verbose or error.code not in WITHOUT_DETAILS:
+            raise
+        server.call("GET", "requests", **query)  # it fails too if the details were not the reason
+        raise CommandFailed(f"{WITHOUT_DETAILS[error.code]}, or omit the option") from error
+
+
+def _is_output_closed() -> bool:
+    """Whether the reader of a pipe has ended. A write would show that only after the next request."""
+    with suppress(OSError, ValueError):  # the output is not a file
+        output = select.poll()
+        output.register(sys.stdout, select.POLLOUT)
+        return any(events & (select.POLLERR | select.POLLHUP) for _, events in output.poll(0))
+    return False
 
 
 def _print(requests: Sequence[Json], options: Namespace) -> None:
@@ -56,13 +86,16 @@ def _print(requests: Sequence[Json], options: Namespace) -> None:
         if options.json:
             print_json(request)
         else:
-            print_shown(_line(request), wrap=False)
+            print_shown(_line(request), *(_details(request) if options.verbose else ()), wrap=False)
 
 
 def _line(request: Json) -> Shown:
     moved = f"{format_bytes(request['in'])} in, {format_bytes(request['out'])} out"
-    reasons = (request["error"], request["rule"], "" if request["whole"] else "aborted")
-    session = request.get("session")  # older servers do not send it
+    rule, cause = request["rule"], request.get("cause", "")  # older servers send no cause and no session
+    if cause and (rule in cause or "Check your key and signing method" in rule):
+        rule = ""
+    reasons = (request["error"], rule, cause, "" if request["whole"] else "aborted")
+    session = request.get("session")
     caller = f"{request['user']} (session {session})" if session else request["user"]
     return styled(
         (f"{request['time']} ", "dim"),
@@ -72,3 +105,33 @@ def _line(request: Json) -> Shown:
         (f"  {caller}  {request['ms']} ms  {moved}  {request['address']}", "dim"),
         *((f"  {reason}", "red") for reason in reasons if reason),
     )
+
+
+def _details(request: Json) -> Iterator[Shown]:
+    """The indented lines below a request."""
+    if (details := request["details"]) is None:
+        yield _detail("details", NO_DETAILS)
+        return
+    yield _detail("request", f"{request['method']} {details['path']}")
+    yield from _values("query", details["query"], "=")
+    yield from _values("header", details["request_headers"], ": ")
+    for entry in details["keys"] or ():
+        version = f"  version {_exact(entry['version'])}" if entry["version"] else ""
+        yield _detail("delete", f"{_exact(entry['key'])}{version}  {entry['error'] or ''}")
+    if details["more_keys"]:
+        yield _detail("delete", f"{counted(details['more_keys'], 'more key')} (not recorded)")
+    yield from _values("reply", details["reply_headers"], ": ")
+
+
+def _values(label: str, values: Mapping[str, str | None], separator: str) -> Iterator[Shown]:
+    for name, value in values.items():
+        yield _detail(label, name + (" (not recorded)" if value is None else separator + _exact(value)))
+
+
+def _detail(label: str, text: str) -> Shown:
+    return styled((f"  {label:<8} ", "dim"), (text, ""))
+
+
+def _exact(text: str) -> str:
+    """The text, in quotes if it begins or ends with a space, which would not be visible."""
+    return text if text == text.strip(" ") else f'"{text}"'

@@ -45,6 +45,7 @@ _shtab_bleepstore_commands() {
     snapshot:'Keep the objects of a bucket as they are now.'
     sql:'Query a CSV, JSON or Parquet object with SQL.'
     status:'Show whether the store of a running server is safe, on all its nodes, and how to mend each problem. Exit code 1: there is a problem, or the server does not answer.'
+    trace:'Follow requests, and show why they are refused.'
     undo:'Make the objects of a bucket what they were at an earlier time, or in a snapshot.'
     user:'Manage users of a running server and their keys, or get temporary keys.'
   )
@@ -361,6 +362,7 @@ _shtab_bleepstore_admin_requests_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   {--last,-n}"[show N requests (default\: 20)]:N:"
   {--follow,-f}"[show new requests until Ctrl-C]"
+  {--verbose,-v}"[also show path, query, headers, and the keys of a batch delete]"
   "--errors[only failed requests]"
   "--bucket[only requests to this bucket]:NAME:"
   "--user[only requests of this user or account\; \'-\' for requests without a valid signature]:NAME:"
@@ -1532,6 +1534,21 @@ _shtab_bleepstore_status_options=(
 # guard to ensure default positional specs are added only once per session
 _shtab_bleepstore_status_defaults_added=0
 
+_shtab_bleepstore_trace_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  {--last,-n}"[begin with the last N requests (default\: 20)]:N:"
+  {--verbose,-v}"[also show path, query, headers, and the keys of a batch delete]"
+  "--errors[only failed requests]"
+  "--bucket[only requests to this bucket]:NAME:"
+  "--user[only requests of this user or account\; \'-\' for requests without a valid signature]:NAME:"
+  "--json[print JSON]"
+  "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_trace_defaults_added=0
+
 _shtab_bleepstore_undo_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--to[the time to go back to\: 10\:05 (today), 2h (ago), 2026-01-31T10\:05 or 2026-01-31T10\:05Z]:TIME:"
@@ -1684,6 +1701,7 @@ _shtab_bleepstore() {
         snapshot) _shtab_bleepstore_snapshot ;;
         sql) _arguments -C -s $_shtab_bleepstore_sql_options ;;
         status) _arguments -C -s $_shtab_bleepstore_status_options ;;
+        trace) _arguments -C -s $_shtab_bleepstore_trace_options ;;
         undo) _arguments -C -s $_shtab_bleepstore_undo_options ;;
         user) _shtab_bleepstore_user ;;
       esac
