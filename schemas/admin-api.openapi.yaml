@@ -1393,6 +1393,14 @@ paths:
         - $ref: "#/components/parameters/Errors"
         - $ref: "#/components/parameters/Console"
         - $ref: "#/components/parameters/RequestLimit"
+        - name: details
+          in: query
+          description: "1: add the member details. It needs the action bleepstore:TraceRequests."
+          schema: {type: integer, enum: [0, 1], default: 0}
+        - name: id
+          in: query
+          description: Only the request with this id.
+          schema: {type: string}
       responses:
         "200":
           description: Requests in order of time, as soon as there is one or the time to wait is over.
@@ -2789,7 +2797,7 @@ components:
           description: The position for the next call.
     Request:
       type: object
-      required: [time, id, user, session, operation, method, bucket, key, status, error, rule, whole, in, out, ms, address, console]
+      required: [time, id, user, session, operation, method, bucket, key, status, error, rule, cause, whole, in, out, ms, address, console]
       additionalProperties: false
       properties:
         time: {type: string, format: date-time}
@@ -2809,6 +2817,12 @@ components:
           description: >-
             Why a request with status 403 was refused: the statement of a policy, a missing permission, a lock, a quota
             or a problem with the signature. Otherwise empty.
+        cause:
+          type: string
+          description: The mistake behind a refusal, and its remedy, for people. Empty if none is known.
+        details:
+          description: Only with details=1. It is null if none were recorded, or if they are no longer stored.
+          oneOf: [{$ref: "#/components/schemas/RequestDetails"}, {type: "null"}]
         whole:
           type: boolean
           description: "false: the response was aborted."
@@ -2819,6 +2833,30 @@ components:
         console:
           type: boolean
           description: Whether the console sent the request.
+    RequestDetails:
+      type: object
+      description: A value of the query or of a header is null if it may not be recorded. Long ones are shortened.
+      required: [path, query, request_headers, reply_headers, keys, more_keys]
+      additionalProperties: false
+      properties:
+        path: {type: string}
+        query: {type: object, additionalProperties: {type: [string, "null"]}}
+        request_headers: {type: object, additionalProperties: {type: [string, "null"]}}
+        reply_headers: {type: object, additionalProperties: {type: [string, "null"]}}
+        keys:
+          type: [array, "null"]
+          description: The keys of a DeleteObjects.
+          items:
+            type: object
+            required: [key, version, error]
+            additionalProperties: false
+            properties:
+              key: {type: string}
+              version: {type: [string, "null"]}
+              error: {type: [string, "null"]}
+        more_keys:
+          type: integer
+          description: The number of keys that were not recorded.
     NewFault:
       type: object
       description: >-

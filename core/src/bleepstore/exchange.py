@@ -184,7 +184,17 @@ ExchangeWrapper: TypeAlias = "Callable[[Exchange, Handler], Awaitable[Reply]]"
 class EndedReply:
     """A reply to an S3 request that was sent or aborted. It can have any status, also 400 or 403."""
 
-    __slots__ = ("exchange", "identity", "operation", "received", "seconds", "sent", "status", "whole")
+    __slots__ = (
+        "_reply",
+        "exchange",
+        "identity",
+        "operation",
+        "received",
+        "seconds",
+        "sent",
+        "status",
+        "whole",
+    )
 
     exchange: Exchange
     """The request. If it was refused early, some attributes of the exchange are not set. The attributes below
@@ -202,6 +212,7 @@ class EndedReply:
     """Time from the headers of the request to the end of the reply."""
     whole: bool
     """``False``: the reply was aborted."""
+    _reply: Reply
 
     @property
     def refusal(self) -> str:
@@ -326,6 +337,7 @@ class Exchange:
     """A request. The server sets bucket, object, upload and identity before it calls the handler."""
 
     __slots__ = (
+        "_evidence",
         "authentication",
         "body",
         "bucket",
@@ -405,10 +417,11 @@ class Exchange:
     refusal: str
     """The reason of the last denied authorization. Not set if there was none."""
     deletions: Sequence[tuple[str, str | None, str]]
-    """Key, version id and error code (or ``""``) of each deletion of a DeleteObjects. Set only if the bucket
-    has an access log, or the server is for tests."""
+    """Key, version id and error code (or ``""``) of each deletion of a DeleteObjects. Not set for other
+    operations."""
     is_website: bool
     """Set only for a request to the host of a website."""
+    _evidence: Any
 
     @property
     def identity(self) -> Identity:

@@ -6,6 +6,8 @@ With it each worker can answer admin requests for the whole server, and apply se
     other slots   one process each: the numbers PID, SINCE and REPORTED, and one for each ring
                   at REPORTS: the reports of its background tasks, REPORTED bytes of JSON
                   at REQUESTS and FAILURES: its last requests, ring buffers with lines of the JSON access log.
+                  at CAUSES, REFUSAL_DETAILS and DETAILS: ring buffers with a request id and JSON in each line
+                  at HOSTS: a ring buffer with an access key and a host that it signed in each line.
                   The number of a ring counts all bytes that were ever written there
 """
 
@@ -24,7 +26,7 @@ from typing import NamedTuple
 from bleepstore.exchange import TaskReport
 from bleepstore.interprocess.shared_memory import SharedMemory
 
-SLOTS, SLOT_BYTES = 1024, 256 * 1024
+SLOTS, SLOT_BYTES = 1024, 1344 * 1024
 STARTED, LEVEL, WATCHED = range(3)
 """Start time of the server; its log level as a number of ``logging``, or 0 if it was not changed; end of the
 time in which all requests are recorded. Times are in milliseconds since 1970."""
@@ -34,7 +36,7 @@ INTERVAL = 1.0
 """Seconds between two checks for a new log level and new reports of tasks."""
 MAX_TEXT = 300
 """Maximum number of characters in the report of a task."""
-_PROCESS = struct.Struct("QQQQQ")
+_PROCESS = struct.Struct("9Q")
 
 
 class Ring(NamedTuple):
@@ -47,10 +49,16 @@ class Ring(NamedTuple):
 
 
 REQUESTS = Ring(REPORTED + 1, END_OF_REPORTS, 160 * 1024)
-FAILURES = Ring(REPORTED + 2, REQUESTS.at + REQUESTS.size, SLOT_BYTES - REQUESTS.at - REQUESTS.size)
+FAILURES = Ring(REPORTED + 2, REQUESTS.at + REQUESTS.size, 80 * 1024)
 """Refused requests and errors of the server. They are less frequent than other requests, so they are kept
 longer."""
 RINGS = (REQUESTS, FAILURES)
+"""The rings that have a part in a position."""
+CAUSES = Ring(REPORTED + 3, FAILURES.at + FAILURES.size, 256 * 1024)
+REFUSAL_DETAILS = Ring(REPORTED + 4, CAUSES.at + CAUSES.size, 256 * 1024)
+DETAILS = Ring(REPORTED + 5, REFUSAL_DETAILS.at + REFUSAL_DETAILS.size, 512 * 1024)
+HOSTS = Ring(REPORTED + 6, DETAILS.at + DETAILS.size, SLOT_BYTES - DETAILS.at - DETAILS.size)
+HOSTS_OF_KEY = 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -193,20 +201,39 @@ class Processes:
             begin = min(since.get(number, 0), end)
             if begin == end:
                 continue
-            slot, ring = number // len(RINGS), RINGS[number % len(RINGS)]
-            text = self._area.read_bytes(ring.at, ring.size, slot)
-            # Lines that were written during the read have replaced the oldest ones.
-            numbers = _PROCESS.unpack(self._area.read_bytes(0, _PROCESS.size, slot))
-            first = max(begin, numbers[ring.number] - ring.size)
-            if first >= end:
-                missed = True
-                continue
-            at, length = first % ring.size, end - first
-            data = (text[at:] + text[:at])[:length]
-            if first > begin:
-                missed, data = True, data.partition(b"\n")[2]
-            lines += data.splitlines()
+            of_ring, some_missed = self._lines(number // len(RINGS), RINGS[number % len(RINGS)], begin, end)
+            lines += of_ring
+            missed = missed or some_missed
         return lines, missed
+
+    def by_request(self, *rings: Ring) -> dict[bytes, bytes]:
+        """The lines of all processes in these rings, by the request id at their beginning."""
+        return dict(line.partition(b" ")[::2] for ring in rings for line in self._all_lines(ring))
+
+    def record_host(self, access_key: str, host: str) -> None:
+        """Record that an access key has signed a host rightly."""
+        self.record(f"{access_key} {host}", HOSTS)
+
+    def hosts_of(self, access_key: str) -> list[str]:
+        """The last hosts of :meth:`record_host` in any process, the newest first."""
+        start = f"{access_key} ".encode()
+        lines = dict.fromkeys(line for line in self._all_lines(HOSTS)[::-1] if line.startswith(start))
+        return [line[len(start) :].decode(errors="replace") for line in list(lines)[:HOSTS_OF_KEY]]
+
+    def _all_lines(self, ring: Ring) -> list[bytes]:
+        ends = [(slot, numbers[ring.number]) for slot, numbers in self._slots() if numbers[ring.number]]
+        return [line for slot, end in ends for line in self._lines(slot, ring, 0, end)[0]]
+
+    def _lines(self, slot: int, ring: Ring, begin: int, end: int) -> tuple[list[bytes], bool]:
+        text = self._area.read_bytes(ring.at, min(end, ring.size), slot)
+        # Lines that were written during the read have replaced the oldest ones.
+        numbers = _PROCESS.unpack(self._area.read_bytes(0, _PROCESS.size, slot))
+        first = max(begin, numbers[ring.number] - ring.size)
+        if first >= end:
+            return [], True
+        at, length = first % ring.size, end - first
+        data = (text[at:] + text[:at])[:length]
+        return (data.partition(b"\n")[2] if first > begin else data).splitlines(), first > begin
 
 
 def _as_json(reports: Mapping[str, TaskReport]) -> bytes:

@@ -9,11 +9,15 @@ from __future__ import annotations
 import asyncio
 import json
 import re
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
 
-from bleepstore.admin.processes import Processes
+from bleepstore.access import Decision
+from bleepstore.admin.processes import CAUSES, DETAILS, REFUSAL_DETAILS, Processes
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json
+from bleepstore.auth.policies.decision import decide_by_policies
+from bleepstore.exchange import Access
 
 WATCH = 15_000
 """Milliseconds for which all requests are recorded after a poll."""
@@ -22,6 +26,8 @@ MAX_WAIT = 5
 INTERVAL = 0.2
 """Seconds between two checks for new requests."""
 MAX_LIMIT = 1000
+TRACE = "bleepstore:TraceRequests"
+"""The action for details, which show the metadata of all accounts. ``bleepstore:List*`` must not match it."""
 _POSITION = re.compile(r"(?:[0-9]{1,4}-[0-9]{1,18}(?:\.|$))*")
 
 
@@ -35,11 +41,13 @@ class Filter:
     """Only failed and aborted requests. A reply with status 404 to the console is not a failure."""
     console: bool
     """Also requests of the console."""
+    id: str | None
 
     def __call__(self, request: Json) -> bool:
         is_probe = request["console"] and request["status"] == 404
         return (
             self.bucket in (None, request["bucket"])
+            and self.id in (None, request["id"])
             and self.user in (None, request["user"])
             and (not self.errors or (request["status"] >= 400 and not is_probe) or not request["whole"])
             and (self.console or not request["console"])
@@ -57,7 +65,11 @@ async def list_requests(call: Call) -> Json:
     limit = call.number("limit", 0, maximum=MAX_LIMIT)
     errors = call.number("errors", 0, minimum=0, maximum=1)
     console = call.number("console", 1, minimum=0, maximum=1)
-    wanted = Filter(query.get("bucket"), query.get("user"), errors == 1, console == 1)
+    wanted = Filter(query.get("bucket"), query.get("user"), errors == 1, console == 1, query.get("id"))
+    details = call.number("details", 0, minimum=0, maximum=1) == 1
+    may_trace = await _may_trace(call)
+    if details and not may_trace:
+        raise AdminError("AccessDenied", f"The details of requests need the action {TRACE}.")
     since = _read(query["after"]) if "after" in query else processes.position()
     end = clock() + 1000 * wait
     requests, missed = list[Json](), False
@@ -72,7 +84,36 @@ async def list_requests(call: Call) -> Json:
             break
         await asyncio.sleep(INTERVAL)
     after = ".".join(f"{ring}-{count}" for ring, count in until.items())
-    return {"requests": requests[-limit:] if limit else requests, "missed": missed, "after": after}
+    if requests := requests[-limit:]:
+        await asyncio.to_thread(_add_traces, processes, requests, may_trace=may_trace, details=details)
+    return {"requests": requests, "missed": missed, "after": after}
+
+
+async def _may_trace(call: Call) -> bool:
+    x = call.exchange
+    access = Access(
+        identity=call.identity, permission=replace(x.operation.permission, action=TRACE), exchange=x
+    )
+    return await decide_by_policies(access, "*") is Decision.ALLOW
+
+
+def _add_traces(processes: Processes, requests: Sequence[Json], *, may_trace: bool, details: bool) -> None:
+    """Add the members ``cause`` and ``details``."""
+    causes = processes.by_request(CAUSES)
+    all_details = processes.by_request(DETAILS, REFUSAL_DETAILS) if details else {}
+    for request in requests:
+        request_id = request["id"].encode()
+        texts = _parsed(causes.get(request_id)) or [""]
+        request["cause"] = texts[0 if may_trace else -1]
+        if details:
+            request["details"] = _parsed(all_details.get(request_id))
+
+
+def _parsed(line: bytes | None) -> Any:
+    try:
+        return line and json.loads(line)
+    except ValueError:  # another worker has just overwritten a part of the line
+        return None
 
 
 def _read(position: str) -> Mapping[int, int]:
@@ -106,6 +147,6 @@ CALLS = (
         method="GET",
         path="/requests",
         handler=list_requests,
-        query=("after", "wait", "bucket", "user", "errors", "console", "limit"),
+        query=("after", "wait", "bucket", "user", "errors", "console", "limit", "details", "id"),
     ),
 )

@@ -26,6 +26,16 @@ def access_denied(reason: str) -> S3Error:
     return error
 
 
+def keep_evidence(x: Exchange, evidence: object) -> None:
+    """Keep what :mod:`bleepstore.tracing` needs to explain a refusal after the reply."""
+    x._evidence = evidence
+
+
+def evidence_of(x: Exchange) -> object:
+    """The last evidence that was kept, or ``None``."""
+    return getattr(x, "_evidence", None)
+
+
 def refusal_reason(x: Exchange, error: S3Error) -> str:
     """Why a request was answered with ``error``, whose status is 403."""
     for note in getattr(error, "__notes__", ()):

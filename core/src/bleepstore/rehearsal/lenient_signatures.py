@@ -124,12 +124,12 @@ class _LenientV4(SignatureV4):
 
 class _LenientV2(SignatureV2):
     async def _signed(
-        self, x: Exchange, access_key: str, token: str, texts: Sequence[str], signature: str
+        self, x: Exchange, access_key: str, token: str, texts: Sequence[str], signature: str, date: str | None
     ) -> tuple[Identity, str]:
         if not await _is_unchecked(x, access_key, token):
-            return await super()._signed(x, access_key, token, texts, signature)
+            return await super()._signed(x, access_key, token, texts, signature, date)
         try:  # a correct signature shows whether a ``+`` in the path is a space
-            return await super()._signed(x, x.services.settings.auth.access_key, "", texts, signature)
+            return await super()._signed(x, x.services.settings.auth.access_key, "", texts, signature, date)
         except S3Error as error:
             if not _is_mismatch(error):
                 raise

@@ -176,7 +176,7 @@ class S3Entry:
             if x.services is self._services:  # replication within the server is not a client
                 self._request_time[0] += seconds + REQUEST_COST
             if self._observer_calls:
-                call_observers(self._observer_calls, x, writer, seconds, whole=whole)
+                call_observers(self._observer_calls, x, reply, writer, seconds, whole=whole)
 
     async def _reply_to(self, answer: Handler, x: Exchange, pairs: Headers, receive: Receive) -> Reply:
         try:

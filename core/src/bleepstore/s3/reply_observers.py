@@ -8,7 +8,7 @@ from types import MethodType
 from typing import Any
 
 from bleepstore.access import ANONYMOUS
-from bleepstore.exchange import EndedReply, Exchange, ReplyObserver
+from bleepstore.exchange import EndedReply, Exchange, Reply, ReplyObserver
 from bleepstore.http.reply_writer import ReplyWriter
 
 log = logging.getLogger("bleepstore.s3")
@@ -21,12 +21,18 @@ def fast_call(observer: Any) -> ReplyObserver:
 
 
 def call_observers(
-    observers: Iterable[ReplyObserver], x: Exchange, writer: ReplyWriter, seconds: float, *, whole: bool
+    observers: Iterable[ReplyObserver],
+    x: Exchange,
+    sent: Reply,
+    writer: ReplyWriter,
+    seconds: float,
+    *,
+    whole: bool,
 ) -> None:
     """Call the observers after a reply was sent or aborted. Their exceptions are logged."""
     reply = EndedReply()
     reply.exchange, reply.seconds, reply.whole = x, seconds, whole
-    reply.status, reply.sent = writer.status, writer.sent
+    reply.status, reply.sent, reply._reply = writer.status, writer.sent, sent
     reply.identity, reply.operation, reply.received = ANONYMOUS, "", 0
     try:
         reply.received = x.body.received

@@ -150,7 +150,7 @@ ListAccounts ListBucketRights ListBuckets ListEventTargets ListExpirations ListF
 ListInventories ListMatchingObjects ListObjectsAt ListOwnFolders ListRecordedRequests ListReplicationRules
 ListReplicationTargets ListRequests ListSortedObjects ListTasks ListUploads ListWebsiteHosts ReleaseFault
 RepairReplication ResetRehearsal RestoreSnapshot RunAnalytics RunInventory SetAccountQuota SetBucketQuota
-SetKeepDeleted SetLeniency SetLogLevel TestAlerts TestEventTarget UndoChanges
+SetKeepDeleted SetLeniency SetLogLevel TestAlerts TestEventTarget TraceRequests UndoChanges
 """
 _OWN_BACKUPS = """
 CancelBackupFiles CopyFromBackup GetBackupFiles GetBackupRun ListBackups SearchBackups StartBackup

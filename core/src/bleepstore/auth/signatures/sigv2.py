@@ -10,19 +10,22 @@ from __future__ import annotations
 import base64
 import hmac
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from datetime import UTC
 from email.utils import parsedate_to_datetime
 from urllib.parse import unquote_to_bytes
 
 from bleepstore.access import Accounts, Authentication, Identity
+from bleepstore.auth.refusal_reasons import keep_evidence
 from bleepstore.auth.signatures.presigned_headers import customer_key_headers
 from bleepstore.auth.signatures.signers import find_signer
 from bleepstore.auth.signatures.sigv4 import QUERY_TOKEN, TOKEN, check_clock, is_of_other_clock
+from bleepstore.auth.signatures.sigv4_verification import FormClaim
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Authenticator, Exchange
 from bleepstore.http.dates import iso_time
 from bleepstore.http.headers import percent_decode
-from bleepstore.secret import without_secrets
+from bleepstore.secret import Secret, without_secrets
 
 SCHEME = "AWS "
 _OVERRIDES = frozenset(
@@ -43,6 +46,15 @@ storageClass tagging torrent uploadId uploads versionId versioning versions webs
 """
 _SIGNED_QUERY = _OVERRIDES | frozenset(_SUBRESOURCES.split())
 """Query parameters that are part of the resource."""
+
+
+@dataclass(slots=True)
+class ClaimV2:
+    """The wrong signature of a request."""
+
+    secret: Secret
+    signature: str
+    date: str
 
 
 class SignatureV2(Authenticator):
@@ -87,7 +99,7 @@ class SignatureV2(Authenticator):
         if access_key is None or signature is None or "policy" not in fields:
             return None
         text = fields["policy"].encode().decode("latin-1")
-        return (await self._signed(x, access_key, fields.get(TOKEN, ""), (text,), signature))[0]
+        return (await self._signed(x, access_key, fields.get(TOKEN, ""), (text,), signature, None))[0]
 
     async def _verified(self, x: Exchange, access_key: str, signature: str, date: str) -> Authentication:
         # Only some parameters of the query are signed. Those that select the operation must be.
@@ -97,28 +109,36 @@ class SignatureV2(Authenticator):
             raise S3Error("InvalidRequest", message)
         token = x.headers.get(TOKEN) or x.query.get(TOKEN) or x.query.get(QUERY_TOKEN, "")
         texts = {
-            _string_to_sign(x, headers, date, path): spaced
+            string_to_sign(x, x.method, path, x.raw_query, headers, date): spaced
             for headers in _header_readings(x)
-            for path, spaced in _path_readings(x)
+            for path, spaced in path_readings(x)
         }
-        identity, text = await self._signed(x, access_key, token, tuple(texts), signature)
+        identity, text = await self._signed(x, access_key, token, tuple(texts), signature, date)
         return Authentication(identity=identity, plus_is_space=texts[text])
 
     async def _signed(
-        self, x: Exchange, access_key: str, token: str, texts: Sequence[str], signature: str
+        self, x: Exchange, access_key: str, token: str, texts: Sequence[str], signature: str, date: str | None
     ) -> tuple[Identity, str]:
-        """Who signed one of these texts, and which of them. Raises S3Error."""
+        """Who signed one of these texts, and which of them. A form has no ``date``. Raises S3Error."""
         identity, secret = await find_signer(x, self._accounts, access_key, SCHEME.strip(), token)
         for text in texts:
-            digest = hmac.digest(secret.reveal().encode(), text.encode("latin-1"), "sha1")
-            if hmac.compare_digest(base64.b64encode(digest), signature.encode()):
+            if is_signature(secret, text, signature):
                 return identity, text
+        claim = (
+            FormClaim(secret, signature, texts[0], "") if date is None else ClaimV2(secret, signature, date)
+        )
+        keep_evidence(x, claim)
         raise S3Error(
             "SignatureDoesNotMatch",
             AWSAccessKeyId=access_key,
             StringToSign=without_secrets(texts[0]),
             SignatureProvided=signature[:256],
         )
+
+
+def is_signature(secret: Secret, text: str, signature: str) -> bool:
+    digest = hmac.digest(secret.reveal().encode(), text.encode("latin-1"), "sha1")
+    return hmac.compare_digest(base64.b64encode(digest), signature.encode())
 
 
 def _check_clock(x: Exchange, date: str) -> None:
@@ -133,7 +153,7 @@ def _check_clock(x: Exchange, date: str) -> None:
     check_clock(x, at, date)
 
 
-def _path_readings(x: Exchange) -> Iterator[tuple[str, bool]]:
+def path_readings(x: Exchange) -> Iterator[tuple[str, bool]]:
     """The paths that a client may have signed, each with whether a bare ``+`` is a space in it.
 
     botocore signs the path of the endpoint only for ListBuckets.
@@ -172,20 +192,22 @@ def _header_readings(x: Exchange) -> Iterator[Mapping[str, str]]:
             yield {name: value for name, value in x.headers.items() if name not in added}
 
 
-def _string_to_sign(x: Exchange, sent: Mapping[str, str], date: str, path: str) -> str:
+def string_to_sign(
+    x: Exchange, method: str, path: str, query: str, sent: Mapping[str, str], date: str
+) -> str:
     # Some parameters in the query of a presigned URL stand for a header, and were signed as this header. As
     # in the pipeline, a real header of the request has priority.
     headers = {name.lower(): value.encode().decode("latin-1") for name, value in x.query.items()}
     headers |= sent
     amz = sorted((name, value) for name, value in headers.items() if name.startswith("x-amz-"))
-    lines = [x.method, headers.get("content-md5", ""), headers.get("content-type", ""), date]
+    lines = [method, headers.get("content-md5", ""), headers.get("content-type", ""), date]
     lines += [f"{name}:{value}" for name, value in amz]
-    return "\n".join([*lines, _resource(x, path)])
+    return "\n".join([*lines, _resource(path, query)])
 
 
-def _resource(x: Exchange, path: str) -> str:
+def _resource(path: str, raw_query: str) -> str:
     signed = []
-    for part in x.raw_query.split("&"):
+    for part in raw_query.split("&"):
         # Names are decoded as in the handlers. Otherwise ``%61cl`` would be an ``acl`` that was not signed.
         halves = part.partition("=")[::2]
         name, value = (unquote_to_bytes(text.replace("+", " ")).decode("latin-1") for text in halves)

@@ -15,13 +15,14 @@ from datetime import UTC, datetime
 from functools import lru_cache
 
 from bleepstore.access import Accounts, Authentication, Identity
+from bleepstore.auth.refusal_reasons import keep_evidence
 from bleepstore.auth.regions import CLASSIC_REGION
 from bleepstore.auth.signatures.canonical import ALGORITHM, EMPTY_SHA256, UNSIGNED, sign, signing_key
 from bleepstore.auth.signatures.chunks import RunningSignature
 from bleepstore.auth.signatures.presigned_headers import customer_key_headers
 from bleepstore.auth.signatures.signer_cache import SignerCache
 from bleepstore.auth.signatures.signers import find_signer, is_current, signing_access_key
-from bleepstore.auth.signatures.sigv4_verification import Claim, Signer, verify
+from bleepstore.auth.signatures.sigv4_verification import Claim, FormClaim, Signer, verify
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Authenticator, Exchange
 from bleepstore.http.dates import iso_time, parse_http_date
@@ -145,6 +146,9 @@ class SignatureV4(Authenticator):
         _check_form_date(x, signer.day, fields["x-amz-date"])
         given = fields["x-amz-signature"].encode()
         if not hmac.compare_digest(sign(signer.key, fields["policy"]).encode(), given):
+            keep_evidence(
+                x, FormClaim(signer.secret, fields["x-amz-signature"], fields["policy"], signer.scope)
+            )
             raise S3Error(
                 "SignatureDoesNotMatch",
                 AWSAccessKeyId=signing_access_key(signer.identity),
@@ -238,6 +242,7 @@ class SignatureV4(Authenticator):
             names=names,
             known=frozenset(names),
             token=token,
+            secret=secret,
         )
 
 

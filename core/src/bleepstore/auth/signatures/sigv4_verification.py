@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from itertools import chain
 
 from bleepstore.access import Identity
+from bleepstore.auth.refusal_reasons import keep_evidence
 from bleepstore.auth.signatures.canonical import (
     UNSIGNED,
     canonical_headers,
@@ -26,8 +27,9 @@ from bleepstore.auth.signatures.signers import signing_access_key
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.http.mounting import sent_paths
-from bleepstore.secret import without_secrets
+from bleepstore.secret import Secret, without_secrets
 
+_NO_SECRET = Secret("")
 BROWSER_SECRETS = {"cookie": "REDACTED", "proxy-authorization": "REDACTED"}
 """Headers that browsers add and hide from scripts, as errors show them. A page in a bucket can name them in
 SignedHeaders, and can read the error."""
@@ -49,6 +51,7 @@ class Signer:
     token: str = field(default="", repr=False)
     """The session token."""
     cached: bool = False
+    secret: Secret = _NO_SECRET
 
 
 @dataclass(slots=True)
@@ -62,6 +65,17 @@ class Claim:
     presigned: bool
     query_headers: Mapping[str, str] | None = None
     """The signed headers that :func:`verify` has taken from the query."""
+
+
+@dataclass(slots=True)
+class FormClaim:
+    """The wrong signature of a form."""
+
+    secret: Secret
+    signature: str
+    policy: str
+    scope: str
+    """It is empty for Version 2."""
 
 
 def verify(x: Exchange, claim: Claim) -> bool:
@@ -118,6 +132,7 @@ def _verify_all_forms(x: Exchange, claim: Claim) -> bool:
         for request in _requests(x, claim, path, headers):
             if _matches(claim, string_to_sign(claim.date, claim.signer.scope, request)):
                 return plus_is_space
+    keep_evidence(x, claim)
     raise _mismatch(x, claim, headers)
 
 

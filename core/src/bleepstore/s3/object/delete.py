@@ -43,8 +43,6 @@ log = logging.getLogger("bleepstore.s3")
 
 T = TypeVar("T")
 
-LOGGING = "logging"
-"""For a bucket with this document, reply observers get ``x.deletions``."""
 MAX_KEYS = 1000
 GROUP_SIZE = 50
 """Number of keys that are deleted together."""
@@ -96,8 +94,7 @@ async def delete_objects(x: Exchange) -> Reply:
         if len(request.objects) > GROUP_SIZE:
             await next_turn()
         results += await _delete_group(x, request.objects[at : at + GROUP_SIZE])
-    if LOGGING in x.loaded_bucket.documents or x.services.settings.server.for_tests:
-        x.deletions = [(one.key or "", one.version_id, getattr(one, "code", None) or "") for one in results]
+    x.deletions = [(one.key or "", one.version_id, getattr(one, "code", None) or "") for one in results]
     return document(
         DeleteResult(
             deleted=()

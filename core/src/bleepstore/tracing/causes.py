@@ -1,0 +1,23 @@
+"""Chooses the function that explains a refusal."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+
+from bleepstore.exchange import Exchange
+from bleepstore.tracing.sentences import Cause
+from bleepstore.tracing.wrong_signatures import HostsOfKey, signature_cause
+
+_BY_ERROR: Mapping[str, Callable[[Exchange], str]] = {}
+
+
+def cause_of(x: Exchange, hosts_of: HostsOfKey = lambda key: (), *, may_guess: bool = True) -> Cause:
+    """The cause of a request whose reply is complete.
+
+    ``hosts_of`` returns the hosts that an access key has signed rightly. Without ``may_guess``, a wrong
+    signature is not examined, which would take up to a millisecond.
+    """
+    if x.error == "SignatureDoesNotMatch":
+        return signature_cause(x, hosts_of, may_guess=may_guess)
+    explain = _BY_ERROR.get(x.error)
+    return Cause.of(explain(x) if explain else "")
