@@ -34,6 +34,8 @@ class Parser(argparse.ArgumentParser):
     """Of the whole command, of which this parser may be an action."""
     is_on_store = False
     """Whether the first argument is an optional data directory."""
+    spec: CommandSpec | None = None
+    """It is ``None`` for the program's own parser, and for those that the module of a command adds."""
 
     def error(self, message: str) -> NoReturn:
         super().error(printable(message))
@@ -42,6 +44,36 @@ class Parser(argparse.ArgumentParser):
     def subcommands(self) -> dict[str, Parser]:
         actions = (action for action in self._actions if isinstance(action, argparse._SubParsersAction))
         return {name: parser for action in actions for name, parser in action.choices.items()}
+
+    @property
+    def command(self) -> str:
+        """The words after ``bleepstore``."""
+        return self.prog.partition(" ")[2]
+
+    @property
+    def is_built_in(self) -> bool:
+        from bleepstore.app.built_in_names import is_built_in
+
+        return self.spec is not None and is_built_in((*self.spec.actions, self.spec)[0].module)
+
+    @property
+    def default_action(self) -> str:
+        return self.spec.default_action if self.spec and self.spec.name == self.command else ""
+
+    @property
+    def takes_argument(self) -> bool:
+        """Whether the first word is free text. A plugin can put such an argument before its actions."""
+        positionals = [action for action in self._actions if not action.option_strings]
+        return any(not isinstance(action, argparse._SubParsersAction) for action in positionals[:1])
+
+    @property
+    def aliases(self) -> dict[str, str]:
+        """The default action of a third party can take any word as its argument, so no word is free there."""
+        from bleepstore.cli.action_aliases import aliases_of
+
+        if self.takes_argument or (self.default_action and not self.is_built_in):
+            return {}
+        return aliases_of(self.command, self.subcommands, is_built_in=self.is_built_in)
 
     @property
     def examples(self) -> Sequence[str]:
@@ -55,11 +87,13 @@ class Parser(argparse.ArgumentParser):
             parser.add_examples(examples)
 
     def format_help(self) -> str:
+        from bleepstore.cli.action_aliases import aliases_section
         from bleepstore.cli.help_pages import examples_section, overview
 
         if self.commands:
             return overview(str(self.description), self.commands)
-        return super().format_help() + examples_section(self.examples)
+        aliases = aliases_section(self.command, self.aliases)
+        return super().format_help() + aliases + examples_section(self.examples)
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -94,8 +128,17 @@ def _parsed(parser: Parser, given: list[str]) -> argparse.Namespace:
         with suppress(TypeError):  # argparse cannot mix some kinds of arguments
             options, unknown = command.parse_known_intermixed_args(given[command.prog.count(" ") :])
     if unknown:  # the command's own parser shows the options of the command
-        command.error(f"unrecognized arguments: {' '.join(unknown)}")
+        words = given[command.prog.count(" ") :]
+        has_verb = _begins_with_verb(words) and not getattr(command, "subcommands", True)
+        note = f"; this command has no action {words[0]!r}" if has_verb and unknown[0][:1] != "-" else ""
+        command.error(f"unrecognized arguments: {' '.join(unknown)}{note}")
     return options
+
+
+def _begins_with_verb(words: Sequence[str]) -> bool:
+    from bleepstore.cli.action_aliases import VERBS
+
+    return any(word in VERBS for word in words[:1])
 
 
 def _forget_missing_archives() -> None:
@@ -120,7 +163,7 @@ def _parser_and_arguments(given: list[str]) -> tuple[Parser, list[str]]:
     """``help`` and ``version`` are answered here, unless a plugin has a command with that name."""
     word, *rest = given or [""]
     if word not in ("help", "version") or word in parser_of(["--help"]).subcommands:
-        return _with_default_action(parser_of(given), given)
+        return _with_action(parser_of(given), given)
     if word == "help":
         return _parser_and_arguments([*rest, "--help"])
     parser = Parser(prog="bleepstore version", description="Show the version.")
@@ -130,14 +173,47 @@ def _parser_and_arguments(given: list[str]) -> tuple[Parser, list[str]]:
     return parser, rest
 
 
-def _with_default_action(parser: Parser, given: list[str]) -> tuple[Parser, list[str]]:
-    """Insert the default action of the command, if it has one and ``given`` names none."""
-    name, action, *_ = *given, "", ""
-    default = next((spec.default_action for spec in parser.commands if spec.name == name), "")
-    if not default or action in ("-h", "--help", *parser.subcommands[name].subcommands):
+def _with_action(parser: Parser, given: list[str]) -> tuple[Parser, list[str]]:
+    """Replace an alias by its action, or insert the default action. An unknown action ends the program."""
+    command, rest = parser, given
+    while rest and not command.takes_argument and rest[0] in command.subcommands:
+        command, rest = command.subcommands[rest[0]], rest[1:]
+    word, default = "".join(rest[:1]), command.default_action
+    if command is parser or command.takes_argument or word in ("-h", "--help"):
         return parser, given
-    given = [name, default, *given[1:]]
-    return parser_of(given), given
+    # The default actions of BleepStore take a data directory, which can have any name.
+    is_argument = default and (not command.is_built_in or os.path.isdir(word))  # noqa: PTH112 - never raises
+    if word[:1].isalnum() and not is_argument:
+        if meaning := command.aliases.get(word):
+            given = [*meaning.split(), *rest[1:]]
+            return _with_action(_parser_with(parser.commands, given), given)
+        if command.subcommands:
+            _refuse_action(parser, command, word)
+    if not default:
+        return parser, given
+    given = [given[0], default, *rest]
+    return _parser_with(parser.commands, given), given
+
+
+def _refuse_action(program: Parser, command: Parser, word: str) -> None:
+    """End the program, unless the word has no hint and can be an argument of the default action."""
+    from bleepstore.cli.missing_commands import action_hint, how_to_get
+
+    name = command.command
+    if how := how_to_get(f"{name} {word}"):
+        command.error(how)
+    actions = {action: f"{name} {action}" for action in command.subcommands}
+    hint = action_hint(
+        name, word, actions | command.aliases, _names(program), is_built_in=command.is_built_in
+    )
+    if hint or not command.default_action:
+        command.error(f"there is no action {word!r}{hint or '; choose from ' + ', '.join(actions)}")
+
+
+def _names(program: Parser) -> list[str]:
+    """The commands that were found, and their actions in the form ``admin usage``."""
+    actions = (f"{spec.name} {action.name}" for spec in program.commands for action in spec.actions)
+    return [*program.subcommands, *actions]
 
 
 def _print_version(options: argparse.Namespace) -> int:
@@ -147,23 +223,25 @@ def _print_version(options: argparse.Namespace) -> int:
 
 def parser_of(given: Sequence[str] | None) -> Parser:
     """The parser with the options of the command in ``given``, or of all commands if that is ``None``."""
+    if given and given[0] == "--version":
+        return _parser_with((), given)
+    parser = _parser_with(_commands(given), given)
+    if given and given[0] not in ("-h", "--help", *parser.subcommands):
+        _check_first(given, parser)
+    return parser
+
+
+def _parser_with(specs: Sequence[CommandSpec], given: Sequence[str] | None) -> Parser:
     parser = Parser(prog="bleepstore", description="The S3 server you pip install.")
     parser.add_argument("--version", action="version", version=f"bleepstore {__version__}")
-    if given and given[0] == "--version":
-        return parser
 
     def print_help(_: argparse.Namespace) -> int:
         parser.print_help()
         return FAILED
 
     parser.set_defaults(run=print_help, command_parser=parser)
-    commands = parser.add_subparsers(metavar="COMMAND")
-    parser.commands = _commands(given)
-    _add(commands, parser.commands, given)
-    if given and given[0] not in ("-h", "--help", *commands.choices):
-        _check_first(given, parser)
-    elif given and given[1:] and given[0] in commands.choices:
-        _check_action(given, commands.choices[given[0]])
+    parser.commands = specs
+    _add(parser.add_subparsers(metavar="COMMAND"), specs, given)
     return parser
 
 
@@ -179,12 +257,13 @@ def _commands(given: Sequence[str] | None) -> Sequence[CommandSpec]:
 
         is_group = any(spec.actions and spec.name in (given or ())[:1] for spec in specs)
         unknown = (given or ())[1:] if is_group else given
+        # A plugin can have the name of an alias. The command itself reports the problems of this search.
+        may_be_alias = is_group and _begins_with_verb(unknown or ())
         try:
-            specs += [
-                spec for specs in discover_plugins().manager.hook.bleepstore_commands() for spec in specs
-            ]
+            hook = discover_plugins(warn=not may_be_alias).manager.hook
+            specs += [spec for specs in hook.bleepstore_commands() for spec in specs]
         except Exception:  # show help even if a plugin or the configuration is broken
-            if given is None or (unknown and not unknown[0].startswith("-")):
+            if given is None or (unknown and not unknown[0].startswith("-") and not may_be_alias):
                 raise
     return [
         replace(spec, actions=[*spec.actions, *(one for one in specs if one.parent == spec.name)])
@@ -250,18 +329,9 @@ def _check_first(given: Sequence[str], parser: Parser) -> None:
     if not word.startswith("-"):
         from bleepstore.cli.missing_commands import advice
 
-        parser.error(advice(given, list(parser.subcommands)))
+        parser.error(advice(given, _names(parser)))
     if not any(option.startswith(word) for option in ("--help", "--version")):
         parser.error(f"{word}: options follow the command: bleepstore COMMAND {word}")
-
-
-def _check_action(given: Sequence[str], parser: Parser) -> None:
-    """End the program if the second argument is an action of a plugin that is missing."""
-    if parser.subcommands and given[1] not in parser.subcommands:
-        from bleepstore.cli.missing_commands import how_to_get
-
-        if how := how_to_get(" ".join(given[:2])):
-            parser.error(how)
 
 
 def _add(commands: Any, specs: Iterable[CommandSpec], given: Sequence[str] | None) -> None:
@@ -274,6 +344,7 @@ def _add(commands: Any, specs: Iterable[CommandSpec], given: Sequence[str] | Non
             continue  # discovery finds the built-in commands again
         text = spec.help.replace("%", "%%")
         parser = commands.add_parser(spec.name, help=text, description=f"{text[:1].upper()}{text[1:]}.")
+        parser.spec = spec
         if given is not None and list(given[:1]) != [spec.name]:
             continue
         if spec.actions:

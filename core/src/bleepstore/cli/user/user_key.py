@@ -6,6 +6,7 @@ from argparse import ArgumentParser, Namespace
 
 from bleepstore.arguments.abbreviations import keep_abbreviations
 from bleepstore.auth.users.built_in_policies import RIGHTS
+from bleepstore.cli.action_aliases import VERBS
 from bleepstore.cli.user.new_keys import KEY_OPTIONS, add_key_options, create_key, requested_key
 from bleepstore.cli.user.place_notes import note_places
 from bleepstore.cli.user.printed_keys import print_keys
@@ -30,6 +31,11 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(server: BlockingClient, options: Namespace) -> None:
+    if options.name in VERBS and options.secret_argument is not None:
+        raise CommandFailed(
+            f"user key has no action {options.name!r}: `bleepstore user key NAME` creates a key, its option "
+            "--remove ACCESS_KEY removes one, and `bleepstore user list` shows the keys"
+        )
     change = next((change for change in _CHANGES if getattr(options, change) is not None), None)
     if change is None:
         _create(server, options)
