@@ -3026,7 +3026,7 @@ components:
           description: Requests after the given position that are missing because the log was full, with any filter.
     RecordedRequest:
       type: object
-      required: [number, time, operation, method, bucket, key, keys, prefix, source, version, range, status, error, reason, received, sent, user, fault]
+      required: [number, time, operation, method, bucket, key, keys, prefix, source, version, range, status, error, reason, received, sent, user, fault, cause, details]
       additionalProperties: false
       properties:
         number:
@@ -3079,6 +3079,12 @@ components:
         fault:
           type: [string, "null"]
           description: Id of the first fault that affected the request.
+        cause:
+          type: [string, "null"]
+          description: The mistake behind a refusal, and its remedy, for people.
+        details:
+          description: Only the last few thousand requests have them. They need the action bleepstore:TraceRequests.
+          oneOf: [{$ref: "#/components/schemas/RequestDetails"}, {type: "null"}]
     Duration:
       type: object
       description: The sum of the members. It must be at least one millisecond.

@@ -85,6 +85,7 @@ def test_request_has_all_members(s3: Any, bucket: str, log: Log) -> None:
     s3.get_object(Bucket=bucket, Key="old", Range="bytes=2-4", VersionId="null")["Body"].read()
     (request,) = log.page()["requests"]
     assert len(request.pop("time")) == len("2026-01-02T03:04:05.678Z")
+    assert request.pop("details")["query"] == {"versionId": "null"}
     assert request == {
         "number": log.start + 1,
         "operation": "GetObject",
@@ -103,6 +104,7 @@ def test_request_has_all_members(s3: Any, bucket: str, log: Log) -> None:
         "sent": 3,
         "user": "test",
         "fault": None,
+        "cause": None,
     }
 
 

@@ -3,7 +3,9 @@
 from types import SimpleNamespace
 from typing import Any
 
+import pytest
 from bleepstore.exchange import Exchange, Services
+from bleepstore.rehearsal import request_log
 from bleepstore.rehearsal.request_log import RequestLog
 
 
@@ -12,6 +14,7 @@ def begin(log: RequestLog) -> Exchange:
     services.shared[Services] = services
     x = Exchange()
     x.services, x.headers, x.now, x.method, x.error = services, {}, 0, "GET", ""
+    x.raw_path = "/"
     x.bucket_name = x.key = x.source = None
     writer: Any = SimpleNamespace(status=200, sent=0)
     log.arrived(x, writer)
@@ -32,6 +35,16 @@ def test_full_log_drops_oldest_requests_and_counts_them() -> None:
     add(log, 5)
     assert (numbers(log), numbers(log, 4), numbers(log, 9)) == ([3, 4, 5], [5], [])
     assert [log.dropped_after(position) for position in (0, 1, 2, 9)] == [2, 1, 0, 0]
+
+
+def test_only_the_newest_requests_keep_their_details(monkeypatch: pytest.MonkeyPatch) -> None:
+    log = RequestLog()
+    add(log, 1)
+    monkeypatch.setattr(request_log, "DETAILS_BYTES", 2 * len(next(log.after(0))["details"]))
+    for _ in range(2):
+        log.clear()
+        add(log, 3)
+        assert [request["details"] is not None for request in log.after(0)] == [False, True, True]
 
 
 def test_cleared_requests_do_not_count_as_dropped() -> None:

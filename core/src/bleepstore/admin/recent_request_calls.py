@@ -67,7 +67,7 @@ async def list_requests(call: Call) -> Json:
     console = call.number("console", 1, minimum=0, maximum=1)
     wanted = Filter(query.get("bucket"), query.get("user"), errors == 1, console == 1, query.get("id"))
     details = call.number("details", 0, minimum=0, maximum=1) == 1
-    may_trace = await _may_trace(call)
+    may_trace = await can_trace(call)
     if details and not may_trace:
         raise AdminError("AccessDenied", f"The details of requests need the action {TRACE}.")
     since = _read(query["after"]) if "after" in query else processes.position()
@@ -89,7 +89,8 @@ async def list_requests(call: Call) -> Json:
     return {"requests": requests, "missed": missed, "after": after}
 
 
-async def _may_trace(call: Call) -> bool:
+async def can_trace(call: Call) -> bool:
+    """Whether the caller may see the details of requests."""
     x = call.exchange
     access = Access(
         identity=call.identity, permission=replace(x.operation.permission, action=TRACE), exchange=x

@@ -7,7 +7,7 @@ import json
 from bleepstore.admin.processes import CAUSES, DETAILS, REFUSAL_DETAILS, Processes
 from bleepstore.exchange import EndedReply
 from bleepstore.tracing.causes import cause_of
-from bleepstore.tracing.details import request_details
+from bleepstore.tracing.details import headers_of, request_details
 
 WATCHED, UNWATCHED = 500, 50
 """Refusals that a worker explains per second while a client polls, and at other times. The first number is
@@ -33,10 +33,7 @@ class Tracer:
         self._counts[is_refusal] += 1
         if self._counts[is_refusal] > (WATCHED if is_watched else UNWATCHED):
             return
-        sent = reply._reply
-        length = len(sent.body) if sent.length is None and isinstance(sent.body, bytes) else sent.length
-        headers = {**sent.headers, "content-length": str(length)} if length else sent.headers
-        details = json.dumps(request_details(x, headers), separators=(",", ":"))
+        details = json.dumps(request_details(x, headers_of(reply._reply)), separators=(",", ":"))
         record(f"{x.request_id} {details}", REFUSAL_DETAILS if is_refusal else DETAILS)
         may_guess = x.error == "SignatureDoesNotMatch" and self._guesses > 0
         self._guesses -= may_guess

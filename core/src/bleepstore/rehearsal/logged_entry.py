@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Coroutine
 from functools import partial
 from typing import Any
 
@@ -41,4 +42,10 @@ class LoggedEntry(S3Entry):
         if writer is not None and hasattr(x, "headers"):
             self._log.arrived(x, writer)
         self._log.refused(x, error)
-        return super()._error_reply(error, x)
+        reply = super()._error_reply(error, x)
+        self._log.replied(x, reply)  # it can replace a reply whose headers are invalid
+        return reply
+
+    def _write(self, writer: ReplyWriter, x: Exchange, reply: Reply) -> Coroutine[Any, Any, None]:
+        self._log.replied(x, reply)
+        return super()._write(writer, x, reply)

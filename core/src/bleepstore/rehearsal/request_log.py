@@ -12,13 +12,16 @@ from itertools import islice
 
 from bleepstore.admin_calls import Json
 from bleepstore.errors import S3Error
-from bleepstore.exchange import Exchange, Services
+from bleepstore.exchange import Exchange, Reply, Services
 from bleepstore.http.reply_writer import ReplyWriter
 from bleepstore.rehearsal.client_requests import is_of_test
+from bleepstore.rehearsal.faults.fault_errors import INJECTED
 from bleepstore.rehearsal.request_log_entry import LogEntry
 
 CAPACITY = 50_000
 """Maximum number of requests. Each key of a DeleteObjects counts as another request."""
+DETAILS_BYTES = 4 * 1024 * 1024
+"""The newest requests keep their details within this size. That is enough for some thousand."""
 
 
 class RequestLog:
@@ -29,6 +32,8 @@ class RequestLog:
         self._entries: deque[LogEntry] = deque()
         self._running: dict[Exchange, LogEntry] = {}
         self._size = 0
+        self._with_details: deque[LogEntry] = deque()
+        self._details_size = 0
         self._cleared = 0
         """The position at the last :meth:`clear`."""
 
@@ -48,6 +53,12 @@ class RequestLog:
         """Called before ``error`` is sent."""
         if entry := self._running.get(x):
             entry.message = error.message
+            entry.is_injected = INJECTED in getattr(error, "__notes__", ())
+
+    def replied(self, x: Exchange, reply: Reply) -> None:
+        """Called before ``reply`` is sent."""
+        if entry := self._running.get(x):
+            entry.reply = reply
 
     def ended(self, x: Exchange, *, whole: bool) -> None:
         """``whole``: whether the reply was sent completely."""
@@ -55,6 +66,7 @@ class RequestLog:
             entry.end(whole=whole)
             if entry.number > self._before_first:
                 self._grow(entry, len(getattr(x, "deletions", ())))
+                self._keep_details(entry)
 
     def note_fault(self, x: Exchange, fault_id: str) -> None:
         """Record that a fault affects a running request. Of several faults, the first is kept."""
@@ -77,11 +89,20 @@ class RequestLog:
 
     def clear(self) -> None:
         self._entries.clear()
-        self._size, self._cleared = 0, self.position
+        self._with_details.clear()
+        self._size, self._details_size, self._cleared = 0, 0, self.position
 
     @property
     def _before_first(self) -> int:
         return self.position - len(self._entries)
+
+    def _keep_details(self, entry: LogEntry) -> None:
+        self._with_details.append(entry)
+        self._details_size += entry.details_size
+        while self._details_size > DETAILS_BYTES:
+            oldest = self._with_details.popleft()
+            self._details_size -= oldest.details_size
+            oldest.drop_details()
 
     def _grow(self, entry: LogEntry, size: int) -> None:
         entry.size += size

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable
 
+from bleepstore.admin.recent_request_calls import can_trace
 from bleepstore.admin_calls import AdminError, Call, Json, iso
 from bleepstore.http.wildcards import wildcard
 from bleepstore.rehearsal.operation_names import recorded_operations
@@ -20,18 +22,28 @@ async def list_recorded_requests(call: Call) -> Json:
     log = RequestLog.of(call.services)
     after = call.number("after", 0, minimum=0, maximum=MAX_POSITION)
     limit = call.number("limit", MAX_LIMIT, minimum=0, maximum=MAX_LIMIT)
+    with_details = await can_trace(call)
     requests: list[Json] = []
     truncated = False
     for request in filter(_selection(call), log.after(after) if limit else ()):
         if truncated := len(requests) == limit:
             break
-        time = request["time"]
-        requests.append({**request, "time": f"{iso(time)[:-1]}.{time % 1000:03}Z"})
+        requests.append(_listed(request, with_details=with_details))
     return {
         "requests": requests,
         "position": requests[-1]["number"] if truncated else log.position,
         "truncated": truncated,
         "dropped": log.dropped_after(after),
+    }
+
+
+def _listed(request: Json, *, with_details: bool) -> Json:
+    time, cause, details = request["time"], request["cause"], request["details"]
+    return {
+        **request,
+        "time": f"{iso(time)[:-1]}.{time % 1000:03}Z",
+        "cause": cause and (cause.text if with_details else cause.without_metadata),
+        "details": json.loads(details) if details and with_details else None,
     }
 
 

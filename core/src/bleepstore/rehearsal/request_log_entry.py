@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import json
+
 from bleepstore.access import ANONYMOUS
+from bleepstore.admin.processes import Processes
 from bleepstore.admin_calls import Json
 from bleepstore.errors import CODES, S3Error
-from bleepstore.exchange import Exchange
+from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.address import parse_copy_source
 from bleepstore.http.cycle import RequestCycle
 from bleepstore.http.reply_writer import ReplyWriter
 from bleepstore.rehearsal.client_requests import user_name
+from bleepstore.tracing.details import headers_of, request_details
 
 MAX_TEXT = 1024
 """Characters that are kept of a text that the client chooses. No valid key is longer."""
@@ -20,13 +24,16 @@ PART_OF_REPLY = "The connection was closed before the end of the reply."
 class LogEntry:
     """When the request ends, the entry releases the Exchange, which holds signatures and data."""
 
-    __slots__ = ("_final", "_running", "fault", "message", "number", "size")
+    __slots__ = ("_final", "_running", "fault", "is_injected", "message", "number", "reply", "size")
 
     def __init__(self, number: int, x: Exchange, writer: ReplyWriter) -> None:
         self.number = number
         self.fault: str | None = None
         self.message = ""
         """The message of the error in the reply."""
+        self.is_injected = False
+        """Whether a fault has refused the request. Then the client has made no mistake."""
+        self.reply: Reply | None = None
         self.size = 0
         """Its share of the capacity of the log."""
         self._running: tuple[Exchange, ReplyWriter] | None = x, writer
@@ -34,12 +41,23 @@ class LogEntry:
 
     def end(self, *, whole: bool) -> None:
         members = self._final = self.members()
-        self._running = None
+        self._running = self.reply = None
         if not whole and members["reason"] is None:
             members["reason"] = NO_REPLY if members["status"] is None else PART_OF_REPLY
 
+    @property
+    def details_size(self) -> int:
+        return len(self._final["details"] or "")
+
+    def drop_details(self) -> None:
+        self._final["details"] = None
+
     def members(self) -> Json:
-        """The request as ListRecordedRequests has it, except that ``time`` is in milliseconds since 1970."""
+        """The request as ListRecordedRequests has it, with three differences.
+
+        ``time`` is in milliseconds since 1970, and ``cause`` has both texts of a Cause. ``details`` is
+        encoded as JSON, which needs a quarter of the memory.
+        """
         if self._running is None:
             return self._final
         x, writer = self._running
@@ -48,6 +66,7 @@ class LogEntry:
         identity = x.identity if hasattr(x, "authentication") else ANONYMOUS
         query = getattr(x, "query", {})
         is_unsent = isinstance(writer, RequestCycle) and not writer.has_sent_head
+        reply_headers = {} if is_unsent or self.reply is None else headers_of(self.reply)
         return {
             "number": self.number,
             "time": x.now,
@@ -67,11 +86,22 @@ class LogEntry:
             "sent": writer.sent,
             "user": user_name(identity),
             "fault": self.fault,
+            "cause": _cause(x) if x.error and not self.is_injected else None,
+            "details": json.dumps(request_details(x, reply_headers)),
         }
 
     def _reason(self, x: Exchange, status: int) -> str | None:
         refusal = getattr(x, "refusal", "") if status == 403 else ""
         return refusal or self.message or (CODES[x.error][1] if x.error in CODES else None)
+
+
+def _cause(x: Exchange) -> tuple[str, str] | None:
+    """Unlike the recorder, this examines every refusal, so that a test always gets the same result."""
+    from bleepstore.tracing.causes import cause_of
+
+    processes = x.services.shared.get(Processes)
+    cause = cause_of(x, processes.hosts_of) if processes else cause_of(x)
+    return cause if cause.text else None
 
 
 def _shortened(text: str | None) -> str | None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, field, fields
 from typing import Any, Self
 
 
@@ -42,10 +42,17 @@ class Request:
     user: str | None
     fault: str | None
     """The ``id`` of the fault or hold that affected the request."""
+    cause: str | None = field(default=None, compare=False, repr=False)
+    """The mistake behind a refusal, and its remedy. Its words can change in any release."""
+    details: dict[str, Any] | None = field(default=None, compare=False, repr=False)
+    """``path``, ``query``, ``request_headers``, ``reply_headers``, ``keys`` and ``more_keys``.
+
+    They have no secrets. Only the last few thousand requests have them.
+    """
 
     @classmethod
     def _from_reply(cls, members: Mapping[str, Any]) -> Self:
-        return cls(**{field.name: members[field.name] for field in fields(cls)})
+        return cls(**{one.name: members[one.name] for one in fields(cls)})
 
     def __str__(self) -> str:
         """Operation, target and result."""

@@ -12,9 +12,12 @@ from typing import Any, Literal, TypeVar
 
 from bleepstore.testing.faults import Fault, Hold
 from bleepstore.testing.recorded_requests import Request
+from bleepstore.testing.request_report import report_lines
 
 SHOWN = 20
 """Maximum number of requests in the report of a failed test."""
+_WITH_DETAILS = 5
+"""Maximum number of failed requests whose query and headers the report has."""
 POSITION, FAULTS, COUNTS_SIZE = 0, 1, 16
 """Indexes and size of the counts that ``testing.shared_counts`` writes."""
 RUNNING: list[Rehearsing] = []
@@ -192,10 +195,10 @@ class Rehearsing(ABC):
                 return requests
             position = page["position"]
 
-    def _last_requests(self, position: int) -> list[str]:
-        """A line for each of the last requests after a position, and one for the number of the others."""
+    def _last_requests(self, position: int, with_details: int = 0) -> list[str]:
+        """Lines for the last requests after a position, and one for the number of the others."""
         omitted = max(self._counts[POSITION] - position - SHOWN, 0)
-        lines = [str(request) for request in self._requests_after(position + omitted)]
+        lines = report_lines(self._requests_after(position + omitted), with_details)
         return [f"... {omitted} earlier", *lines] if omitted else lines
 
     def _begin_rehearsal(self, counts: Path) -> None:
@@ -222,7 +225,7 @@ class Rehearsing(ABC):
         if self._counts[POSITION] == self._start_of_report:
             return ""
         try:
-            return "\n".join(self._last_requests(self._start_of_report))
+            return "\n".join(self._last_requests(self._start_of_report, _WITH_DETAILS))
         except Exception as error:  # the test may have killed the server, or replaced sockets
             return f"The requests cannot be listed: {error}"
 

@@ -13,7 +13,7 @@ from json.encoder import encode_basestring_ascii
 from bleepstore.admin_calls import Json
 from bleepstore.auth.signatures.canonical import ALGORITHM
 from bleepstore.auth.signatures.signers import signing_access_key
-from bleepstore.exchange import Exchange
+from bleepstore.exchange import Exchange, Reply
 
 MAX_NAMES, MAX_NAME, MAX_VALUE = 60, 64, 1024
 """Limits for the query and for each set of headers: the number of names, and characters."""
@@ -58,6 +58,12 @@ def request_details(x: Exchange, reply_headers: Mapping[str, str]) -> Json:
         "keys": keys,
         "more_keys": len(deletions or ()) - len(keys or ()),
     }
+
+
+def headers_of(reply: Reply) -> Mapping[str, str]:
+    """The headers of a reply, with the length of its body."""
+    length = len(reply.body) if reply.length is None and isinstance(reply.body, bytes) else reply.length
+    return {**reply.headers, "content-length": str(length)} if length else reply.headers
 
 
 def header(x: Exchange, name: str, value: str) -> str | None:
