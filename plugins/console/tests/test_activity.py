@@ -9,6 +9,7 @@ import httpx
 import pytest
 
 from tests.support.accounts import FIRST
+from tests.support.iam_policies import allow, policy
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.ci
@@ -102,3 +103,34 @@ def test_absent_settings_that_the_console_reads_are_not_errors(console, bucket, 
     console.get(f"/buckets/{bucket}/settings")
     assert 'class="failed"' not in page_with("NoSuchTagSet", **query)
     assert "NoSuchTagSet" not in console.get("/activity", params={**query, "errors": 1}).text
+
+
+def test_row_has_cause_and_details_as_text(server, console, page_with, s3, bucket):
+    link = s3.generate_presigned_url("get_object", {"Bucket": bucket, "Key": "a\u202e\n<b>"})
+    httpx.put(f"{link}&prefix=%3Cb%3E%E2%80%AE", headers={"cookie": "private"}, trust_env=False)
+    s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "<b>deleted"}]})
+    page_with("SignatureDoesNotMatch", **{"in": bucket})
+    page_with("DeleteObjects", **{"in": bucket})
+    page = console.get("/activity", params={"in": bucket}).text
+    assert "<strong>Cause:</strong>" in page
+    assert "<strong>prefix</strong>: &lt;b&gt;\\u202e<" in page
+    assert '<strong>cookie</strong> <em class="soft">not recorded' in page
+    assert "<strong>content-type</strong>: application/xml" in page
+    assert "&lt;b&gt;deleted" in page
+    assert [text for text in ("<b>", "\u202e", "private", "signing method") if text in page] == []
+
+
+def test_user_without_the_action_for_details_gets_the_rest(sign_in, server, page_with, s3, bucket):
+    server.iam.create_user(UserName=bucket)
+    rights = policy(allow("bleepstore:ListRequests"))
+    server.iam.put_user_policy(UserName=bucket, PolicyName="rights", PolicyDocument=rights)
+    key = server.iam.create_access_key(UserName=bucket)["AccessKey"]
+    reader = sign_in(SimpleNamespace(access_key=key["AccessKeyId"], secret_key=key["SecretAccessKey"]))
+    s3.put_object(Bucket=bucket, Key="k", Metadata={"by": "private"})
+    page_with("private", **{"in": bucket})
+    page = reader.get("/activity", params={"in": bucket}).text
+    (refusal,) = re.findall(r'data-refusal="(\w+)"', page)
+    rows = reader.get("/activity/new", params={"in": bucket, "refusal": refusal}).json()["rows"]
+    for text in (page, rows):
+        assert (f"{bucket}/k" in text, "private" in text) == (True, False)
+        assert "Query and headers need the action bleepstore:TraceRequests." in text

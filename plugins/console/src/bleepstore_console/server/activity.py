@@ -1,10 +1,12 @@
-"""The last requests to the server, live, with the reason of each refusal."""
+"""The last requests to the server, live, with their details and the cause of each refusal."""
 
 from __future__ import annotations
 
-from datetime import datetime
 from typing import Any
 
+from bleepstore.client import ClientError
+from bleepstore.client.pages import in_turns
+from bleepstore.terminal import format_time, printable
 from starlette.responses import JSONResponse, Response
 
 from bleepstore_console.rendering import render
@@ -16,6 +18,11 @@ WAIT = 5
 """Seconds that a script of the page waits for new requests."""
 FILTERS = {"in": "bucket", "by": "user", "errors": "errors", "console": "console"}
 """Parameters of the server by those of the page. The frame of every page has a parameter ``bucket``."""
+WITHOUT_DETAILS = {
+    "AccessDenied": "Query and headers need the action bleepstore:TraceRequests.",
+    "InvalidArgument": "Query and headers need a server that is newer than 0.5.",
+}
+"""By the code with which a server refuses only the details of requests, the sentence in their place."""
 
 
 def filters(visitor: Visitor) -> dict[str, str]:
@@ -26,11 +33,36 @@ def filters(visitor: Visitor) -> dict[str, str]:
 async def recorded(visitor: Visitor, after: str, **query: Any) -> dict[str, Any]:
     """The requests after a position, the newest first."""
     query |= {"console": 0} | {FILTERS[name]: text for name, text in filters(visitor).items()}
-    answer = await visitor.client.admin("GET", "requests", after=after, limit=MAX_REQUESTS, **query)
+    answer = await _listed(visitor, after=after, limit=MAX_REQUESTS, **query)
     requests = [
-        {**request, "time": datetime.fromisoformat(request["time"])} for request in answer["requests"]
+        {**_as_text(request), "clock": format_time(request["time"], milliseconds=True)}
+        async for request in in_turns(answer["requests"])
     ]
-    return {**answer, "requests": requests[::-1]}
+    return {**answer, "requests": requests[::-1], "without_details": WITHOUT_DETAILS.get(answer["refusal"])}
+
+
+async def _listed(visitor: Visitor, **query: Any) -> dict[str, Any]:
+    """The reply of ListRequests, with details if the visitor may see them.
+
+    Otherwise ``refusal`` is the error code. The script repeats it, so that its polls are not refused again.
+    """
+    refusal = visitor.query.get("refusal", "")
+    if refusal not in WITHOUT_DETAILS:
+        try:
+            return {**await visitor.client.admin("GET", "requests", details=1, **query), "refusal": ""}
+        except ClientError as error:
+            if (refusal := error.code) not in WITHOUT_DETAILS:
+                raise
+    return {**await visitor.client.admin("GET", "requests", **query), "refusal": refusal}
+
+
+def _as_text(value: Any) -> Any:
+    """A JSON value whose texts cannot hide characters or change the direction of a line."""
+    if isinstance(value, dict):
+        return {printable(name): _as_text(member) for name, member in value.items()}
+    if isinstance(value, list):
+        return [*map(_as_text, value)]
+    return printable(value) if isinstance(value, str) else value
 
 
 async def show(visitor: Visitor) -> Response:
