@@ -3,12 +3,22 @@
 import json
 import signal
 import subprocess
+from argparse import Namespace
 from contextlib import contextmanager
 
+import httpx
 import pytest
+from bleepstore.cli.admin import requests_command
+from botocore.exceptions import ClientError
 
-from tests.support.commands import command
+from tests.support.accounts import FIRST
+from tests.support.commands import command, run_command
+from tests.support.iam_policies import allow
+from tests.support.query_calls import KeyPair
+from tests.support.releases.release_code import environment_of
+from tests.support.server import ServerProcess
 from tests.support.shell import environment
+from tests.support.waiting import wait_for
 
 
 @contextmanager
@@ -47,3 +57,79 @@ def test_trace_ends_without_a_further_request_if_the_pipe_is_closed(server, name
     with tracing(server, "--bucket", name) as process:
         process.stdout.close()
         assert (process.stderr.read(), process.wait()) == ("", 0)
+
+
+@pytest.fixture
+def requests(run, bucket):
+    """``requests(TEXT, *OPTIONS)``: the bucket's ``admin requests``, as soon as they have this text."""
+
+    def output(*options):
+        code, out, err = run("requests", "--bucket", bucket, *options, command="admin")
+        assert code == 0, err
+        return out
+
+    output()  # from now on the server records details
+    return lambda text, *options: wait_for(lambda: out if text in (out := output(*options)) else "", text)
+
+
+def test_cause_replaces_the_general_advice(requests, connect, bucket):
+    wrong = connect("s3", KeyPair("", FIRST.access_key, f"{FIRST.secret_key}\n"))
+    with pytest.raises(ClientError):
+        wrong.get_object(Bucket=bucket, Key="a")
+    (line,) = requests("SignatureDoesNotMatch", "--errors").splitlines()
+    assert ("secret key" in line, "signing method" in line) == (True, False)
+
+
+def test_verbose_shows_query_headers_and_keys_as_text(requests, server, s3, bucket):
+    hostile = "[red]a\n\x1b[2J\u202e"
+    httpx.get(
+        f"{server.url}/{bucket}", params={"prefix": hostile, hostile: "b"}, headers={"cookie": "hidden"}
+    )
+    s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "a "}, {"Key": "b", "VersionId": "null"}]})
+    requests("AccessDenied")
+    output = requests("DeleteObjects", "-v")
+    lines = output.split("\n")
+    assert {
+        f"  request  GET /{bucket}",
+        "  query    prefix=[red]a\\n\\x1b[2J\\u202e",
+        "  query    [red]a\\n\\x1b[2J\\u202e (not recorded)",
+        "  header   cookie (not recorded)",
+        "  reply    content-type: application/xml",
+        '  delete   "a "',
+        "  delete   b  version null",
+    } <= set(lines)
+    assert all(line.isprintable() for line in lines)
+    assert "hidden" not in output
+    refused = json.loads(requests("AccessDenied", "-v", "--errors", "--json"))
+    assert refused["details"]["query"]["prefix"] == hostile
+
+
+def test_verbose_says_that_details_were_not_recorded(capsys):
+    request = dict.fromkeys(("rule", "error", "operation", "method", "bucket", "key", "user", "address"), "")
+    request |= {"time": "2026-01-01T00:00:00.000Z", "status": 200, "in": 0, "out": 0, "ms": 1, "whole": True}
+    requests_command._print([request | {"details": None}], Namespace(json=False, verbose=True))
+    assert "\n  details  not recorded: no trace was running" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("may_list", [True, False])
+def test_verbose_names_the_missing_action(run, new_user, monkeypatch, may_list):
+    user = new_user(allow("bleepstore:List*" if may_list else "bleepstore:TraceRequests"))
+    monkeypatch.setenv("BLEEPSTORE_AUTH_ACCESS_KEY", user.access_key)
+    monkeypatch.setenv("BLEEPSTORE_AUTH_SECRET_KEY", user.secret_key)
+    code, out, err = run("-v", command="trace")
+    assert (code, out) == (2, "")
+    assert ("needs the action bleepstore:TraceRequests" if may_list else "bleepstore:ListRequests") in err
+
+
+@pytest.mark.full
+def test_server_of_0_5_is_followed_but_has_no_details(tmp_path):
+    server = ServerProcess(tmp_path)
+    server.code = environment_of("75fe60f", tmp_path)
+    try:
+        with tracing(server.start(), "--user", "bleepstore") as process:
+            server.s3.list_buckets()
+            assert " 200 ListBuckets " in process.stdout.readline()
+        done = run_command("trace", "-v", "--endpoint", server.url, "--config", server.configure())
+        assert (done.returncode, "needs a server that is newer than 0.5" in done.stderr) == (2, True)
+    finally:
+        server.kill()

@@ -12,7 +12,15 @@ from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.cli.admin.output import Json, Shown, add_options, print_shown, styled
 from bleepstore.cli.options import admin_client
 from bleepstore.client.blocking import BlockingClient, Refusal
-from bleepstore.terminal import DONE, CommandFailed, counted, format_bytes, print_error, print_json
+from bleepstore.terminal import (
+    DONE,
+    CommandFailed,
+    counted,
+    format_bytes,
+    format_time,
+    print_error,
+    print_json,
+)
 
 LAST = 20
 """Default of ``--last``."""
@@ -24,7 +32,7 @@ WITHOUT_DETAILS = {
     "InvalidArgument": "--verbose needs a server that is newer than 0.5: upgrade the server",
 }
 """By the code with which a server refuses only the details of requests, the error of the command."""
-NO_DETAILS = "not recorded: no trace was running, or newer requests have replaced them"
+NO_DETAILS = "not recorded: no trace was running, or there were too many requests"
 
 
 def configure(parser: ArgumentParser, *, follows: bool = False) -> None:
@@ -98,7 +106,7 @@ def _line(request: Json) -> Shown:
     session = request.get("session")
     caller = f"{request['user']} (session {session})" if session else request["user"]
     return styled(
-        (f"{request['time']} ", "dim"),
+        (f"{format_time(request['time'], milliseconds=True)} ", "dim"),
         (f"{request['status']} ", COLOURS.get(request["status"] // 100, "")),
         (f"{request['operation'] or request['method']} ", "bold"),
         (f"{request['bucket']}/{request['key']}" if request["key"] else request["bucket"], ""),
