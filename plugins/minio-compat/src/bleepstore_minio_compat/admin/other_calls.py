@@ -7,7 +7,7 @@ import re
 from bleepstore_minio_compat.admin.minio_errors import MinioError
 
 _REMEDIES = {
-    "trace|top/": "Use `bleepstore admin requests`.",
+    "trace|top/": "Use `bleepstore trace` or `bleepstore admin requests`.",
     "log": "Read the server's standard error, and set its level with `bleepstore admin log-level`.",
     ".*-bucket-quota": "Use `bleepstore admin quota`.",
     "accountinfo|storageinfo": "Use `bleepstore admin usage`.",
