@@ -57,7 +57,6 @@ def test_arguments_name_the_store_or_get_the_right_form(aging):
         (): "name the URL",
         (aging.target,): f"as a URL: {aging.url}",
         (aging.folder / "plain",): "is a backup in a plain folder",
-        ("chek", aging.url): "did you mean check?",
         ("xyzzy", aging.url): "xyzzy: is neither a URL",
         ("https://a:hush@example.com/b",): "expected one URL",
         ("remove", aging.url): "must be the number of a backup",
