@@ -41,8 +41,9 @@ CASES = {
     "listing": ("GET", "/bucket?list-type=2&max-keys=10&prefix={key:.8}", b""),
     "overwrite": ("PUT", "/bucket/{key}", b"y" * 1000),
     "DELETE": ("DELETE", "/bucket/{key}", b""),
+    "refusal": ("GET", "/refused/{key}", b""),
 }
-"""Method, target and body. A listing has ten keys."""
+"""Method, target and body. A listing has ten keys. A request to the bucket ``refused`` has a wrong signature."""
 REQUESTS_PER_STEP, STEPS = 125, 4
 """Each case takes one second on the clock of the server, so all have the same periodic work."""
 WARM_UP = 20
@@ -62,7 +63,9 @@ class CountedServer:
     def request(self, method: str, target: str, body: bytes = b"", **headers: str) -> None:
         """Send head and body at once to a waiting server, so that it always takes the same steps."""
         headers |= {"Host": "127.0.0.1", **({"Content-Length": str(len(body))} if method == "PUT" else {})}
-        signer, now = Signer(FIRST.access_key, FIRST.secret_key), datetime.fromtimestamp(self._now, UTC)
+        is_wrong = target.startswith("/refused/")
+        secret = "wrong" if is_wrong else FIRST.secret_key
+        signer, now = Signer(FIRST.access_key, secret), datetime.fromtimestamp(self._now, UTC)
         signed = signer.sign(method, target, headers, hashlib.sha256(body).hexdigest(), at=now)
         lines = "".join(f"{name}: {value}\r\n" for name, value in signed.headers.items())
         wait_for(lambda: not {"R", "D"} & set(self._thread_states()), "a waiting server")
@@ -70,7 +73,7 @@ class CountedServer:
         with HTTPResponse(self._connection, method=method) as reply:
             reply.begin()
             content = reply.read()
-        if reply.status not in (200, 204):
+        if reply.status not in ((403,) if is_wrong else (200, 204)):
             raise RuntimeError(f"{method} {target}: {reply.status} {content!r}")
 
     def step(self) -> None:

@@ -11,6 +11,10 @@ from urllib.parse import parse_qs, urlsplit
 
 import pytest
 
+from tests.support.accounts import FIRST
+from tests.support.query_calls import connect
+from tests.support.traced_requests import signature_cause
+
 MIB = 1024 * 1024
 FETCH = "return await ask(arguments[0], arguments[1])"
 REFUSED = {"refused": "TypeError"}
@@ -267,3 +271,16 @@ def test_a_public_object_is_read_without_a_signature(page, s3, server, bucket):
         Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [statement]})
     )
     assert page.run(FETCH, f"{server.url}/{bucket}/k", {})["text"] == "content"
+
+
+# --- what the administrator reads -------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("version", ["s3v4", "s3"])
+def test_upload_of_form_data_to_a_link_has_its_cause(page, server, bucket, version):
+    s3 = connect(server.url, "s3", FIRST, signature_version=version)
+    url = s3.generate_presigned_url("put_object", {"Bucket": bucket, "Key": "k", "ContentType": "image/png"})
+    assert page.run(FILL.replace("POST", "PUT"), url, {}, "text")["status"] == 403
+    assert signature_cause(server, bucket=bucket, errors=1).startswith(
+        "It was signed with `Content-Type: image/png` and sent with `multipart/form-data`."
+    )

@@ -10,7 +10,7 @@ import socket
 import ssl
 import subprocess
 from collections.abc import Mapping
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -48,6 +48,8 @@ class Nginx:
     """Passes ``Host`` on."""
     forwarding_port: int
     """Says it in ``X-Forwarded-Host``."""
+    careless_port: int
+    """Has no TLS, and changes requests so that their signatures are wrong."""
 
     @classmethod
     def start(cls, folder: Path, authority: Authority, upstream: int) -> Nginx:
@@ -55,8 +57,9 @@ class Nginx:
         assert PROGRAM.exists(), f"{PROGRAM} is missing: make system-tools"
         log, pid, configuration = folder / "error.log", folder / "nginx.pid", folder / "nginx.conf"
         # nginx takes no port 0, but sockets that listen already, as from the nginx that it follows.
-        with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as two:
-            ports = one.getsockname()[1], two.getsockname()[1]
+        with ExitStack() as stack:
+            sockets = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(3)]
+            ports = [listener.getsockname()[1] for listener in sockets]
             given = {
                 "user": pwd.getpwuid(os.getuid()).pw_name,
                 "group": grp.getgrgid(os.getgid()).gr_name,
@@ -67,12 +70,13 @@ class Nginx:
                 "address": ADDRESS,
                 "host": ports[0],
                 "forwarded": ports[1],
+                "careless": ports[2],
             }
             text = Path(__file__).with_name("nginx.conf").read_text()
             for name, value in given.items():
                 text = text.replace(f"@{name}@", str(value))
             configuration.write_text(text)
-            inherited = (one.fileno(), two.fileno())
+            inherited = [listener.fileno() for listener in sockets]
             process = subprocess.Popen(
                 [str(PROGRAM), "-p", str(folder), "-e", str(log), "-c", str(configuration)],
                 env={**os.environ, "NGINX": "".join(f"{number};" for number in inherited)},

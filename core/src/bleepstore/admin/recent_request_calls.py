@@ -18,6 +18,7 @@ from bleepstore.admin.processes import CAUSES, DETAILS, REFUSAL_DETAILS, Process
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json
 from bleepstore.auth.policies.decision import decide_by_policies
 from bleepstore.exchange import Access
+from bleepstore.tracing.details import scrubbed
 
 WATCH = 15_000
 """Milliseconds for which all requests are recorded after a poll."""
@@ -103,6 +104,8 @@ def _add_traces(processes: Processes, requests: Sequence[Json], *, may_trace: bo
     causes = processes.by_request(CAUSES)
     all_details = processes.by_request(DETAILS, REFUSAL_DETAILS) if details else {}
     for request in requests:
+        if request["status"] >= 400:  # if the ``?`` of a link is encoded, the key has its signature
+            request["key"] = scrubbed(request["key"])
         request_id = request["id"].encode()
         texts = _parsed(causes.get(request_id)) or [""]
         request["cause"] = texts[0 if may_trace else -1]

@@ -37,9 +37,12 @@ uploadid version version-id-marker versionid x-id
 _HEADERS, _PARAMETERS = frozenset(_HEADER_NAMES.split()), frozenset(_PARAMETER_NAMES.split())
 _SECRET_NAME = re.compile("token|signature|customer-key|secret|passw|mfa|credential|authorization|cookie")
 _SECRET_IN_TEXT = re.compile(
-    r"(signature|token|customer-key(?:-md5)?|credential|accesskeyid)(?:=|%(?:25)*3d).*", re.I | re.S
+    r"((?:[?&;]|%(?:25)?(?:3f|26|3b)|x-amz-|aws)[\w-]{0,60}?"
+    r"(?:signature|token|customer-key(?:-md5)?|credential|accesskeyid))(?:=|%(?:25)?3d).*",
+    re.IGNORECASE | re.DOTALL,
 )
-"""A link can be the value of a header, or a part of the path if its query was encoded."""
+"""A link can be the value of a header, or a part of the path if its query was encoded. A key such as
+``table/token=5/`` is not changed."""
 _SCOPE = re.compile(r"(.*?)(/[0-9]{8}/[\w-]{0,32}/[\w-]{1,32}/aws4_request)?", re.S)
 _AWS_KEY = re.compile("A[KS]IA[A-Z0-9]{12,20}")
 
