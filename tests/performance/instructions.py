@@ -43,7 +43,7 @@ CASES = {
     "DELETE": ("DELETE", "/bucket/{key}", b""),
     "refusal": ("GET", "/refused/{key}", b""),
 }
-"""Method, target and body. A listing has ten keys. A request to the bucket ``refused`` has a wrong signature."""
+"""Method, target and body. A listing has ten keys. The bucket ``refused`` gets wrong signatures."""
 REQUESTS_PER_STEP, STEPS = 125, 4
 """Each case takes one second on the clock of the server, so all have the same periodic work."""
 WARM_UP = 20
