@@ -31,8 +31,8 @@ SORTED_LATER = {"backups find objects", "backups get objects"}
 TIME = re.compile(
     r"\b(time|when|duration|seconds|minutes|hours|days|expires|timeout|interval|until|since|age)\b"
 )
-READ_LATER = {"undo to", "admin keep-deleted time"}
-"""Released as plain text. The commands read a duration when they run."""
+READ_LATER = {"undo to", "undo at", "admin keep-deleted time"}
+"""Plain text. The commands read a duration when they run."""
 
 
 def commands(parser: argparse.ArgumentParser) -> Iterator[tuple[str, argparse.ArgumentParser]]:

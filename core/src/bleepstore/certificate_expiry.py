@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bleepstore.problems import Problem
+from bleepstore.terminal import format_time
 
 _MAX_NOTICE = timedelta(days=30)
 _NOTICE_SHARE = 5
@@ -71,8 +72,8 @@ class LoadedCertificates:
             kind="certificate-expired" if has_ended else "certificate-expiring",
             subject=section,
             severity="critical" if has_ended else "warning",
-            text=f"{name} {self._file} ({section}.certificate) {'expired' if has_ended else 'expires'} on "
-            f"{end:%Y-%m-%d at %H:%M} UTC. {peers} {'cannot' if has_ended else 'will fail to'} verify it.",
+            text=f"{name} {self._file} ({section}.certificate) {'expired' if has_ended else 'expires'} at "
+            f"{format_time(end)}. {peers} {'cannot' if has_ended else 'will fail to'} verify it.",
             remedy=remedy,
             fails_requests=serves_clients and self._loaded[0].end <= time,
         )

@@ -6,6 +6,7 @@ import re
 from urllib.parse import urlencode
 
 import pytest
+from bleepstore.terminal import format_time
 
 from tests.support.accounts import FIRST, SECOND, Account
 from tests.support.iam_policies import allow, policy
@@ -109,7 +110,7 @@ def test_lock_and_copy_say_what_they_do(console, s3, bucket):
     job, question = create(
         console, locked, key="x/a", action="retention", mode="COMPLIANCE", until="2099-01-31T12:00"
     )
-    assert "until 31 Jan 2099, 12:00 UTC, in compliance mode?" in question
+    assert f"until {format_time('2099-01-31T12:00Z')}, in compliance mode?" in question
     run(console, job)
     assert s3.head_object(Bucket=locked, Key="x/a")["ObjectLockMode"] == "COMPLIANCE"
     assert "You can restore them" in create(console, locked, key="x/a", action="delete")[1]

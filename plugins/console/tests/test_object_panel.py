@@ -7,6 +7,7 @@ from datetime import UTC, datetime, timedelta
 
 import boto3
 import pytest
+from bleepstore.terminal import format_time
 from botocore.exceptions import ClientError
 
 from tests.support.accounts import SECOND
@@ -191,7 +192,7 @@ def test_lock_is_shown_and_kept_by_a_metadata_change(console, s3):
     fields = {"name": "a", "value": "1"}
     address = f"/buckets/{bucket}/object/metadata?object=k"
     text = console.post(address, data=fields, follow_redirects=True).text
-    assert f"This version cannot be deleted until {until:%Y-%m-%d %H:%M} UTC" in text
+    assert f"This version cannot be deleted until {format_time(until)}" in text
     assert "until the hold is removed" in text
     found = s3.head_object(Bucket=bucket, Key="k")
     assert found["VersionId"] != first["VersionId"]

@@ -9,7 +9,7 @@ import uuid
 import boto3
 import httpx
 import pytest
-from bleepstore.terminal import CommandFailed
+from bleepstore.terminal import CommandFailed, format_time
 from bleepstore_console.server.background_tasks import PURPOSES
 from bleepstore_console.server.charts import History
 
@@ -93,7 +93,7 @@ def test_overview_has_usage_and_requests_from_before_the_first_visitor(start, si
         assert "b-large 1 2.0 KiB a-small 1 5 B" in page
         assert f"0 server errors (5xx) {errors} client error" in page
         assert re.search(r"2\.\d KiB received", page)
-        assert ("per 15 minutes" in page) == (span == "day")
+        assert ("per 15 min" in page) == (span == "day")
     for text in ("No problems", "Free space", "New bucket", "before the server started"):
         assert text in page
 
@@ -200,5 +200,6 @@ def test_chart_has_a_round_axis_and_shows_a_single_error():
         ("server_errors", 1.5),
         ("client_errors", 83.32),
     ]
-    assert bar.text == "00:01 UTC: 1 server error (5xx), 4,999 client errors (4xx)"
-    assert "The maximum per minute was 5,000, at 00:01 UTC." in errors.summary
+    time = format_time(history.known_steps[0]["time"])
+    assert bar.text == f"{time}: 1 server error (5xx), 4,999 client errors (4xx)"
+    assert f"The maximum per minute was 5,000, at {time}." in errors.summary

@@ -2,10 +2,13 @@
 
 import re
 import subprocess
+from datetime import UTC, datetime, timedelta
 
 import pytest
 from bleepstore import __version__
-from bleepstore_console.server.server_page import disks, duration
+from bleepstore.terminal import format_time
+from bleepstore_console.rendering import ago, day
+from bleepstore_console.server.server_page import disks
 
 from tests.faults.backups.saved_store import SavedStore
 from tests.faults.backups.scheduled import backing_up, wait_for_backup
@@ -59,10 +62,12 @@ def test_one_disk_is_shown_once():
     assert [disk.content for disk in disks({}, other)] == ["metadata"]
 
 
-def test_duration_has_its_largest_unit():
-    assert [duration(seconds) for seconds in (59, 60, 7199, 7200, 3 * 86_400)] == [
-        *("less than a minute", "1 minute", "1 hour", "2 hours", "3 days")
-    ]
+def test_age_has_its_largest_unit():
+    now = datetime(2030, 1, 31, 12, tzinfo=UTC)
+    times = [now - timedelta(seconds=age) for age in (59, 61, 7199, 3 * 86_400 + 3600, 8 * 86_400)]
+    expected = ["just now", "1 min ago", "1 h ago", "3 d ago", format_time(times[-1])]
+    assert [ago(time, now) for time in times] == expected
+    assert [day(time, now) for time in times[2:]] == ["today", "3 d ago", "8 d ago"]
 
 
 @pytest.mark.full

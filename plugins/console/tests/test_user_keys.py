@@ -10,6 +10,7 @@ from datetime import UTC, datetime, timedelta
 import boto3
 import httpx
 import pytest
+from bleepstore.terminal import format_time
 from bleepstore_console.users.connection_lines import connection_lines
 from botocore.exceptions import ClientError
 
@@ -188,7 +189,7 @@ def test_key_with_rights_for_a_folder_is_narrowed_and_listed(
         s3.put_object(Bucket=bucket, Key="raw2/1", Body=b"")
     page = console.get("/users", params={"user": name}).text
     assert f"At most read-write in {bucket}/raw/" in page
-    assert "Expires 31 Jan 2099, 12:00 UTC" in page
+    assert f"Expires {format_time('2099-01-31T12:00Z')}" in page
     assert "does not exist" not in page
 
 

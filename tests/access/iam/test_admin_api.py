@@ -5,6 +5,7 @@ from datetime import datetime
 
 import pytest
 from bleepstore.cli.main import main
+from bleepstore.terminal import format_time
 from botocore.exceptions import ClientError
 
 from tests.support.emulators.faulty_http import closed_port
@@ -194,7 +195,7 @@ def test_lifecycle_command_explains_removed_and_kept_objects(admin, s3, bucket, 
     text = lifecycle("other")
     for part in ("latest version null", "stays", "the key must begin with 'logs/'", "is disabled"):
         assert part in text
-    assert "removes it on" in lifecycle("logs/b")
+    assert "removes it at" in lifecycle("logs/b")
     assert main(("lifecycle", bucket, "log")) == 2
     assert "NoSuchKey" in capsys.readouterr().err
 
@@ -238,7 +239,8 @@ def test_lifecycle_command_names_the_lock_that_keeps_a_version(admin, s3, bucket
     assert main(("lifecycle", locked, "k")) == 0
     text = capsys.readouterr().out
     assert text.count("object lock") == 1
-    assert "keeps the version until 2099-01-01T00:00:00Z and its legal hold ends" in " ".join(text.split())
+    until = format_time("2099-01-01T00:00:00Z")
+    assert f"keeps the version until {until} and its legal hold ends" in " ".join(text.split())
 
 
 def test_new_rule_removes_objects_within_seconds_and_is_counted(server, s3, bucket):

@@ -9,6 +9,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 from bleepstore.client import Client
+from bleepstore.terminal import format_time
 
 from tests.access.iam.printed_keys import exported, pair_in, sign_as
 from tests.support.accounts import FIRST
@@ -186,7 +187,8 @@ def test_key_has_only_its_rights_until_it_expires(run, connect, name, bucket):
     remaining = datetime.fromisoformat(limits["expires"]) - datetime.now(UTC)
     assert timedelta(hours=47) < remaining <= timedelta(hours=48)
     assert (limits["expired"], limits["rights"]) == (False, [f"read-only:{bucket}/private/"])
-    shown = f"{pair.access_key} (expires {limits['expires']}; limited to read-only:{bucket}/private/)"
+    end = format_time(limits["expires"])
+    shown = f"{pair.access_key} (expires {end}; limited to read-only:{bucket}/private/)"
     assert shown in run("list")[1]
 
 

@@ -69,7 +69,7 @@ def test_server_backs_up_each_change_and_shows_it(store):
     assert document["protection"]["lack"] == "it has one copy, and its backup is on the same disk"
     assert f"{store.url}, every 1 s" in text
     assert f'bleepstore_backup_target_failed{{target="{store.url}"}} 0' in metrics
-    assert server.log_lines(f"  backups     {store.url}, every 1s")
+    assert server.log_lines(f"  backups     {store.url}, every 1 s")
     assert store.objects(store.restore()) == FILES | {"new/k": BODY}
 
 

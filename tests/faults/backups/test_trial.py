@@ -4,6 +4,7 @@ import json
 import shutil
 
 import pytest
+from bleepstore.terminal import format_time
 from botocore.exceptions import ClientError
 
 from tests.faults.durability.event_consumer import Consumer
@@ -149,7 +150,8 @@ def test_old_rule_of_a_trial_deletes_no_file_of_the_served_folder(new_server, tm
 
     original.stop()
     output = real.run("restore", then=backup)
-    assert "real files in the served folder:\n  docs/, rule old: objects from 2020-01-01 on\n" in output
+    date = format_time("2020-01-01T00:00Z")
+    assert f"real files in the served folder:\n  docs/, rule old: objects from {date} on\n" in output
     real.start()
     wait_for(lambda: not any((share / "docs" / name).exists() for name in names))
 

@@ -47,7 +47,7 @@ def test_problem_names_the_certificate_of_a_chain_that_ends_first(tmp_path):
     chain.write_bytes(b"A comment\n" + b"".join(parts).replace(b"\n", b"\r\n"))
     (problem,) = found(chain)
     assert f"Certificate 3 in {chain}" in problem.text
-    assert f"expired on {datetime.now(UTC) - timedelta(days=1):%Y}" in problem.text
+    assert f"expired at {(datetime.now(UTC) - timedelta(days=1)).astimezone():%Y}" in problem.text
     assert "remove it" in problem.remedy
     assert not problem.fails_requests
 

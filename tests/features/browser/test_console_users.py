@@ -3,6 +3,7 @@
 import uuid
 
 import pytest
+from bleepstore.terminal import format_time
 
 from tests.features.browser.console_sign_in import sign_in
 from tests.support.accounts import Account
@@ -56,6 +57,10 @@ def test_refused_key_keeps_the_form_without_the_secret_and_then_signs_in(browser
     assert browser.run(values, [*typed, "key-secret-key"]) == [*typed.values(), ""]
     browser.run(SEND, {"key-secret-key": secret})
     page = browser.wait("return document.querySelector('.program') && document.body.textContent")
-    assert (access_key in page, "31 Jan 2099, 12:00 UTC" in page, secret in page) == (True, True, False)
+    assert (access_key in page, format_time("2099-01-31T12:00Z") in page, secret in page) == (
+        True,
+        True,
+        False,
+    )
     sign_in(browser, console, Account(access_key, secret))
     assert browser.run("return document.querySelector('.leave span').textContent") == access_key

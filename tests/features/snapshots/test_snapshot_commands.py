@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from bleepstore.terminal import format_time
 
 from tests.access.iam.guarded_scene import admin_call
 from tests.features.snapshots.snapshot_scene import (
@@ -26,7 +27,7 @@ def test_commands_take_list_fork_and_remove_a_snapshot(server):
     assert added == expected | {"version": added["version"], "created": added["created"]}
     server.s3.delete_object(Bucket=bucket, Key="a")
     row = command(server, "snapshot", "list", bucket).splitlines()[1].split()
-    assert row == ["monday", added["created"], "2", "3", "B", added["version"]]
+    assert row == ["monday", *format_time(added["created"]).split(), "2", "3", "B", added["version"]]
 
     statement = deny("s3:DeleteObject", f"{bucket}/*") | {"Principal": "*"}
     server.s3.put_bucket_policy(Bucket=bucket, Policy=policy(statement))

@@ -12,12 +12,14 @@ from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 
 from bleepstore.settings import Duration
-from bleepstore.terminal import CommandFailed
+from bleepstore.terminal import CommandFailed, format_time
 
 PAST, FUTURE = -1, 1
 PAST_TIMES = "10:05 (today), 2h (ago), 2026-01-31T10:05 or 2026-01-31T10:05Z"
 _TODAY = re.compile(r"[0-9]{1,2}:[0-9]{2}(:[0-9]{2})?")
-_SHOWN_ZONE = re.compile(r" \S* \(UTC([+-][0-9]{4})\)$")
+_SHOWN_ZONE = re.compile(r" UTC([+-][0-9:]+)?$| \S* \(UTC([+-][0-9]{4})\)$")
+"""The end of a printed time. Release 0.5 prints the second form."""
+_NEXT_UNIT = re.compile(r"(?<=[a-z]) (?=[0-9])")
 
 
 def seconds(text: str) -> float:
@@ -43,22 +45,28 @@ def whole_days(text: str) -> int:
 
 def _in_unit(text: str, unit: str, name: str) -> float:
     try:
-        return Duration.parse(text) / int(Duration.UNITS[unit])
+        return _milliseconds(text) / int(Duration.UNITS[unit])
     except ValueError:
         raise ArgumentTypeError(
             f"{text!r} is neither a number of {name} nor a duration, such as 30m, 12h or 7d"
         ) from None
 
 
+def _milliseconds(text: str) -> int:
+    """A duration. It can have several units, as a printed one has: ``3 d 4 h``. Raises ValueError."""
+    return sum(map(Duration.parse, _NEXT_UNIT.split(text)))
+
+
 def read_moment(text: str, direction: int, now: datetime) -> datetime:
-    """The time at a duration from ``now``, or a time in ISO 8601 that is by default local.
+    """The time at a duration from ``now``, a printed time, or one in ISO 8601 that is by default local.
 
     ``direction``: PAST or FUTURE. Raises ValueError, OverflowError.
     """
     try:
-        duration = Duration.parse(text.removesuffix(" ago") if direction == PAST else text)
+        duration = _milliseconds(text.removesuffix(" ago") if direction == PAST else text)
     except ValueError:
-        return datetime.fromisoformat(text).astimezone()
+        iso = _SHOWN_ZONE.sub(lambda zone: zone[1] or zone[2] or "Z", text)
+        return datetime.fromisoformat(iso).astimezone()
     return now + timedelta(milliseconds=direction * duration)
 
 
@@ -75,16 +83,11 @@ def read_time(text: str, now: datetime, option: str = "--to") -> datetime:
     today = _TODAY.fullmatch(text)
     try:
         named = f"{now:%Y-%m-%d}T{'0' if text[1] == ':' else ''}{text}" if today else text
-        moment = read_moment(_SHOWN_ZONE.sub(r"\1", named), PAST, now)
+        moment = read_moment(named, PAST, now)
     except (ValueError, OverflowError) as error:
         raise CommandFailed(f"{option} {text}: expected {PAST_TIMES}") from error
     if moment > now:
         yesterday = f"{moment - timedelta(days=1):%Y-%m-%dT%H:%M}"
         hint = f": for yesterday, use {option} {yesterday}" if today else ""
-        raise CommandFailed(f"{option} {text}: {shown_time(moment)} is in the future{hint}")
+        raise CommandFailed(f"{option} {text}: {format_time(moment)} is in the future{hint}")
     return moment
-
-
-def shown_time(moment: datetime) -> str:
-    """``2026-01-31 10:05:00 CET (UTC+0100)``, which :func:`read_time` accepts."""
-    return f"{moment:%Y-%m-%d %H:%M:%S %Z} (UTC{moment:%z})"

@@ -8,10 +8,10 @@ from datetime import datetime
 from itertools import chain
 from pathlib import Path
 
-from bleepstore.arguments.time_arguments import PAST_TIMES, read_time, shown_time
+from bleepstore.arguments.time_arguments import PAST_TIMES, read_time
 from bleepstore.exchange import Services
 from bleepstore.storage.folder_urls import folder_of
-from bleepstore.terminal import CommandFailed
+from bleepstore.terminal import CommandFailed, format_time
 
 
 def add_point_options(parser: ArgumentParser) -> None:
@@ -69,5 +69,5 @@ def requested_time(options: Namespace) -> int | None:
 
 
 def local_time(milliseconds: int) -> str:
-    """``2026-01-31 10:05:00 CET (UTC+0100)``."""
-    return shown_time(datetime.fromtimestamp(milliseconds // 1000).astimezone())
+    """The same as :func:`bleepstore.terminal.format_time`."""
+    return format_time(milliseconds)

@@ -11,7 +11,15 @@ from bleepstore.admin_calls import Json
 from bleepstore.arguments.bucket_addresses import address
 from bleepstore.cli.options import add_server_options, admin_client
 from bleepstore.client.blocking import BlockingClient
-from bleepstore.terminal import DONE, FOUND, CommandFailed, format_bytes, print_json_list, print_result
+from bleepstore.terminal import (
+    DONE,
+    FOUND,
+    CommandFailed,
+    format_bytes,
+    format_time,
+    print_json_list,
+    print_result,
+)
 
 MEASURES = {"newest": "modified", "biggest": "size"}
 """The orders besides that by key, and the members of an object that they compare."""
@@ -51,7 +59,9 @@ def run(options: Namespace) -> int:
             print_json_list("objects", objects)
         else:
             for found in objects:
-                print_result(f"{found['modified']}  {format_bytes(found['size']):>9}  {found['key']}")
+                print_result(
+                    f"{format_time(found['modified'])}  {format_bytes(found['size']):>9}  {found['key']}"
+                )
     return DONE if first else FOUND
 
 

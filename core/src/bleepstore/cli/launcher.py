@@ -44,7 +44,7 @@ from bleepstore.server.heap_trimmer import use_one_heap
 from bleepstore.server.sockets import BindFailed, PortRefused, bind_with_retries
 from bleepstore.settings import Settings
 from bleepstore.sqlite.trial_mark import is_trial
-from bleepstore.terminal import CommandFailed, print_result
+from bleepstore.terminal import CommandFailed, format_duration, print_result
 
 if TYPE_CHECKING:
     from bleepstore.config.variable_files import VariableFiles
@@ -279,7 +279,8 @@ def _backup_lines(settings: Settings) -> list[str]:
     is_scheduled = hasattr(section, "include_keys") and section.to
     if not is_scheduled:
         return []
-    return [f"  backups     {section.to}, every {section.every}{section.at and f' at {section.at}'}"]
+    every = format_duration(section.every / 1000)
+    return [f"  backups     {section.to}, every {every}{section.at and f' at {section.at}'}"]
 
 
 def _data(settings: Settings) -> list[str]:

@@ -14,7 +14,7 @@ from typing import Any
 
 from bleepstore.client.signed_client import Client
 from bleepstore.client.transport import ClientError
-from bleepstore.terminal import counted, format_bytes
+from bleepstore.terminal import counted, format_bytes, format_time
 
 __all__ = ["FileCheck", "QuotaCheck", "check_files", "check_quota", "check_rights", "remove_empty_folders"]
 
@@ -213,10 +213,10 @@ class _Expiring:
 
     def warning(self, rule: str) -> str:
         files = self.key if self.count == 1 else f"{counted(self.count, 'file')}, such as {self.key},"
-        first, last = self.first[:10], self.last[:10]
-        when = f"on {first}" if first == last else f"between {first} and {last}"
-        if not first:
-            when = "at once"
+        when = "at once"
+        if self.first:
+            first, last = format_time(self.first), format_time(self.last)
+            when = f"at {first}" if first == last else f"between {first} and {last}"
         return f'At the new place, the lifecycle rule "{rule}" would delete {files} {when}.'
 
 

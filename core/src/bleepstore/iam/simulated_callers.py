@@ -11,9 +11,9 @@ from bleepstore.auth.users.chosen_keys import ACCESS_KEY
 from bleepstore.auth.users.iam_records import UserRecord, key_document
 from bleepstore.auth.users.session_tokens import MAX_TOKEN_LENGTH, PREFIX
 from bleepstore.errors import S3Error
-from bleepstore.http.dates import iso_time
 from bleepstore.iam.call import Call
 from bleepstore.iam.iam_errors import IamError
+from bleepstore.terminal import format_time
 
 ANONYMOUS_SOURCE = "anonymous"
 """``PolicySourceArn`` for anonymous requests."""
@@ -66,7 +66,7 @@ async def _with_key(call: Call, access_key: str, token: str) -> SimulatedCaller:
         return SimulatedCaller(refusal=notes[0] if notes else await _why_unusable(call, access_key))
     owner = f"user {identity.user.name}" if identity.user else f"account {identity.access_key}"
     session = "" if identity.session is None else f", session {identity.session.name}"
-    end = "" if identity.expires is None else f", until {iso_time(identity.expires).replace('.000Z', 'Z')}"
+    end = "" if identity.expires is None else f", until {format_time(identity.expires)}"
     return SimulatedCaller(identity, owner + session + end)
 
 

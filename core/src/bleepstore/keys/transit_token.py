@@ -18,6 +18,7 @@ from bleepstore.keys.transit import TokenState, TransitProvider
 from bleepstore.keys.transit_settings import TransitSettings
 from bleepstore.kms import KeyUnavailable
 from bleepstore.problems import Problem
+from bleepstore.terminal import format_duration, format_time
 from bleepstore.turns import is_set_within
 
 TASK = "transit token"
@@ -53,7 +54,7 @@ class TokenWatch:
             return margin + 1
         end = datetime.now(UTC) + timedelta(seconds=token.seconds)
         self._problem = self._warning(
-            f"The token of encryption.transit expires on {end:%Y-%m-%d at %H:%M} UTC, and cannot be renewed "
+            f"The token of encryption.transit expires at {format_time(end)}, and cannot be renewed "
             "beyond that. Then requests that need Vault fail with 500.",
             "Create",
         )
@@ -109,7 +110,11 @@ async def keep_token(settings: TransitSettings, services: Services) -> None:
             interval = maximum if token.seconds is None else max(minimum, min(token.seconds / 3, maximum))
             delay = min(interval, watch.renewed(token))
             fault = _weakness(token)
-            state = "does not expire" if token.seconds is None else f"is valid for {token.seconds} s"
+            state = (
+                "does not expire"
+                if token.seconds is None
+                else f"is valid for {format_duration(token.seconds)}"
+            )
             state = f"{state}; {fault}" if fault else state
         if fault and fault != logged:
             log.warning("%s", fault)

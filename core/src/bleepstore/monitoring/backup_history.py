@@ -12,11 +12,10 @@ from dataclasses import replace
 from itertools import pairwise
 from pathlib import PurePath
 
-from bleepstore.admin_calls import iso
 from bleepstore.monitoring.backup_targets import Target, cause_of, findings, take_over_remedy, targets_of
 from bleepstore.monitoring.shared_status import JUDGED
 from bleepstore.problems import BackupRun, NodeStatus, Problem
-from bleepstore.terminal import format_duration
+from bleepstore.terminal import format_duration, format_time
 
 HOUR = 3_600_000
 MIN_INTERVAL = 20 * HOUR
@@ -203,7 +202,7 @@ def _failed(runs: Sequence[BackupRun]) -> Problem:
         kind="backup-failed",
         subject=last.place,
         severity="warning",
-        text=f"The backup to {last.place} of {iso(last.began)} has failed: {cause}.",
+        text=f"The backup to {last.place} of {format_time(last.began)} has failed: {cause}.",
         remedy=f"{take_over_remedy(last) or remedy} {_how_to_end(last)}",
         since=runs[0].finished or runs[0].began,
     )
@@ -227,7 +226,7 @@ def _overdue(runs: Sequence[BackupRun], unrecorded: int, *, is_running: bool) ->
         severity="warning",
         text=(
             f"There was a backup{where} at least every {format_duration(longest / 1000)}, but none has been "
-            f"completed since that of {iso(last.began)} in {last.place}."
+            f"completed since that of {format_time(last.began)} in {last.place}."
         ),
         remedy=f"Check the timer or the cron job, and run `{last.command}`. {_how_to_end(last)}",
         since=due,

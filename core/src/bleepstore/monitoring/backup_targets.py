@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from bleepstore.admin_calls import Json, iso
 from bleepstore.metrics import MetricFamily
 from bleepstore.problems import BackupRun, BackupSchedule, NodeStatus, Problem
-from bleepstore.terminal import format_duration
+from bleepstore.terminal import format_duration, format_time
 
 MINUTE, HOUR = 60_000, 3_600_000
 
@@ -51,13 +51,14 @@ class Target:
         """``first``, ``last``: of the runs that have failed since the last complete one."""
         state = "This server has made no backup there yet."
         if self.saved is not None:
-            state = f"The newest backup there is of {iso(self.saved.newest)}."
+            state = f"The newest backup there is of {format_time(self.saved.newest)}."
         command = self._schedules.get(self.node_of(last), self.schedule).command
         return Problem(
             kind="backup-failed",
             subject=self.place,
             severity="warning",
-            text=f"The backup to {self.place} of {iso(last.began)} has failed: {cause_of(last)}. {state}",
+            text=f"The backup to {self.place} of {format_time(last.began)} has failed: {cause_of(last)}. "
+            + state,
             remedy=take_over_remedy(last)
             or f"Correct the cause. The server tries again; to try now, run `{command}`.",
             since=first.finished or first.began,
@@ -85,7 +86,7 @@ class Target:
         else:
             grace = max(self.pause // 2, MINUTE) + (max(self.pause, HOUR) if self.running else 0)
             due = max(due, max(self.current_at, self.saved.finished) + self.pause + grace)
-            state = f"the newest one is of {iso(self.saved.newest)}"
+            state = f"the newest one is of {format_time(self.saved.newest)}"
         if now < due:
             return None
         every = format_duration(self.pause / 1000) + (self.schedule.at and f" at {self.schedule.at}")
@@ -100,7 +101,8 @@ class Target:
 
     def _overdue_remedy(self) -> str:
         if self.running is not None:
-            return f"Wait for the run that began at {iso(self.running.began)}. The target may be too slow."
+            began = format_time(self.running.began)
+            return f"Wait for the run that began at {began}. The target may be too slow."
         command = self._schedules[self._node_for_remedy()].command
         if others := [node.node for node in self._nodes if node.answers and node.node not in self._schedules]:
             return (

@@ -17,10 +17,10 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from bleepstore.exchange import Services
-from bleepstore.http.dates import iso_time
 from bleepstore.metadata import BucketRecord, MetadataFull, MetadataUnavailable, Refused
 from bleepstore.metadata.commands import PutIamDocuments
 from bleepstore.problems import Problem
+from bleepstore.terminal import format_duration, format_time
 
 DOCUMENT = "clock"
 HOUR = 60 * 60 * 1000
@@ -185,18 +185,18 @@ async def record_jump(services: Services) -> None:
 def _problem(record: ClockRecord, now: int) -> Problem:
     confirm = "run `bleepstore admin confirm-clock`"
     if record.is_jump(now):
-        days, way = abs(now - record.time) // DAY, "after" if now > record.time else "before"
+        jump, way = format_duration(abs(now - record.time) / 1000), "after" if now > record.time else "before"
         cause = (
-            f"the clock shows {_date(now)}, which is {days:,} days {way} the last time that the store knows "
-            f"({_date(record.time)})"
+            f"the clock shows {format_time(now)}, which is {jump} {way} the last time that the store knows "
+            f"({format_time(record.time)})"
         )
         remedy = (
             "If the clock is wrong, correct it. If it is right, for example after a long stop, see what "
             f"would expire with `bleepstore lifecycle BUCKET`, and {confirm}."
         )
     else:
-        date = _date((record.behind or 0) + HOUR)
-        cause = f"the clock showed {date} for a while, and objects may have this date"
+        date = format_time((record.behind or 0) + HOUR)
+        cause = f"the clock showed {date} for a while, and objects may have this time"
         remedy = (
             "See what would expire with `bleepstore lifecycle BUCKET`. Objects, older versions, deletions "
             "and locks of that time look old: upload or restore those that you need, and extend their "
@@ -204,7 +204,3 @@ def _problem(record: ClockRecord, now: int) -> Problem:
         )
     text = f"Expiry is paused, because {cause}. No objects, older versions, uploads or waiting events expire."
     return Problem(kind="clock-jumped", severity="warning", text=text, remedy=remedy)
-
-
-def _date(time: int) -> str:
-    return iso_time(time).partition("T")[0]

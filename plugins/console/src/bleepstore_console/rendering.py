@@ -9,7 +9,7 @@ from urllib.parse import quote, urlencode
 
 import jinja2
 from bleepstore.client.pages import in_turns
-from bleepstore.terminal import counted, format_bytes
+from bleepstore.terminal import counted, format_bytes, format_duration, format_time
 from starlette.responses import HTMLResponse, Response, StreamingResponse
 
 from bleepstore_console.field_values import to_field
@@ -17,8 +17,8 @@ from bleepstore_console.file_types import file_type
 from bleepstore_console.rights import may_configure
 from bleepstore_console.static_files import STATIC, STYLE_SHEETS
 
-SPANS = ((86_400, "day"), (3600, "hour"), (60, "minute"))
-"""Units of time in seconds, and their names."""
+DAY = 86_400
+"""In seconds."""
 PIECE = 1024 * 1024
 """Bytes of a page that are sent together. Most pages are smaller."""
 
@@ -34,38 +34,25 @@ def folders_and_objects(folders: int, objects: int, separator: str = ", ") -> st
     return separator.join(counted(count, noun) for noun, count in counts.items() if count)
 
 
-def duration(seconds: float) -> str:
-    """In the largest unit that fits: ``3 days``."""
-    for span, name in SPANS:
-        if seconds >= span:
-            count = int(seconds // span)
-            return f"{count} {name}{'' if count == 1 else 's'}"
-    return "less than a minute"
-
-
 def ago(time: datetime | None, now: datetime | None = None) -> str:
-    """How long ago: ``3 minutes ago``, and the date if it was more than a week."""
+    """How long ago: ``3 min ago``, with one unit. It is the time itself if it was more than a week."""
     if time is None:
         return ""
     seconds = ((now or datetime.now(UTC)) - time).total_seconds()
     if seconds < 60:
         return "just now"
-    return f"{time:%-d %b %Y}" if seconds >= 8 * 86_400 else f"{duration(seconds)} ago"
+    unit = next(unit for unit in (DAY, 3600, 60) if seconds >= unit)
+    return format_time(time) if seconds >= 8 * DAY else f"{format_duration(seconds // unit * unit)} ago"
 
 
 def day(time: datetime | None, now: datetime | None = None) -> str:
-    """The same for a time of which only the day is known: ``today``, ``yesterday``."""
+    """The same for a time of which only the day is known: ``today``, ``yesterday``, ``3 d ago``."""
     if time is None:
         return ""
     days = ((now or datetime.now(UTC)).date() - time.date()).days
     if days < 1:
         return "today"
-    return "yesterday" if days == 1 else f"{days} days ago" if days <= 7 else f"{time:%-d %b %Y}"
-
-
-def utc(time: datetime) -> str:
-    """To the minute: ``31 Jan 2030, 12:00 UTC``."""
-    return f"{time.astimezone(UTC):%-d %b %Y, %H:%M} UTC"
+    return "yesterday" if days == 1 else f"{format_duration(days * DAY)} ago"
 
 
 def address(path: str, /, **query: Any) -> str:
@@ -83,7 +70,7 @@ def _environment() -> jinja2.Environment:
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    environment.filters.update(size=size, ago=ago, day=day, utc=utc)
+    environment.filters.update(size=size, ago=ago, day=day, time=format_time)
     environment.globals.update(address=address, static=STATIC, style_sheets=STYLE_SHEETS)
     environment.filters.update(counted=counted, file_type=file_type, exact=to_field)
     environment.globals.update(folders_and_objects=folders_and_objects, may_configure=may_configure)

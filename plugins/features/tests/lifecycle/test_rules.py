@@ -150,7 +150,7 @@ def test_walk_reads_only_the_shortest_prefixes():
 @pytest.mark.parametrize(
     ("rule", "version", "says"),
     [
-        (ParsedLifecycleRule("r", days=3), Version("k"), "removes it on Mon, 05 Jan 1970"),
+        (ParsedLifecycleRule("r", days=3), Version("k"), "removes it at 1970-01-0"),
         (ParsedLifecycleRule("r", days=3, prefix="a/"), Version("k"), "the key must begin with 'a/'"),
         (ParsedLifecycleRule("r", days=3, larger=9), Version("k", size=9), "more than 9 bytes, and has 9"),
         (ParsedLifecycleRule("r", days=3, smaller=9), Version("k", size=9), "less than 9 bytes, and has 9"),

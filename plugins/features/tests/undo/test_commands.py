@@ -2,13 +2,15 @@
 
 import json
 import time
-from datetime import datetime
+from datetime import datetime, timedelta
 
 import boto3
 import pytest
-from bleepstore.arguments.time_arguments import read_time, shown_time
-from bleepstore.terminal import CommandFailed
+from bleepstore.arguments.time_arguments import FUTURE, read_time, utc_moment, whole_seconds
+from bleepstore.terminal import CommandFailed, format_duration, format_time
 from bleepstore.testing import Server
+
+from tests.support.waiting import wait_for
 
 
 @pytest.fixture(autouse=True)
@@ -28,17 +30,50 @@ def now() -> datetime:
 @pytest.mark.parametrize(
     ("text", "expected"),
     [
-        ("10:05", "2026-07-10 10:05:00 CEST (UTC+0200)"),
-        ("9:05:07", "2026-07-10 09:05:07 CEST (UTC+0200)"),
-        ("2h", "2026-07-10 10:00:00 CEST (UTC+0200)"),
-        ("30min", "2026-07-10 11:30:00 CEST (UTC+0200)"),
-        ("3d ago", "2026-07-07 12:00:00 CEST (UTC+0200)"),
-        ("2026-01-31 10:05", "2026-01-31 10:05:00 CET (UTC+0100)"),
-        ("2026-01-31T10:05Z", "2026-01-31 11:05:00 CET (UTC+0100)"),
+        ("10:05", "2026-07-10 10:05:00 UTC+02:00"),
+        ("9:05:07", "2026-07-10 09:05:07 UTC+02:00"),
+        ("2h", "2026-07-10 10:00:00 UTC+02:00"),
+        ("30min", "2026-07-10 11:30:00 UTC+02:00"),
+        ("3d ago", "2026-07-07 12:00:00 UTC+02:00"),
+        ("1 d 2 h ago", "2026-07-09 10:00:00 UTC+02:00"),
+        ("2026-01-31 10:05:00 UTC", "2026-01-31 11:05:00 UTC+01:00"),
+        ("2026-01-31 10:05:00 UTC-03:30", "2026-01-31 14:35:00 UTC+01:00"),
+        ("2026-01-31 10:05:00 JST (UTC+0900)", "2026-01-31 02:05:00 UTC+01:00"),
+        ("2026-01-31 10:05", "2026-01-31 10:05:00 UTC+01:00"),
+        ("2026-01-31T10:05Z", "2026-01-31 11:05:00 UTC+01:00"),
     ],
 )
 def test_time_is_read_and_shown_with_its_zone(now, text, expected):
-    assert shown_time(read_time(text, now)) == expected
+    assert format_time(read_time(text, now)) == expected
+
+
+def test_printed_times_and_durations_are_accepted(now):
+    moment = now - timedelta(milliseconds=1500)
+    for same in (moment, moment.isoformat(), round(moment.timestamp() * 1000)):
+        assert format_time(same) == "2026-07-10 11:59:58 UTC+02:00"
+        printed = format_time(same, milliseconds=True)
+        assert read_time(printed, now) == utc_moment(printed, FUTURE) == moment
+    assert format_time("9999-12-31T23:59:59Z") == "9999-12-31 23:59:59 UTC"
+    assert whole_seconds(format_duration(3720)) == 3720
+
+
+@pytest.mark.parametrize(
+    ("words", "message"),
+    [
+        ("photos", "--at TIME, --to TIME, --snapshot NAME or BUCKET@NAME"),
+        ("photos/a@monday", "name the state"),
+        ("photos@", "photos@: expected BUCKET@NAME"),
+        ("@monday", "@monday: expected BUCKET@NAME"),
+        ("photos@monday --at 1h", "photos@monday and --at 1h: give only one"),
+        ("photos@monday --t 1h", "photos@monday and --to 1h: give only one"),
+        ("photos@monday --s friday", "photos@monday and --snapshot friday: give only one"),
+        ("photos --to 1h --at 2h", "--at: not allowed with argument --to"),
+        ("photos --at soon", "--at soon: expected 10:05"),
+    ],
+)
+def test_unclear_goal_is_refused_before_connecting(run, words, message):
+    code, _, err = run("undo", *words.split(), "--endpoint", "http://127.0.0.1:0")
+    assert (code, message in err) == (2, True), err
 
 
 @pytest.mark.parametrize(
@@ -91,7 +126,7 @@ def test_undo_brings_back_a_deleted_folder(run, monkeypatch):
         s3.put_object(Bucket="photos", Key="cats/000", Body=b"dog")
         command = ("undo", "photos", "--endpoint", server.endpoint, "--to", moment.isoformat())
         code, out, _ = run(*command, "--dry-run")
-        assert (code, "151  to restore (5.0 MiB)" in out, moment.strftime("%z") in out) == (0, True, True)
+        assert (code, "151  to restore (5.0 MiB)" in out, format_time(moment) in out) == (0, True, True)
         assert listing(s3).keys() == {"cats/000"}
 
         code, out, _ = run(*command, "--json")
@@ -120,6 +155,8 @@ def test_undo_to_a_snapshot_names_the_snapshot_that_undoes_it(run, monkeypatch):
 
         code, out, _ = run(*command, "monday", "--dry-run")
         assert (code, out) == (0, "photos/cats/ in the snapshot monday:\n1  to restore (3 B)\n")
+        for words in (["s3://photos@monday/cats/"], ["photos@monday", "--prefix", "cats/", "--s", "monday"]):
+            assert run("undo", *words, "--dry-run", "--endpoint", server.endpoint)[:2] == (0, out)
         code, out, _ = run(*command, "monday")
         assert (code, server._request("GET", "photos/cats/a")) == (0, "old")
         kept = out.partition("to undo this, use --snapshot ")[2].strip()
@@ -128,6 +165,34 @@ def test_undo_to_a_snapshot_names_the_snapshot_that_undoes_it(run, monkeypatch):
 
         code, _, err = run(*command, "tuesday")
         assert (code, "photos has no snapshot 'tuesday'" in err) == (2, True)
+
+
+@pytest.mark.ci
+def test_undo_at_a_listed_time_exits_with_1_if_objects_are_denied(run, monkeypatch):
+    with Server() as server:
+        monkeypatch.setenv("BLEEPSTORE_AUTH_ACCESS_KEY", server.access_key)
+        monkeypatch.setenv("BLEEPSTORE_AUTH_SECRET_KEY", server.secret_key)
+        endpoint = ("--endpoint", server.endpoint)
+        server.create_bucket("photos")
+        assert run("admin", "keep-deleted", "photos", "1d", *endpoint)[0] == 0
+        server._request("PUT", "photos/cat", body=b"old")
+        listed = run("find", "photos", *endpoint)[1].partition("  ")[0]
+        command = ("undo", "photos", "--at", listed, *endpoint)
+        assert run(*command)[:2] == (
+            0,
+            f"photos at {listed}:\n" + "\n".join(["no object is different\n"] * 2),
+        )
+        reader = json.loads(run("user", "add", "anna", "--rights", "read-only", "--json", *endpoint)[1])
+        wait_for(lambda: format_time(datetime.now().astimezone()) != listed)
+        server._request("PUT", "photos/cat", body=b"new")
+
+        with monkeypatch.context() as patch:
+            patch.setenv("BLEEPSTORE_AUTH_ACCESS_KEY", reader["access_key"])
+            patch.setenv("BLEEPSTORE_AUTH_SECRET_KEY", reader["secret_key"])
+            assert run(*command, "--dry-run")[0] == 0
+            code, out, err = run(*command, "--json")
+        assert (code, json.loads(out)["denied"], "could not change 1 object" in err) == (1, 1, True)
+        assert (run(*command)[0], server._request("GET", "photos/cat")) == (0, "old")
 
 
 def listing(s3) -> dict[str, tuple[str, int]]:

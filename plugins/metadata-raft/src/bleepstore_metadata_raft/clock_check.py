@@ -10,6 +10,8 @@ import logging
 import time
 from statistics import median
 
+from bleepstore.terminal import format_duration
+
 TOLERANCE = 5000
 """Maximum difference of clocks in milliseconds."""
 MINIMUM_DURATION = 2000
@@ -65,9 +67,8 @@ class ClockCheck:
         error = self.error(now)
         if error and not self.fault:
             way = "behind" if error > 0 else "ahead of"
-            self.fault = (
-                f"the clock of this node is {abs(error) / 1000:.0f} s {way} the clocks of most other nodes"
-            )
+            difference = format_duration(round(abs(error) / 1000))
+            self.fault = f"the clock of this node is {difference} {way} the clocks of most other nodes"
             log.error("%s; it is out of service until its clock is correct: check NTP", self.fault)
         elif self.fault and not error:
             log.warning("the clock of this node agrees with those of the other nodes again")

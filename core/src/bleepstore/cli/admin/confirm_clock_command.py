@@ -5,6 +5,7 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 
 from bleepstore.cli.admin.output import Json, add_options, answer
+from bleepstore.terminal import format_time
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -17,4 +18,4 @@ def run(options: Namespace) -> int:
 
 def _lines(reply: Json) -> tuple[str]:
     result = "Expiry continues" if reply["was_paused"] else "Expiry was not paused by the clock"
-    return (f"The server's clock shows {reply['time']}. {result}.",)
+    return (f"The server's clock shows {format_time(reply['time'])}. {result}.",)

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from datetime import datetime
 
 from bleepstore.cli.admin.output import Json, Shown, styled
-from bleepstore.terminal import format_bytes, format_duration
+from bleepstore.terminal import format_bytes, format_duration, format_time
 
 DISKS = {True: "on the same disk", False: "on another disk", None: "not on a permanent disk"}
 OBSTACLES = {"damaged-metadata", "disk-full", "metadata-unavailable"}
@@ -55,7 +55,7 @@ def ago(text: str | None) -> str:
     if text is None:
         return "none is known"
     seconds = max(int(time.time() - datetime.fromisoformat(text).timestamp()), 0)
-    return f"{text} ({format_duration(seconds)} ago)"
+    return f"{format_time(text)} ({format_duration(seconds)} ago)"
 
 
 def _target_rows(target: Json) -> Iterator[tuple[str, str]]:
@@ -68,7 +68,7 @@ def _target_rows(target: Json) -> Iterator[tuple[str, str]]:
         yield "  newest backup", "none yet"
     else:
         is_confirmed = newest["current_at"] > newest["time"]
-        notes = [f"no change until {newest['current_at']}"] * is_confirmed
+        notes = [f"no change until {format_time(newest['current_at'])}"] * is_confirmed
         notes += ["metadata only"] * newest["metadata_only"]
         yield "  newest backup", ", ".join((ago(newest["time"]), f"number {newest['number']}", *notes))
     if running := target["running"]:
@@ -79,7 +79,7 @@ def _target_rows(target: Json) -> Iterator[tuple[str, str]]:
         yield "  failed", ago(target["failure"]["began"])
     if next_run := target.get("next_run"):  # a server of release 0.5 does not report it
         seconds = max(int(datetime.fromisoformat(next_run).timestamp() - time.time()), 0)
-        yield "  next run", f"{next_run} (in {format_duration(seconds)})"
+        yield "  next run", f"{format_time(next_run)} (in {format_duration(seconds)})"
     details = (target["findings"] and "found faults", target.get("check_summary"))
     yield "  last check", ", ".join((ago(target["checked"]), *filter(None, details)))
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from bleepstore.cli.admin.disk_table import disk_table
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer, bar, facts, table
-from bleepstore.terminal import format_bytes, format_duration
+from bleepstore.terminal import format_bytes, format_duration, format_time
 
 configure = add_options
 
@@ -35,25 +35,32 @@ def _show(reply: Json) -> Iterator[Shown]:
     if disk:
         rows.append(("all disks" if "disks" in reply else "disk", bar(disk - free, disk)))
         rows.append(("", f"{format_bytes(free)} free of {format_bytes(disk)}"))
-    rows += [
-        (
-            name.removesuffix("_bytes").replace("_", " "),
-            format_bytes(value) if name.endswith("_bytes") else f"{value:g}",
-        )
-        for name, value in measures.items()
-    ]
+    rows += [_measure(name, value) for name, value in measures.items()]
     yield facts(rows)
     yield from disk_table(reply.get("disks", ()))
     yield ""
     processes = (
         (
             str(process["pid"]),
-            process["started"],
+            format_time(process["started"]),
             format_bytes(process["resident_bytes"]) if process["resident_bytes"] else "-",
         )
         for process in reply["processes"]
     )
     yield table(("PROCESS", "SINCE", "MEMORY"), processes, right=(0, 2))
+
+
+def _measure(name: str, value: float) -> tuple[str, str]:
+    """The name without its unit, and the value in this unit."""
+    if name.endswith("_timestamp_seconds"):
+        name, text = name.removesuffix("_timestamp_seconds"), format_time(int(value * 1000)) if value else "-"
+    elif name.endswith("_seconds"):
+        name, text = name.removesuffix("_seconds"), format_duration(value)
+    elif name.endswith("_bytes"):
+        name, text = name.removesuffix("_bytes"), format_bytes(value)
+    else:
+        text = f"{value:g}"
+    return name.replace("_", " "), text
 
 
 def _root_key(encryption: Json) -> str:

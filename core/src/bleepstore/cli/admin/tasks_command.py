@@ -6,6 +6,7 @@ from argparse import Namespace
 from collections.abc import Iterator
 
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer, bar, table
+from bleepstore.terminal import format_time
 
 configure = add_options
 
@@ -19,7 +20,7 @@ def _show(reply: Json) -> Iterator[Shown]:
         (
             task["name"],
             "" if task["progress"] is None else bar(round(task["progress"] * 100), 100, full="green"),
-            task["at"],
+            format_time(task["at"]),
             task["text"],
         )
         for task in reply["tasks"]

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from bleepstore.arguments.bucket_addresses import Address, address
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer, answer_list, table
 from bleepstore.client.blocking import BlockingClient
-from bleepstore.terminal import CommandFailed, format_bytes
+from bleepstore.terminal import CommandFailed, format_bytes, format_time
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -47,8 +47,8 @@ def _show(uploads: Sequence[Json]) -> Iterator[Shown]:
     rows = [
         (
             f"{upload['bucket']}/{upload['key']}",
-            upload["begun"],
-            upload["last_part"] or "-",
+            format_time(upload["begun"]),
+            format_time(upload["last_part"]) if upload["last_part"] else "-",
             str(upload["parts"]),
             format_bytes(upload["bytes"]),
             upload["id"],

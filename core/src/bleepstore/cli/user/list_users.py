@@ -15,7 +15,7 @@ from bleepstore.auth.users.built_in_policies import MANAGED, MANAGED_ARN, RIGHTS
 from bleepstore.cli.user.printed_keys import whole_seconds
 from bleepstore.client.blocking import BlockingClient, Refusal, text
 from bleepstore.iam.configured_users import PATH
-from bleepstore.terminal import print_json, print_result, table
+from bleepstore.terminal import format_time, print_json, print_result, table
 
 
 class _Grants(NamedTuple):
@@ -92,7 +92,7 @@ def _limits(key: Element) -> dict[str, Any]:
 def _key_text(access_key: str, status: str, limits: dict[str, Any]) -> str:
     remarks = [] if status == "Active" else ["disabled"]
     if "expires" in limits:
-        remarks.append(f"{'expired' if limits['expired'] else 'expires'} {limits['expires']}")
+        remarks.append(f"{'expired' if limits['expired'] else 'expires'} {format_time(limits['expires'])}")
     if "policy" in limits:
         remarks.append(f"limited to {', '.join(limits.get('rights', ['its policy']))}")
     return f"{access_key} ({'; '.join(remarks)})" if remarks else access_key

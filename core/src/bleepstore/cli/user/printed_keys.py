@@ -9,7 +9,7 @@ from typing import NamedTuple
 from bleepstore.client import Client, ClientError
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.secret import Secret
-from bleepstore.terminal import print_error, print_json, print_result
+from bleepstore.terminal import format_time, print_error, print_json, print_result
 
 
 class Keys(NamedTuple):
@@ -58,7 +58,7 @@ def print_keys(keys: Keys, server: BlockingClient, *, as_json: bool) -> None:
     elif token is None:
         print_error("save the secret key now: the server cannot show it again")
     if expires and token is None:
-        print_error(f"the key expires at {expires}")
+        print_error(f"the key expires at {format_time(expires)}")
     if command := _first_command(keys, server):
         print_error(f"to try the keys, run: {command}")
 

@@ -13,7 +13,7 @@ from bleepstore.cli.user.rights_option import add_limit_options, limiting_policy
 from bleepstore.client.blocking import BlockingClient, Refusal, text
 from bleepstore.secret import Secret
 from bleepstore.settings import Duration
-from bleepstore.terminal import CommandFailed, print_error
+from bleepstore.terminal import CommandFailed, format_time, print_error
 
 SHORTEST, LONGEST = Duration.parse("15m"), Duration.parse("7d")
 _OWN_SESSION = "set BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY to the keys of that user"
@@ -72,7 +72,7 @@ def run(server: BlockingClient, options: Namespace) -> None:
             f"user {caller.rpartition('/')[2]}" if "/" in caller else f"account {server.client.access_key}"
         )
         rights = "limited" if options.rights or options.policy else "all its"
-        print_error(f"the session of {owner} has {rights} rights, and ends at {keys.expires}")
+        print_error(f"the session of {owner} has {rights} rights, and ends at {format_time(keys.expires)}")
     note_places(server, options, ["session", f"--for={options.duration}", f"--name={options.name}"])
 
 

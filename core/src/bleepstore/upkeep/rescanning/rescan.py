@@ -20,13 +20,13 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from bleepstore.http.dates import iso_time
 from bleepstore.metadata import BucketRecord, Intent, MetadataDamaged, ObjectEntry, ObjectRecord, Refused
 from bleepstore.objects.gateway.engines import blob_of
 from bleepstore.objects.gateway.intent_resolution import resolve_if_interrupted
 from bleepstore.objects.gateway.upstream_encryption import is_sse_c
 from bleepstore.storage import StorageFault
 from bleepstore.storage.native import UpstreamObject
+from bleepstore.terminal import format_time
 from bleepstore.upkeep.missing_buckets import find_bucket
 from bleepstore.upkeep.rescanning.parallel_work import for_each
 from bleepstore.upkeep.rescanning.upstream_listing import Upstream, is_same, upstream_of
@@ -166,7 +166,7 @@ class Rescan:
             cloud, store = (f"{one.size} bytes with token {one.token}" for one in (found, row))
             return f"{self._place} has {cloud}, the store {store}"
         if not self._upstream.gateway.storage.is_at(blob_of(row), found):
-            return f"written again in {self._place} at {iso_time(found.modified)}, with the same data"
+            return f"written again in {self._place} at {format_time(found.modified)}, with the same data"
         if self._verify is None:
             return None
         whole = await self._upstream.gateway.storage.stat(found.name)

@@ -22,7 +22,7 @@ from bleepstore.pacer import Pacer
 from bleepstore.problems import Problem
 from bleepstore.storage import AccessRefused, NotMounted, StorageFault
 from bleepstore.storage.watched import Skipped
-from bleepstore.terminal import counted
+from bleepstore.terminal import counted, format_duration
 from bleepstore.upkeep.missing_buckets import find_bucket
 from bleepstore.upkeep.rescanning import scan_problems
 from bleepstore.upkeep.rescanning.bucket_scan import BucketScan
@@ -91,10 +91,12 @@ class Scanner(Scans):
         self._quota.record(current.folders, current.began)
         self._ended, self._has_ended_round = current, True
         await self._state.save(replace(scanned, unserved=current.counts["unusable"], examples=examples))
-        summary = f"{counted(current.files, 'file')} in {monotonic() - current.began:.1f} s"
+        summary = f"{counted(current.files, 'file')} in {format_duration(monotonic() - current.began)}"
         if is_first and scanned.holder:
             log.info("the first scan of %s has ended: %s", self._storage.place, summary)
-        self._services.report("scan", f"{summary}, {current.adopted:,} changed; next round in {pause:.0f} s")
+        self._services.report(
+            "scan", f"{summary}, {current.adopted:,} changed; next round in {format_duration(pause)}"
+        )
         return pause
 
     async def _compare(self) -> Scanned:
@@ -179,7 +181,9 @@ class Scanner(Scans):
         return NOT_MOUNTED if isinstance(fault, NotMounted) else UNREADABLE
 
     def _progress(self) -> str:
-        return f"{counted(self._current.files, 'file')} in {monotonic() - self._current.began:.0f} s"
+        return (
+            f"{counted(self._current.files, 'file')} in {format_duration(monotonic() - self._current.began)}"
+        )
 
     async def _show_progress(self) -> None:
         current, earlier, since = self._current, None, 0.0

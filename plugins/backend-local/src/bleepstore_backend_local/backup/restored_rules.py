@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from datetime import UTC, datetime
 from pathlib import Path
 
 from bleepstore.metadata import BucketRecord, MetadataEngine
@@ -11,7 +10,7 @@ from bleepstore.metadata.lifecycle_rules import DAY, ParsedLifecycleRule
 from bleepstore.metadata.replication import REPLICATION
 from bleepstore.metadata.replication_rules import read_rules
 from bleepstore.sqlite.snapshot import SnapshotEngine
-from bleepstore.terminal import counted, printable
+from bleepstore.terminal import counted, format_time, printable
 from bleepstore.upkeep.stored_rules import DOCUMENTS, stored_rules
 
 REPLICATES = "Replication continues at the start, and also sends the deletes of this store:"
@@ -70,7 +69,7 @@ def _effects(rule: ParsedLifecycleRule) -> Iterator[str]:
     if rule.days is not None:
         yield f"objects after {counted(rule.days, 'day')}"
     if rule.date is not None:
-        yield f"objects from {datetime.fromtimestamp(rule.date / 1000, UTC):%Y-%m-%d} on"
+        yield f"objects from {format_time(rule.date)} on"
     if rule.old_days is not None:
         yield f"noncurrent versions after {counted(rule.old_days, 'day')}"
     if rule.lone_markers:

@@ -20,7 +20,7 @@ from bleepstore.sqlite.backup_files import check_backup_files
 from bleepstore.sqlite.foreign_schema import check_schema
 from bleepstore.storage import StorageFault
 from bleepstore.storage.disk_files import is_present
-from bleepstore.terminal import CommandFailed, Line, counted
+from bleepstore.terminal import CommandFailed, Line, counted, format_time
 
 from bleepstore_backend_local.backup.folder import DATABASE, Contents, failures, locked
 from bleepstore_backend_local.backup.kept_states import (
@@ -195,7 +195,8 @@ class Safeguards:
             yield f"Removed from the backup, because the store has deleted or replaced them: {removed}."
         if self._kept is not None:
             expires = dict(self._states).get(self._kept)
-            yield f"{loss} The previous state is kept in {self._kept} until {expires or 'you remove it'}."
+            end = format_time(expires) if expires else "you remove it"
+            yield f"{loss} The previous state is kept in {self._kept} until {end}."
             restore = f"`bleepstore restore NEW {shlex.quote(str(self._kept))}`"
             if not self._is_node:  # restore refuses the configuration of a cluster
                 restore = self._complete(restore)

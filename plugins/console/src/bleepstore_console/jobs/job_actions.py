@@ -10,8 +10,7 @@ from bleepstore.client import job_requests
 from bleepstore.client.job_requests import JobOperation
 from bleepstore.client.rights import bucket_and_folder
 from bleepstore.kms import UnknownKey
-
-from bleepstore_console.rendering import utc
+from bleepstore.terminal import format_time
 
 Form = Mapping[str, str]
 MAX_TAGS = 10
@@ -178,6 +177,6 @@ def _of_lock(operation: JobOperation) -> Effect | None:
 def _time(text: str) -> str:
     try:
         time = datetime.fromisoformat(text)
-        return utc(time.replace(tzinfo=time.tzinfo or UTC))
+        return format_time(time.replace(tzinfo=time.tzinfo or UTC))
     except (ValueError, OverflowError):
         return text

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from http import HTTPStatus
 
 from bleepstore.client import ClientError, Object, ObjectFormat, as_table, result_rows
+from bleepstore.terminal import format_duration
 
 from bleepstore_console.objects.content_types import GZIP
 from bleepstore_console.objects.csv_choices import CsvChoices
@@ -61,7 +62,9 @@ async def object_query(
         async with asyncio.timeout(TIMEOUT):
             return await _run(visitor, bucket, found.key, text, source)
     except TimeoutError:
-        return Query(text, error=f"The query was stopped after {TIMEOUT} seconds. Use bleepstore sql for it.")
+        return Query(
+            text, error=f"The query was stopped after {format_duration(TIMEOUT)}. Use bleepstore sql for it."
+        )
     except ClientError as error:
         if error.code == "InvalidTextEncoding" and source.type == "csv":
             return Query(text, error=f"{error} If it is text, select its encoding below.")

@@ -5,13 +5,14 @@ from __future__ import annotations
 from datetime import UTC, datetime, timedelta
 
 from bleepstore.client import ClientError
+from bleepstore.terminal import format_duration, format_time
 from starlette.responses import JSONResponse, Response
 
 from bleepstore_console.client_calls import SIGNED_OUT
 from bleepstore_console.console_server import is_local
 from bleepstore_console.visitor import Visitor, screen
 
-PERIODS = {3600: "1 hour", 86_400: "1 day", 604_800: "7 days"}
+PERIODS = {seconds: format_duration(seconds) for seconds in (3600, 86_400, 604_800)}
 """Seconds for which a link can work. Signatures end after 7 days at the latest."""
 CLOCK_TOLERANCE = timedelta(minutes=1)
 
@@ -29,7 +30,8 @@ async def share(visitor: Visitor) -> Response:
     if (end := await _end_of_key(visitor, seconds)) and end < until - CLOCK_TOLERANCE:
         until, period, warning = end, "", f"Your access key expires then. {warning}".strip()
     if visitor.wants_data():
-        return JSONResponse({"link": link, "until": until.isoformat(), "warning": warning})
+        times = {"until": until.isoformat(), "until_text": format_time(until)}
+        return JSONResponse({"link": link, **times, "warning": warning})
     return await visitor.page(
         "objects/share.html", bucket=bucket, key=key, link=link, until=until, warning=warning, period=period
     )

@@ -7,6 +7,8 @@ from typing import NamedTuple
 from xml.etree.ElementTree import Element
 
 from bleepstore.client import Client, ClientError
+from bleepstore.http.dates import parse_iso_time
+from bleepstore.terminal import format_time
 from starlette.datastructures import FormData
 
 from bleepstore_console.sections.documents import LIFECYCLE, new_element, read_element, texts, write_element
@@ -151,18 +153,21 @@ def _actions(rule: Element) -> list[str]:
     actions = []
     for path, words in (
         ("Expiration/Days", "deletes objects {} days after their last change"),
-        ("Expiration/Date", "deletes objects on {}"),
+        ("Expiration/Date", "deletes objects at {}"),
         ("NoncurrentVersionExpiration/NoncurrentDays", "removes older versions after {} days"),
         ("NoncurrentVersionExpiration/NewerNoncurrentVersions", "keeps the newest {} older versions"),
         ("AbortIncompleteMultipartUpload/DaysAfterInitiation", "removes unfinished uploads after {} days"),
         ("Transition/StorageClass", "changes the storage class to {}"),
         ("NoncurrentVersionTransition/StorageClass", "changes the storage class of older versions to {}"),
     ):
-        actions += [words.format(_plain_date(found)) for found in texts(rule, path)]
+        actions += [
+            words.format(_date(text) if path.endswith("/Date") else text) for text in texts(rule, path)
+        ]
     if "true" in texts(rule, "Expiration/ExpiredObjectDeleteMarker"):
         actions.append("removes delete markers without older versions")
     return [action.replace(" 1 days", " 1 day") for action in actions]
 
 
-def _plain_date(found: str) -> str:
-    return found.partition("T")[0]
+def _date(text: str) -> str:
+    at = parse_iso_time(text)
+    return text if at is None else format_time(at)

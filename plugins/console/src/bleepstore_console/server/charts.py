@@ -10,7 +10,7 @@ from datetime import datetime, timedelta
 from itertools import count
 from typing import Any, NamedTuple
 
-from bleepstore.terminal import format_bytes
+from bleepstore.terminal import format_bytes, format_duration, format_time
 
 MIN_HEIGHT = 1.5
 """Percent. A single error stays visible next to thousands."""
@@ -63,7 +63,7 @@ class History:
         self.since = datetime.fromisoformat(reply["since"])
         self._steps = [{**step, "time": datetime.fromisoformat(step["time"])} for step in reply["steps"]]
         length = timedelta(seconds=reply["step_seconds"])
-        self.unit = "minute" if reply["step_seconds"] == 60 else f"{reply['step_seconds'] // 60} minutes"
+        self.unit = "minute" if reply["step_seconds"] == 60 else format_duration(reply["step_seconds"])
         self.known_steps = [step for step in self._steps if step["time"] + length > self.since]
         """The steps since the start of the server."""
         self.unknown_width = round(100 - 100 * len(self.known_steps) / len(self._steps), 2)
@@ -95,7 +95,7 @@ class History:
             Bar(
                 x=round((index + (1 - BAR_WIDTH) / 2) * width, 2),
                 parts=_stack({each.field: 100 * step[each.field] / top for each in series}),
-                text=f"{step['time']:%H:%M} UTC: "
+                text=f"{format_time(step['time'])}: "
                 + ", ".join(each.with_amount(write(step[each.field])) for each in series),
             )
             for index, step in enumerate(self._steps)
@@ -105,7 +105,7 @@ class History:
         summary = f"{title}: {', '.join(each.with_amount(total) for each, total in totals)}."
         if highest:
             time = self._steps[sums.index(highest)]["time"]
-            summary += f" The maximum per {self.unit} was {write(highest)}, at {time:%H:%M} UTC."
+            summary += f" The maximum per {self.unit} was {write(highest)}, at {format_time(time)}."
         labels = (0, _label(top, write)), (50, _label(top // 2, write)), (100, "0")
         return Chart(title, totals, bars, round(BAR_WIDTH * width, 2), labels, summary)
 

@@ -21,7 +21,7 @@ from bleepstore_console.visitor import Visitor, screen
 MAX_BUCKETS = 6
 SPANS = {
     "hour": ("Last hour", ("1 h ago", "30 min ago", "now")),
-    "day": ("Last day", ("24 h ago", "12 h ago", "now")),
+    "day": ("Last day", ("1 d ago", "12 h ago", "now")),
 }
 """The name of each tab, and the labels of the horizontal axis."""
 

@@ -11,7 +11,6 @@ from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
 from bleepstore_console.problem_banner import acknowledge
-from bleepstore_console.rendering import duration
 from bleepstore_console.sections import replication_rules
 from bleepstore_console.sidebar import SidebarLink, admin_call, may_open
 from bleepstore_console.signing_in.sign_in import following
@@ -37,7 +36,7 @@ async def show(visitor: Visitor) -> Response:
     return await visitor.page(
         "server/server.html",
         node=node,
-        duration=duration(node["uptime_seconds"]),
+        duration=format_duration(node["uptime_seconds"]),
         memory=sum(process["resident_bytes"] or 0 for process in node["processes"]),
         disks=disks(node["storage"]["measures"], node["metadata"]["measures"]),
         statuses=statuses,

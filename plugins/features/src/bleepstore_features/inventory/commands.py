@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer_list, table
 from bleepstore.client.blocking import BlockingClient
-from bleepstore.terminal import CommandFailed, format_bytes
+from bleepstore.terminal import CommandFailed, format_bytes, format_duration
 
 TIMEOUT = 3600.0
 """Seconds that the command waits for a report."""
@@ -85,7 +85,7 @@ def _show_reports(reports: Sequence[Json]) -> Iterator[Shown]:
             f"{one['rows']:,}",
             str(one["files"]),
             format_bytes(one["bytes"]),
-            f"{one['seconds']:.1f} s",
+            format_duration(one["seconds"]),
             f"{one['destination']}/{one['manifest']}",
         )
         for one in reports

@@ -17,7 +17,7 @@ from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.metadata.lifecycle_rules import DAY
 from bleepstore.metadata.rehearsal_commands import INVENTORY_REPORTS
 from bleepstore.monitoring.failing_work import is_outage
-from bleepstore.terminal import counted
+from bleepstore.terminal import counted, format_duration
 from bleepstore.upkeep.reports.daily_schedule import DailySchedule, Failure
 
 from bleepstore_features.inventory import FAILING, INVENTORY
@@ -88,7 +88,7 @@ class InventorySchedule(DailySchedule[Inventory]):
                 services.report("inventory", f"report {name} failed: {error}")
                 yield inventory.id, Failure(str(error), is_outage(services, error.__cause__ or error))
                 continue
-            text = f"{name}: {counted(report.rows, 'row')} in {report.seconds:.1f} s"
+            text = f"{name}: {counted(report.rows, 'row')} in {format_duration(report.seconds)}"
             services.report("inventory", text)
             log.info("wrote inventory report %s, to %s/%s", text, report.destination, report.manifest)
             reported[inventory.id] = started

@@ -12,7 +12,6 @@ import logging
 from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
 from bleepstore.auth.refusal_reasons import refuse_session
-from bleepstore.http.dates import http_date
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.metadata.lifecycle_rules import (
@@ -27,7 +26,7 @@ from bleepstore.metadata.lifecycle_rules import (
 )
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.objects.name_rules import stored_key
-from bleepstore.terminal import counted
+from bleepstore.terminal import counted, format_time
 from bleepstore.turns import next_turn
 from bleepstore.upkeep.keep_deleted import keep_deleted, kept_days
 from bleepstore.upkeep.stored_rules import aged_versions, stored_rules, uploads
@@ -137,7 +136,7 @@ def explain(rule: ParsedLifecycleRule, version: Version, *, enabled: bool = True
         return f"does not apply: {_filter(rule, version)}"
     at = due(rule, version, day)
     if at is not None:
-        return f"removes it on {http_date(at)}"
+        return f"removes it at {format_time(at)}"
     if version.since is not None:
         if rule.old_days is None:
             return "has no NoncurrentVersionExpiration, which older versions need"

@@ -35,7 +35,7 @@ from bleepstore.pacer import Pacer
 from bleepstore.problems import Problem
 from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.storage import AccessRefused, ReadOnly, StorageFault
-from bleepstore.terminal import counted
+from bleepstore.terminal import counted, format_duration
 from bleepstore.turns import cancel_all, next_turn
 from bleepstore.upkeep.due_work import DueWorkFailed, exclusive, is_expiry_paused
 from bleepstore.upkeep.keep_deleted import KEEP_DELETED, forget_if_versioned
@@ -384,7 +384,7 @@ async def _walk(services: Services, bucket: BucketRecord, walk: Walk) -> bool:
     except MetadataDamaged as fault:
         problem = f"; stopped: {fault}"
     except StorageFault as fault:
-        problem = f"; stopped, will try again in {RETRY_INTERVAL:.0f} s: {fault}"
+        problem = f"; stopped, will try again in {format_duration(RETRY_INTERVAL)}: {fault}"
         whole = False
     _report(services, bucket, walk, problem)
     return whole

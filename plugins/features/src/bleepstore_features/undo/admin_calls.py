@@ -19,6 +19,7 @@ from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
 from bleepstore.metadata.write_times import UndatedObject
 from bleepstore.s3.event_origin import request_origin
+from bleepstore.terminal import format_time
 
 if TYPE_CHECKING:
     from bleepstore_features.undo.undo import Changes
@@ -149,11 +150,12 @@ def _time(call: Call, bucket: BucketRecord, text: object, name: str) -> int:
         message = f"{name} must be a time with its offset from UTC, such as 2026-01-31T10:05:00Z."
         raise AdminError("InvalidArgument", message)
     if time > call.services.clock():
-        raise AdminError("InvalidArgument", f"{name} is in the future: {precise(time)}.")
-    if time < bucket.created:
-        message = (
-            f"{bucket.name} did not exist at {precise(time)}: it was created at {precise(bucket.created)}."
+        raise AdminError(
+            "InvalidArgument", f"{name} is in the future: {format_time(time, milliseconds=True)}."
         )
+    if time < bucket.created:
+        then, created = (format_time(each, milliseconds=True) for each in (time, bucket.created))
+        message = f"{bucket.name} did not exist at {then}: it was created at {created}."
         raise AdminError("InvalidArgument", message)
     return time
 

@@ -4,13 +4,23 @@ from __future__ import annotations
 
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
-from datetime import datetime
+from datetime import UTC, datetime, timedelta
 
 from bleepstore.arguments.bucket_addresses import address
-from bleepstore.arguments.time_arguments import PAST_TIMES, read_time, shown_time
+from bleepstore.arguments.time_arguments import PAST_TIMES, read_time
+from bleepstore.backups.point_options import requested_time
 from bleepstore.cli.admin.output import Json, Shown, add_options, facts, print_shown
 from bleepstore.cli.options import admin_client
-from bleepstore.terminal import DONE, CommandFailed, format_bytes, print_json
+from bleepstore.terminal import (
+    DONE,
+    FOUND,
+    CommandFailed,
+    counted,
+    format_bytes,
+    format_time,
+    print_error,
+    print_json,
+)
 
 TIMEOUT = 24 * 3600.0
 """Seconds that the command waits for the server."""
@@ -18,9 +28,12 @@ UNDATED = "an earlier release has rekeyed or imported them"
 
 
 def configure(parser: ArgumentParser) -> None:
-    parser.add_argument("bucket", type=address, metavar="BUCKET[/PREFIX]")
-    goal = parser.add_mutually_exclusive_group(required=True)
+    text = "the bucket or folder; BUCKET@NAME is the same as --snapshot NAME"
+    parser.add_argument("bucket", type=address, metavar="BUCKET[@NAME][/PREFIX]", help=text)
+    goal = parser.add_mutually_exclusive_group()
     goal.add_argument("--to", metavar="TIME", help=f"the time to go back to: {PAST_TIMES}")
+    text = "like --to, but a time without a fraction includes its whole second, as in lists"
+    goal.add_argument("--at", metavar="TIME", help=text)
     goal.add_argument("--snapshot", metavar="NAME", help="the snapshot to go back to; needs no versioning")
     parser.add_argument("--prefix", default="", help="only objects whose keys begin with this")
     parser.add_argument("--dry-run", action="store_true", help="show what would change, and change nothing")
@@ -28,16 +41,17 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    bucket, prefix = options.bucket.with_key(options.prefix)
+    source, prefix = options.bucket.with_key(options.prefix)
+    bucket, snapshot = _bucket_and_snapshot(source, options)
     content: Json = {"prefix": prefix, "dry_run": True}
-    if options.snapshot is None:
-        moment = read_time(options.to, datetime.now().astimezone())
+    if snapshot is None:
+        moment = _moment(options)
         content["to"] = moment.isoformat()
-        path, goal = ["buckets", bucket, "undo"], f"at {shown_time(moment)}"
+        path, goal = ["buckets", bucket, "undo"], f"at {format_time(moment)}"
         again = f"To continue, run the command again with --to {moment.isoformat()}"
     else:
-        path = ["buckets", bucket, "snapshots", options.snapshot, "restore"]
-        goal, again = f"in the snapshot {options.snapshot}", "To continue, run the command again"
+        path = ["buckets", bucket, "snapshots", snapshot, "restore"]
+        goal, again = f"in the snapshot {snapshot}", "To continue, run the command again"
     with admin_client(options) as server:
         server.wait(TIMEOUT)
         reply = server.call("POST", *path, content=content)
@@ -50,7 +64,11 @@ def run(options: Namespace) -> int:
             if not options.json:
                 print_shown("", *_show(reply, done=True))
                 if between := reply.get("between_runs"):
-                    state = between if reply["before"] else f"the snapshot {between}"
+                    state = (
+                        format_time(between, milliseconds=True)
+                        if reply["before"]
+                        else f"the snapshot {between}"
+                    )
                     print_shown(f"this continues an unfinished undo; the state between the runs is {state}")
                 if reply.get("kept_as"):
                     print_shown(f"to undo this, use --snapshot {reply['kept_as']}")
@@ -61,7 +79,36 @@ def run(options: Namespace) -> int:
         print_json(reply, indent=2)
     if reply["stopped"]:
         raise CommandFailed(f"the undo has stopped: {reply['stopped']} {again}")
+    if not options.dry_run and (unchanged := reply["denied"] + reply["lost"]):
+        print_error(f"the undo is incomplete: it could not change {counted(unchanged, 'object')}")
+        return FOUND
     return DONE
+
+
+def _bucket_and_snapshot(source: str, options: Namespace) -> tuple[str, str | None]:
+    """The snapshot is ``None`` for an undo to a time. Raises CommandFailed unless there is one goal."""
+    bucket, has_snapshot, snapshot = source.partition("@")
+    goals = {"--to": options.to, "--at": options.at, "--snapshot": options.snapshot}
+    given = [f"{option} {value}" for option, value in goals.items() if value is not None]
+    if not has_snapshot:
+        if not given:
+            raise CommandFailed(
+                "name the state to go back to: --at TIME, --to TIME, --snapshot NAME or BUCKET@NAME"
+            )
+        return bucket, options.snapshot
+    if not bucket or not snapshot:
+        raise CommandFailed(f"{source}: expected BUCKET@NAME, with the name of a snapshot")
+    if given and options.snapshot != snapshot:
+        raise CommandFailed(f"{source} and {given[0]}: give only one of them")
+    return bucket, snapshot
+
+
+def _moment(options: Namespace) -> datetime:
+    """The time of ``--to`` or ``--at``. Raises CommandFailed."""
+    if (at := requested_time(options)) is None:
+        return read_time(options.to, datetime.now().astimezone())
+    # The second that ``--at`` includes may not have ended yet.
+    return min(datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=at), datetime.now(UTC)).astimezone()
 
 
 def _show(reply: Json, *, done: bool) -> Iterator[Shown]:

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 
 from bleepstore.settings import Settings
 from bleepstore.storage import StorageFault
-from bleepstore.terminal import CommandFailed
+from bleepstore.terminal import CommandFailed, format_duration
 
 from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus, cluster_status
 from bleepstore_metadata_raft.internal_http.client import Client
@@ -93,8 +93,8 @@ async def status_in_service(client: Client, known: Sequence[Member]) -> ClusterS
         if time.monotonic() > end:
             silent = [node.address for node in status.nodes if not node.version]
             raise CommandFailed(
-                f"no node is in service after {SERVICE_TIMEOUT:.0f} s: most of the nodes that keep the log "
-                f"must run, and these do not answer: {', '.join(silent) or 'none'}"
+                f"no node is in service after {format_duration(SERVICE_TIMEOUT)}: most of the nodes that "
+                f"keep the log must run, and these do not answer: {', '.join(silent) or 'none'}"
             )
         await asyncio.sleep(POLL_INTERVAL)
     return status

@@ -10,7 +10,15 @@ from collections.abc import Sequence
 
 from bleepstore.settings import Settings
 from bleepstore.storage import Unavailable
-from bleepstore.terminal import DONE, CommandFailed, Line, add_json_option, counted, print_outcome
+from bleepstore.terminal import (
+    DONE,
+    CommandFailed,
+    Line,
+    add_json_option,
+    counted,
+    format_duration,
+    print_outcome,
+)
 
 from bleepstore_metadata_raft.cli.cluster_client import SERVICE_TIMEOUT, client_of, status_in_service
 from bleepstore_metadata_raft.internal_http.client import Client
@@ -97,6 +105,6 @@ async def _wait_for_removal(client: Client, node: Member) -> None:
             if quorum.has_leader and not quorum.former:
                 return
     raise CommandFailed(
-        f"the servers of former nodes are not removed after {REMOVAL_TIMEOUT:.0f} s; check that all nodes "
-        "run, and see `bleepstore status`"
+        f"the servers of former nodes are not removed after {format_duration(REMOVAL_TIMEOUT)}; check that "
+        "all nodes run, and see `bleepstore status`"
     )

@@ -7,9 +7,9 @@ import time
 from argparse import Namespace
 from collections.abc import Sequence
 
-from bleepstore.backups.point_options import add_point_options, local_time, requested_time
+from bleepstore.backups.point_options import add_point_options, requested_time
 from bleepstore.storage import BlobMissing, Damaged
-from bleepstore.terminal import CommandFailed, format_duration, print_error
+from bleepstore.terminal import CommandFailed, format_duration, format_time, print_error
 
 from bleepstore_backend_local.backup.target.files import FILE_FAULTS, TargetFiles
 from bleepstore_backend_local.backup.target.places import UNDELETE
@@ -67,7 +67,7 @@ async def chosen_point(files: TargetFiles, options: Namespace) -> Point:
     assert oldest is not None
     assert at is not None
     raise CommandFailed(
-        f"{files.url}: has no backup at or before {local_time(at)}: the oldest is {describe_point(oldest)}"
+        f"{files.url}: has no backup at or before {format_time(at)}: the oldest is {describe_point(oldest)}"
     )
 
 
@@ -82,7 +82,7 @@ async def _warn_of_wrong_times(files: TargetFiles, numbers: Sequence[int], chose
             elif number >= chosen.number:
                 print_error(
                     f"warning: backup {number} was made after backup {latest.number}, but has the earlier "
-                    f"time {local_time(point.time)}. A clock was wrong, so --at may have chosen the wrong "
+                    f"time {format_time(point.time)}. A clock was wrong, so --at may have chosen the wrong "
                     "backup. Choose one with --number"
                 )
                 return
@@ -94,9 +94,9 @@ def undelete_advice(fault: BaseException) -> str:
 
 
 def describe_point(point: Point) -> str:
-    """``backup 7 of 2026-01-31 10:05:00 CET (UTC+0100), 2 h 5 min old``."""
+    """``backup 7 of 2026-01-31 10:05:00 UTC+01:00, 2 h 5 min old``."""
     age = format_duration(max(time.time() - point.time / 1000, 0))
-    return f"backup {point.number} of {local_time(point.time)}, {age} old"
+    return f"backup {point.number} of {format_time(point.time)}, {age} old"
 
 
 def _with_remedy(fault: BlobMissing | Damaged) -> str:

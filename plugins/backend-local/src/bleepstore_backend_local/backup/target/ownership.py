@@ -10,11 +10,10 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
 
-from bleepstore.backups.point_options import local_time
 from bleepstore.sqlite.restore_notes import LAST_RESTORE
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage import Damaged
-from bleepstore.terminal import CommandFailed
+from bleepstore.terminal import CommandFailed, format_time
 
 from bleepstore_backend_local.backup.target.files import FILE_FAULTS, OWNER, TargetFiles, whole
 from bleepstore_backend_local.backup.target.local_record import LocalRecord
@@ -145,7 +144,7 @@ def _check_continues(
     new = f"{record.folder.absolute().parents[1]}-backup-{newest.number}"
     restore = shlex.join(("bleepstore", "restore", new, url, "--number", str(newest.number)))
     raise CommandFailed(
-        f"{url}: its newest backup, of {local_time(newest.time)}, {reason}. To restore that data, run "
+        f"{url}: its newest backup, of {format_time(newest.time)}, {reason}. To restore that data, run "
         f"`{restore}`. If this is the only running copy of the store, and you want to keep its state, "
         f"{take_over}"
     )

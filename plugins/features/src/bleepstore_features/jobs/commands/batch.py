@@ -21,6 +21,7 @@ from bleepstore.terminal import (
     CommandFailed,
     can_ask,
     confirm,
+    format_time,
     print_error,
     print_json_list,
     print_result,
@@ -121,7 +122,8 @@ def _list(options: Namespace) -> int:
         rows = [("ID", "CREATED", "STATUS", "OBJECTS", "SUCCEEDED", "FAILED", "DESCRIPTION")]
         for job in jobs.jobs():
             total, succeeded, failed = (f"{count:,}" for count in counts(job).values())
-            created, text = f"{(job.creation_time or '')[:19]}Z", job.description or job.operation or ""
+            created = format_time(job.creation_time) if job.creation_time else ""
+            text = job.description or job.operation or ""
             rows.append((job.job_id or "", created, job.status or "", total, succeeded, failed, text))
     print_result(*table(rows) if rows[1:] else ["no jobs"])
     return DONE

@@ -10,7 +10,7 @@ from bleepstore.arguments.abbreviations import keep_abbreviations
 from bleepstore.client import job_requests
 from bleepstore.client.job_requests import ACLS
 from bleepstore.kms import UnknownKey
-from bleepstore.terminal import CommandFailed
+from bleepstore.terminal import CommandFailed, format_time
 from bleepstore.xml.job_shapes import JobOperation
 
 from bleepstore_features.jobs.commands import values
@@ -28,7 +28,9 @@ def question(options: Namespace) -> str | None:
     if options.action == "delete":
         return "Delete {}?"
     if options.action == "retention" and options.mode == "COMPLIANCE":
-        return f"Lock {{}} until {options.until}? No account can shorten or remove this retention."
+        return (
+            f"Lock {{}} until {format_time(options.until)}? No account can shorten or remove this retention."
+        )
     return None
 
 

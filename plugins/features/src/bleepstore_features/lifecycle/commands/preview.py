@@ -9,7 +9,7 @@ from bleepstore.arguments.bucket_addresses import address
 from bleepstore.arguments.time_arguments import whole_days
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer, facts, table
 from bleepstore.client.blocking import BlockingClient
-from bleepstore.terminal import format_bytes
+from bleepstore.terminal import format_bytes, format_time
 
 SHOWN = 3
 """Number of keys that are shown for each rule."""
@@ -73,10 +73,11 @@ def _explain(reply: Json) -> Iterator[Shown]:
         kind = "latest version" if version["latest"] else "older version"
         kind = "delete marker" if version["delete_marker"] else kind
         due = version["due"]
-        fate = "stays" if due is None else f"{due['action']} at {due['at']} by {due['rule']}"
-        yield f"{kind} {version['version'] or 'null'} of {version['modified']}: {fate}"
+        fate = "stays" if due is None else f"{due['action']} at {format_time(due['at'])} by {due['rule']}"
+        yield f"{kind} {version['version'] or 'null'} of {format_time(version['modified'])}: {fate}"
         rules = [(f"  {rule['rule']}", rule["says"]) for rule in version["rules"]]
         if version["lock"] is not None:
-            ends = (version["lock"]["until"], version["lock"]["legal_hold"] and "its legal hold ends")
+            until = version["lock"]["until"]
+            ends = (until and format_time(until), version["lock"]["legal_hold"] and "its legal hold ends")
             rules.append(("  object lock", f"keeps the version until {' and '.join(filter(None, ends))}"))
         yield facts(rules)

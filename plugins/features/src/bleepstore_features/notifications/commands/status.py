@@ -6,7 +6,7 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer, table
-from bleepstore.terminal import format_duration
+from bleepstore.terminal import format_duration, format_time
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -41,5 +41,5 @@ def _show(reply: Json) -> Iterator[Shown]:
 def _answer(target: Json) -> str:
     if target["answer"] is None:
         return "-"
-    since = f", fails since {target['failing_since']}" if target["failing_since"] else ""
-    return f"{target['answer']} ({target['answered']}{since})"
+    since = f", fails since {format_time(target['failing_since'])}" if target["failing_since"] else ""
+    return f"{target['answer']} ({format_time(target['answered'])}{since})"

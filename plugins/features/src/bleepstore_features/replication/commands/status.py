@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer_list, table
-from bleepstore.terminal import format_duration
+from bleepstore.terminal import format_duration, format_time
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -45,4 +45,4 @@ def _error(error: Json | None) -> str:
     if error is None:
         return "-"
     key = "" if error["key"] is None else f", key {error['key']}"
-    return f"{error['message']} ({error['at']}{key})"
+    return f"{error['message']} ({format_time(error['at'])}{key})"

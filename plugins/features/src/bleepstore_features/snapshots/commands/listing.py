@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer, table
-from bleepstore.terminal import format_bytes
+from bleepstore.terminal import format_bytes, format_time
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -28,7 +28,7 @@ def _row(snapshot: Json) -> tuple[str, ...]:
     state = "" if snapshot["state"] == "ready" else f"copying, at most {snapshot['remaining']:,} objects left"
     return (
         snapshot["name"],
-        snapshot["created"],
+        format_time(snapshot["created"]),
         f"{snapshot['objects']:,}",
         format_bytes(snapshot["bytes"]),
         snapshot["version"],

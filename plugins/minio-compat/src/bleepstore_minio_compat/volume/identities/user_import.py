@@ -20,6 +20,7 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.imports import IdentityResult
 from bleepstore.settings import ConfigError, Settings
+from bleepstore.terminal import format_time
 
 from bleepstore_minio_compat.admin.entities import ROOT_HOLDER
 from bleepstore_minio_compat.start.variables import Variables
@@ -75,7 +76,7 @@ def _valid_keys(kind: str, stored: dict[str, Key | Problem], outcomes: Outcomes)
             outcomes.unreadable(f"{kind} {name}", key)
         elif key.expires is not None and key.expires.timestamp() <= time.time():
             outcomes.note(
-                "expired", f"{kind} {name}", f"it ended at {key.expires.isoformat()}, and is not imported"
+                "expired", f"{kind} {name}", f"it ended at {format_time(key.expires)}, and is not imported"
             )
         else:
             keys[name] = key

@@ -8,7 +8,7 @@ from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from datetime import UTC, datetime
 
 from bleepstore.arguments.bucket_addresses import Address
-from bleepstore.terminal import counted, format_bytes
+from bleepstore.terminal import counted, format_bytes, format_time
 
 from bleepstore_backend_local.backup.target.retrieval.object_arguments import (
     add_object_arguments,
@@ -36,8 +36,8 @@ _ADD_STATES = f"""WITH damaged AS (SELECT value FROM json_each(:damaged))
     FROM {OBJECTS} WHERE {WANTED}
     ON CONFLICT (key, modified, etag, size) DO UPDATE SET intact = excluded.intact, number = excluded.number
     WHERE (excluded.intact, excluded.number) > (intact, number)"""  # noqa: S608 - constants
-_ROW = "{:<19}  {:>9}  {:>6}  {:<19}  {:<8}  {}"
-_HEADING = _ROW.format("MODIFIED", "SIZE", "BACKUP", "BACKUP TIME", "IN STORE", "KEY")
+_ROW = "{:<{width}}  {:>9}  {:>6}  {:<{width}}  {:<8}  {}"
+_HEADING = ("MODIFIED", "SIZE", "BACKUP", "BACKUP TIME", "IN STORE", "KEY")
 """The widths are fixed, because the rows are printed one by one."""
 
 
@@ -82,14 +82,16 @@ async def _find(options: Namespace, wanted: Address, report: RetrievalReport) ->
 
 def _print_states(search: PointSearch, store: PresentStore, bucket: str, limit: int) -> None:
     times, report = {point.number: point.time for point in search.points}, search.report
+    width = max((len(format_time(time)) for time in times.values()), default=0)
     if limit and not report.as_json:
-        report.say(_HEADING)
+        report.say(_ROW.format(*_HEADING, width=width))
     rows = search.results.execute("SELECT * FROM states ORDER BY key, number DESC LIMIT ?", (limit,))
     for stored_key, modified, etag, size, is_intact, number in rows:
         key, in_store = stored_key.decode(errors="replace"), store.has(bucket, stored_key, size, etag)
         answer = {True: "yes", False: "no", None: "-"}[in_store]
+        cells = (format_time(modified), format_bytes(size), number, format_time(times[number]), answer, key)
         report.say(
-            _ROW.format(_local(modified), format_bytes(size), number, _local(times[number]), answer, key),
+            _ROW.format(*cells, width=width),
             type="state",
             bucket=bucket,
             key=key,
@@ -104,10 +106,6 @@ def _print_states(search: PointSearch, store: PresentStore, bucket: str, limit: 
             report.add_finding(
                 "damaged", bucket, key, f"no backup has the data of the state in backup {number}"
             )
-
-
-def _local(milliseconds: int) -> str:
-    return f"{datetime.fromtimestamp(milliseconds // 1000).astimezone():%Y-%m-%d %H:%M:%S}"
 
 
 def _universal(milliseconds: int) -> str:

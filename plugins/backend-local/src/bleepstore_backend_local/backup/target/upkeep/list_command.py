@@ -8,8 +8,7 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import Any
 
-from bleepstore.backups.point_options import local_time
-from bleepstore.terminal import DONE, counted, format_bytes, print_outcome, table
+from bleepstore.terminal import DONE, counted, format_bytes, format_time, print_outcome, table
 
 from bleepstore_backend_local.backup.settings import DAY
 from bleepstore_backend_local.backup.target.opening import opened_target
@@ -93,7 +92,7 @@ def _table(rows: list[dict[str, Any]], points: dict[int, Point]) -> list[str]:
         if (point := points.get(row["number"])) is None:
             yield from "---"
         else:
-            yield from (local_time(point.time), f"{point.objects:,}", format_bytes(point.object_bytes))
+            yield from (format_time(point.time), f"{point.objects:,}", format_bytes(point.object_bytes))
         yield ", ".join(row["notes"])
 
     return table([("NUMBER", "TIME", "OBJECTS", "SIZE", "NOTES"), *([*cells(row)] for row in rows)])

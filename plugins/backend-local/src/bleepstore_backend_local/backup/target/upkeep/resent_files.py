@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from bleepstore.backups.point_options import local_time
-from bleepstore.terminal import counted
+from bleepstore.terminal import counted, format_time
 
 from bleepstore_backend_local.backup.settings import DAY
 from bleepstore_backend_local.backup.target.local_record import LocalRecord
@@ -18,7 +17,7 @@ def note_resent(record: LocalRecord, now: int, count: int, example: str) -> str:
     """``example``: the fault of one file. Returns sentences for the output of the run."""
     cause = _MISSING if example.endswith("is missing") else _DAMAGED
     text = f"Sent {counted(count, 'bad file')} again: {example}. The likely cause is {cause}."
-    record.note(resent=f"{text} That was at {local_time(now)}.", resent_at=now)
+    record.note(resent=f"{text} That was at {format_time(now)}.", resent_at=now)
     return text
 
 
