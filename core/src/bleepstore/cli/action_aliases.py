@@ -26,7 +26,7 @@ OTHER_NAMES = {
 def aliases_of(command: str, actions: Collection[str], *, is_built_in: bool) -> dict[str, str]:
     """The verbs that are not ``actions`` of ``command``, with their meanings: ``{"ls": "user list"}``."""
     other_names = OTHER_NAMES.get(command, {}) if is_built_in else {}
-    aliases = {}
+    aliases: dict[str, str] = {}
     for pair in PAIRS:
         sibling = next((f"{command} {verb}" for verb in pair if verb in actions), "")
         if meaning := other_names.get(pair[0], sibling):
