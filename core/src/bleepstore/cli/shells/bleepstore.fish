@@ -599,6 +599,7 @@ complete -c bleepstore -n '_shtab_bleepstore_using fork' -l config -xka "(__fish
 complete -c bleepstore -n '_shtab_bleepstore_using; and test $_shtab_bleepstore_npos -eq 0' -a undo -d 'Make the objects of a bucket what they were at an earlier time, or in a snapshot.'
 complete -c bleepstore -n '_shtab_bleepstore_using undo' -s h -l help -d 'show this help message and exit'
 complete -c bleepstore -n '_shtab_bleepstore_using undo' -l to -x -d 'the time to go back to: 10:05 (today), 2h (ago), 2026-01-31T10:05 or 2026-01-31T10:05Z'
+complete -c bleepstore -n '_shtab_bleepstore_using undo' -l at -x -d 'like --to, but a time without a fraction includes its whole second, as in lists'
 complete -c bleepstore -n '_shtab_bleepstore_using undo' -l snapshot -x -d 'the snapshot to go back to; needs no versioning'
 complete -c bleepstore -n '_shtab_bleepstore_using undo' -l prefix -x -d 'only objects whose keys begin with this'
 complete -c bleepstore -n '_shtab_bleepstore_using undo' -l dry-run -d 'show what would change, and change nothing'

@@ -1552,13 +1552,14 @@ _shtab_bleepstore_trace_defaults_added=0
 _shtab_bleepstore_undo_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--to[the time to go back to\: 10\:05 (today), 2h (ago), 2026-01-31T10\:05 or 2026-01-31T10\:05Z]:TIME:"
+  "--at[like --to, but a time without a fraction includes its whole second, as in lists]:TIME:"
   "--snapshot[the snapshot to go back to\; needs no versioning]:NAME:"
   "--prefix[only objects whose keys begin with this]:prefix:"
   "--dry-run[show what would change, and change nothing]"
   "--json[print JSON]"
   "--endpoint[URL of the server, as its clients use it (default\: \$AWS_ENDPOINT_URL, else from the configuration)]:URL:"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  ":BUCKET\[\/PREFIX\]:"
+  ":the bucket or folder\; BUCKET\@NAME is the same as --snapshot NAME:"
 )
 
 # guard to ensure default positional specs are added only once per session
