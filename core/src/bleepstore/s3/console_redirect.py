@@ -16,7 +16,8 @@ def redirect_to_console(x: Exchange) -> Reply | None:
     Call it only after anonymous access was denied.
     """
     console = x.services.settings.console
-    if not console.url or not _is_opened_by_browser(x):
+    is_root = x.raw_path == "/" and not x.raw_query and x.bucket_name is None
+    if not console.url or not is_root or not is_opened_by_browser(x):
         return None
     address = console.public_url
     if not address and is_from_this_machine(x) and is_local_origin(f"http://{x.host}"):
@@ -24,7 +25,7 @@ def redirect_to_console(x: Exchange) -> Reply | None:
     return Reply(302, {"location": address, "cache-control": "no-store"}) if address else None
 
 
-def _is_opened_by_browser(x: Exchange) -> bool:
+def is_opened_by_browser(x: Exchange) -> bool:
     """Whether a browser shows the reply as a page. Scripts in a page accept all types.
 
     Both headers are needed: Java's HttpURLConnection, which an SDK uses, accepts ``text/html`` by default.
@@ -32,9 +33,6 @@ def _is_opened_by_browser(x: Exchange) -> bool:
     """
     return (
         x.method in ("GET", "HEAD")
-        and x.raw_path == "/"
-        and not x.raw_query
-        and x.bucket_name is None
         and "authorization" not in x.headers
         and "text/html" in x.headers.get("accept", "")
         and x.headers.get("user-agent", "").startswith("Mozilla/")

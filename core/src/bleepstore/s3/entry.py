@@ -33,7 +33,7 @@ from bleepstore.http.request_head import Headers
 from bleepstore.metadata import MetadataDamaged
 from bleepstore.objects.body import BodyStream
 from bleepstore.pacer import REQUEST_COST, Pacer
-from bleepstore.s3.console_redirect import redirect_to_console
+from bleepstore.s3.console_redirect import is_opened_by_browser, redirect_to_console
 from bleepstore.s3.error_replies import ACCOUNT_ID, CONTROL_PATH, error_reply, note_fault, s3_error
 from bleepstore.s3.reply_observers import call_observers, fast_call
 from bleepstore.storage import StorageFault
@@ -189,6 +189,10 @@ class S3Entry:
         except S3Error as error:
             if error.code == "AccessDenied" and (reply := redirect_to_console(x)) is not None:
                 return reply
+            if x.raw_query and is_opened_by_browser(x):
+                from bleepstore.s3.expired_link_page import use_page_if_expired
+
+                use_page_if_expired(x, error)
             self._refused.note(x, error)
             return self._error_reply(error, x)
         except ClientGone:
