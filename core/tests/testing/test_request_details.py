@@ -71,6 +71,12 @@ def test_every_wrong_signature_has_its_cause_and_no_secret(server, s3):
     assert [secret for secret in ("private", *parse_qs(url)["X-Amz-Signature"]) if secret in text] == []
 
 
+def test_link_with_an_encoded_query_leaves_no_signature_in_the_key(server, s3):
+    url = link(s3)
+    httpx.get(url.replace("?", "%3F"))
+    assert parse_qs(url)["X-Amz-Signature"][0] not in server._report() + repr(asdict(*server.requests()))
+
+
 def test_refusal_by_a_fault_has_no_cause(server, s3):
     with server.fail(error="SignatureDoesNotMatch"), pytest.raises(ClientError):
         s3.list_buckets()

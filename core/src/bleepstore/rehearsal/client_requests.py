@@ -8,6 +8,8 @@ from bleepstore.monitoring.reply_batches import CONSOLE
 
 OWN_HEADER = "x-bleepstore-rehearsal"
 """With the value ``own``, a request is neither failed nor counted."""
+INJECTED = "injected by a fault of a test"
+"""The reason of a refusal in the logs."""
 
 
 def is_of_test(x: Exchange) -> bool:

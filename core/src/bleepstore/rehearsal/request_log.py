@@ -14,8 +14,7 @@ from bleepstore.admin_calls import Json
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply, Services
 from bleepstore.http.reply_writer import ReplyWriter
-from bleepstore.rehearsal.client_requests import is_of_test
-from bleepstore.rehearsal.faults.fault_errors import INJECTED
+from bleepstore.rehearsal.client_requests import INJECTED, is_of_test
 from bleepstore.rehearsal.request_log_entry import LogEntry
 
 CAPACITY = 50_000

@@ -13,7 +13,7 @@ from bleepstore.http.address import parse_copy_source
 from bleepstore.http.cycle import RequestCycle
 from bleepstore.http.reply_writer import ReplyWriter
 from bleepstore.rehearsal.client_requests import user_name
-from bleepstore.tracing.details import headers_of, request_details
+from bleepstore.tracing.details import headers_of, request_details, scrubbed
 
 MAX_TEXT = 1024
 """Characters that are kept of a text that the client chooses. No valid key is longer."""
@@ -73,7 +73,8 @@ class LogEntry:
             "operation": operation or None,
             "method": x.method,
             "bucket": _shortened(x.bucket_name),
-            "key": _shortened(x.key),
+            # If the ``?`` of a link is encoded, the key has its signature.
+            "key": _shortened(scrubbed(x.key) if x.key and x.error else x.key),
             "keys": [key[:MAX_TEXT] for key, _, _ in x.deletions] if hasattr(x, "deletions") else None,
             "prefix": _shortened(query.get("prefix")),
             "source": _copy_source(x),

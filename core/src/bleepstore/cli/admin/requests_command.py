@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import select
-import sys
 from argparse import SUPPRESS, ArgumentParser, Namespace
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 
 from bleepstore.arguments.bucket_addresses import whole_bucket
-from bleepstore.cli.admin.output import Json, Shown, add_options, print_shown, styled
+from bleepstore.cli.admin.output import Json, Shown, add_options, is_output_closed, print_shown, styled
 from bleepstore.cli.options import admin_client
 from bleepstore.client.blocking import BlockingClient, Refusal
 from bleepstore.terminal import (
@@ -59,7 +56,7 @@ def run(options: Namespace) -> int:
             print_error(f"waiting for requests to {server.endpoint}; Ctrl-C stops")
         elif not last:
             print_error("no requests match; use --follow to wait for new ones")
-        while options.follow and not _is_output_closed():
+        while options.follow and not is_output_closed():
             page = _page(server, options, after=page["after"], wait=WAIT)
             if page["missed"]:
                 print_error("some requests are missing: there were more than the server keeps")
@@ -78,15 +75,6 @@ def _page(server: BlockingClient, options: Namespace, **query: str | int | None)
             raise
         server.call("GET", "requests", **query)  # it fails too if the details were not the reason
         raise CommandFailed(f"{WITHOUT_DETAILS[error.code]}, or omit the option") from error
-
-
-def _is_output_closed() -> bool:
-    """Whether the reader of a pipe has ended. A write would show that only after the next request."""
-    with suppress(OSError, ValueError):  # the output is not a file
-        output = select.poll()
-        output.register(sys.stdout, select.POLLOUT)
-        return any(events & (select.POLLERR | select.POLLHUP) for _, events in output.poll(0))
-    return False
 
 
 def _print(requests: Sequence[Json], options: Namespace) -> None:

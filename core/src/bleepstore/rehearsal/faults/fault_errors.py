@@ -11,10 +11,9 @@ from bleepstore.auth.regions import default_region
 from bleepstore.errors import CODES, S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.iam.iam_errors import IamError
+from bleepstore.rehearsal.client_requests import INJECTED
 from bleepstore.rehearsal.faults.fault import Fault
 
-INJECTED = "injected by a fault of a test"
-"""The reason of a refusal in the logs."""
 _ONLY_ON_AWS = {
     "AccountProblem": (403, "There is a problem with your AWS account."),
     "AllAccessDisabled": (403, "All access to this object has been disabled"),
