@@ -13,7 +13,8 @@ WATCHED, UNWATCHED = 500, 50
 """Refusals that a worker explains per second while a client polls, and at other times. The first number is
 also the limit for the details of other requests."""
 GUESSED, MAX_GUESSED = 4, 20
-"""Wrong signatures that a worker examines per second, and at once after a pause."""
+"""Wrong signatures that a worker examines per second, and at once after a pause. During a flood, which is a
+second with MAX_GUESSED refusals, it examines one."""
 
 
 class Tracer:
@@ -28,8 +29,9 @@ class Tracer:
         x, record = reply.exchange, self._processes.record
         if (passed := x.now // 1000 - self._second) > 0 or passed < -60:  # the clock can be set back
             self._second += passed
+            new = 1 if passed == 1 and self._counts[True] >= MAX_GUESSED else GUESSED * abs(passed)
             self._counts = {False: 0, True: 0}
-            self._guesses = min(MAX_GUESSED, self._guesses + GUESSED * abs(passed))
+            self._guesses = min(MAX_GUESSED, self._guesses + new)
         self._counts[is_refusal] += 1
         if self._counts[is_refusal] > (WATCHED if is_watched else UNWATCHED):
             return

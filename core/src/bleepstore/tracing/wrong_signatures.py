@@ -65,19 +65,24 @@ def signature_cause(x: Exchange, hosts_of: HostsOfKey, *, may_guess: bool) -> Ca
         )
     start = f"{NOTHING_FITS if may_guess else NOT_EXAMINED} Check the client's secret key, and that it"
     start += f" signed {quoted(x.method)} with these headers: "
-    return Cause.of(*(start + _listed(x, sent.headers, with_metadata=is_full) for is_full in (True, False)))
+    text = start + _listed(x, sent.headers, with_metadata=True)
+    if any(map(_is_metadata, sent.headers)):
+        return Cause.of(text, start + _listed(x, sent.headers, with_metadata=False))
+    return Cause.of(text)
 
 
 def _first_fitting(candidates: Iterable[Guess], fits: Check) -> str | None:
     return next((sentence for variant, sentence in islice(candidates, MAX_GUESSES) if fits(variant)), None)
 
 
+def _is_metadata(name: str) -> bool:
+    return name == "content-disposition" or (name.startswith("x-amz-") and name not in _OF_SIGNATURE)
+
+
 def _listed(x: Exchange, headers: Mapping[str, str | None], *, with_metadata: bool) -> str:
     listed = []
     for name, sent in islice(headers.items(), MAX_LISTED):
-        is_metadata = name.startswith("x-amz-") and name not in _OF_SIGNATURE
-        is_metadata = is_metadata or name == "content-disposition"
-        value = header(x, name, sent or "") if with_metadata or not is_metadata else None
+        value = header(x, name, sent or "") if with_metadata or not _is_metadata(name) else None
         text = name if value is None else f"{name}: {shortened(value, MAX_LISTED_VALUE)}"
         listed.append(quoted(text))
     return ", ".join(listed) + (", …" if len(headers) > MAX_LISTED else ".")

@@ -72,6 +72,8 @@ class SignatureV4(Authenticator):
         self._version_2 = version_2
         self._region = region
         self._signers = SignerCache()
+        self._signing_key = lru_cache(maxsize=16)(signing_key)
+        """A wrong signature adds no signer to that cache, but its client usually repeats it."""
 
     async def authenticate(self, x: Exchange) -> Authentication | None:
         """Return who signed; ``None`` for an anonymous request. Raises S3Error."""
@@ -234,7 +236,7 @@ class SignatureV4(Authenticator):
             raise fault("SignedHeaders repeats names of headers.")
         return Signer(
             identity=identity,
-            key=signing_key(secret.reveal(), day, region, service),
+            key=self._signing_key(secret.reveal(), day, region, service),
             day=day,
             region=region,
             scope=f"{day}/{region}/{service}/aws4_request",
