@@ -16,6 +16,12 @@ FORWARDED_HOST = (
 )
 
 
+class DeniedAccess(S3Error):
+    """An AccessDenied with its own evidence, because further questions can follow before it is raised."""
+
+    evidence: object = None
+
+
 def access_denied(reason: str) -> S3Error:
     """An AccessDenied with a reason that the client does not get.
 
@@ -37,7 +43,11 @@ def evidence_of(x: Exchange) -> object:
 
 
 def refusal_reason(x: Exchange, error: S3Error) -> str:
-    """Why a request was answered with ``error``, whose status is 403."""
+    """Why a request was answered with ``error``, whose status is 403. It keeps the evidence of the error."""
+    if isinstance(error, DeniedAccess):
+        keep_evidence(x, error.evidence)
+    elif error.code == "AccessDenied" and error.elements:
+        keep_evidence(x, error.elements)
     for note in getattr(error, "__notes__", ()):
         return str(note)
     if error.code == "SignatureDoesNotMatch" and host_was_replaced(x):

@@ -9,9 +9,9 @@ from dataclasses import replace
 from itertools import product
 
 from bleepstore.access import Decision
-from bleepstore.auth.policies.decision import decide_by_policies
+from bleepstore.auth.policies.decision import RefusedAccess, decide_by_policies
 from bleepstore.auth.policy_terms import RESOURCE_TAG, request_tag_facts
-from bleepstore.auth.refusal_reasons import caller_name
+from bleepstore.auth.refusal_reasons import caller_name, keep_evidence
 from bleepstore.auth.users.iam_records import GroupRecord, Named, PolicyRecord, UserRecord, attached_arn
 from bleepstore.exchange import Access
 from bleepstore.iam import (
@@ -81,7 +81,7 @@ async def authorize(call: Call) -> None:
         access = Access(identity=identity, permission=permission, exchange=call.x, facts=facts)
         decision = await decide_by_policies(access, resource)
         if decision is Decision.DENY or (decision is not Decision.ALLOW and action not in similar):
-            raise _denied(call, action, resource, access.rule)
+            raise _denied(call, action, resource, access.rule, facts)
     if operation.name in PURGES:
         await _authorize_removals(call, facts)
 
@@ -103,7 +103,7 @@ async def _authorize_removals(call: Call, facts: dict[str, str | None]) -> None:
         known = {} if action == "iam:RemoveUserFromGroup" else {**facts, POLICY: policy}
         access = Access(identity=x.identity, permission=permission, exchange=x, facts=known)
         if await decide_by_policies(access, resource) is Decision.DENY:
-            raise _denied(call, action, resource, access.rule)
+            raise _denied(call, action, resource, access.rule, known)
 
 
 async def _authorize_sts(call: Call) -> None:
@@ -120,13 +120,23 @@ async def _authorize_sts(call: Call) -> None:
         raise _denied(call, action, resource, access.rule)
 
 
-def _denied(call: Call, action: str, resource: str, reason: str, *, shown: bool = False) -> IamError:
+def _denied(
+    call: Call,
+    action: str,
+    resource: str,
+    reason: str,
+    facts: dict[str, str | None] | None = None,
+    *,
+    shown: bool = False,
+) -> IamError:
     """The log has the ``reason``. ``shown``: the client gets it too."""
     text = (
         f"User: {caller_name(call.x.identity)} is not authorized to perform: {action} on resource: {resource}"
     )
     error = IamError("AccessDenied", f"{text}, because {reason}" if shown else text)
     error.add_note(reason)
+    permission = replace(call.x.operation.permission, action=action)
+    keep_evidence(call.x, RefusedAccess(permission, reason, resource, facts))
     return error
 
 

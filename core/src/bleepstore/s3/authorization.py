@@ -20,7 +20,7 @@ from bleepstore.auth.policies.actions import POLICY_ACTIONS
 from bleepstore.auth.policies.decision import decide, refusal
 from bleepstore.auth.policies.object_permissions import READ_INCOMPLETE, READ_OBJECT, READ_TAGS
 from bleepstore.auth.policy_terms import NO_LISTING
-from bleepstore.auth.refusal_reasons import access_denied, refusal_message
+from bleepstore.auth.refusal_reasons import DeniedAccess, access_denied, evidence_of, refusal_message
 from bleepstore.auth.regions import region_of
 from bleepstore.auth.signatures.signers import renewed_identity
 from bleepstore.errors import S3Error, invalid_argument
@@ -485,6 +485,7 @@ def denied(x: Exchange, headers: Mapping[str, str] | None = None, hidden: str = 
     message = refusal_message(x.identity, x.refusal)
     if x.identity.service is not None:
         message = f"The destination refuses the replica: {x.refusal}"
-    error = S3Error("AccessDenied", message, headers=headers)
+    error = DeniedAccess("AccessDenied", message, headers=headers)
+    error.evidence = evidence_of(x)
     error.add_note(hidden + x.refusal)
     return error

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
 
+from bleepstore.auth.refusal_reasons import keep_evidence
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.xml import read
@@ -37,13 +38,14 @@ class Patterns:
     patterns are looked up by the text before the ``*``, and a header is not compared with all of them.
     """
 
-    __slots__ = ("_ends", "_exact", "_lengths")
+    __slots__ = ("_ends", "_exact", "_lengths", "texts")
 
     def __init__(self, patterns: Iterable[str]) -> None:
+        self.texts = tuple(patterns)
         self._exact: set[str] = set()
         self._ends: dict[str, tuple[str, ...]] = {}
         """The texts after the ``*``, by the text before it."""
-        for start, star, end in (pattern.partition("*") for pattern in patterns):
+        for start, star, end in (pattern.partition("*") for pattern in self.texts):
             if star:
                 self._ends[start] = (*self._ends.get(start, ()), end)
             else:
@@ -158,21 +160,24 @@ async def preflight(x: Exchange) -> Reply:
         raise S3Error("BadRequest", "Insufficient information. Origin request header needed.")
     method = headers.get("access-control-request-method")
     if method not in METHODS:
+        keep_evidence(x, ((), (), MAX_HEADERS))
         message = f"Invalid Access-Control-Request-Method: {method[:64] if method else 'null'}"
         raise S3Error("BadRequest", message)
     kind = "BUCKET" if x.key is None else "OBJECT"
-    document = await _document(x)
-    if document is None and not x.services.settings.server.cors_origins:
-        message = "CORSResponse: CORS is not enabled for this bucket."
-        raise S3Error("AccessForbidden", message, Method=method, ResourceType=kind)
     listed = headers.get("access-control-request-headers", "").split(",")
     names = tuple(dict.fromkeys(name for item in listed if (name := item.strip().lower())))
+    document = await _document(x)
+    if document is None and not x.services.settings.server.cors_origins:
+        keep_evidence(x, ((), names, MAX_HEADERS))
+        message = "CORSResponse: CORS is not enabled for this bucket."
+        raise S3Error("AccessForbidden", message, Method=method, ResourceType=kind)
     if document is None and len(names) <= MAX_HEADERS and (allowed := _default_headers(x, origin)):
         allowed["access-control-allow-methods"] = method
         return Reply(headers=allowed | ({"access-control-allow-headers": ", ".join(names)} if names else {}))
     for rule in rules(document) if document is not None and len(names) <= MAX_HEADERS else ():
         if rule.allows(origin, method, names):
             return Reply(headers={**rule.reply_headers(origin, names), "vary": VARY})
+    keep_evidence(x, (() if document is None else rules(document), names, MAX_HEADERS))
     raise S3Error(
         "AccessForbidden",
         "CORSResponse: This CORS request is not allowed. This is usually because the evalution of Origin, "

@@ -5,10 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from bleepstore.exchange import Exchange
+from bleepstore.tracing.access_denied import batch_delete_cause, denial_cause
+from bleepstore.tracing.refused_preflight import refused_preflight
 from bleepstore.tracing.sentences import Cause
+from bleepstore.tracing.unknown_key import unknown_key
 from bleepstore.tracing.wrong_signatures import HostsOfKey, signature_cause
 
-_BY_ERROR: Mapping[str, Callable[[Exchange], str]] = {}
+_BY_ERROR: Mapping[str, Callable[[Exchange], str]] = {
+    "AccessForbidden": refused_preflight,
+    "BadRequest": refused_preflight,
+    "InvalidAccessKeyId": unknown_key,
+    "InvalidClientTokenId": unknown_key,
+}
 
 
 def cause_of(x: Exchange, hosts_of: HostsOfKey = lambda key: (), *, may_guess: bool = True) -> Cause:
@@ -19,5 +27,9 @@ def cause_of(x: Exchange, hosts_of: HostsOfKey = lambda key: (), *, may_guess: b
     """
     if x.error == "SignatureDoesNotMatch":
         return signature_cause(x, hosts_of, may_guess=may_guess)
+    if x.error == "AccessDenied":
+        return denial_cause(x)
+    if not x.error and hasattr(x, "deletions"):
+        return batch_delete_cause(x)
     explain = _BY_ERROR.get(x.error)
     return Cause.of(explain(x) if explain else "")

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import shlex
+from collections.abc import Sequence
 from typing import NamedTuple
 
+from bleepstore.exchange import Exchange
 from bleepstore.monitoring.client_text import BACKTICK
+from bleepstore.monitoring.printed_commands import PROGRAM, PrintedCommands
 from bleepstore.terminal import printable
 from bleepstore.tracing.details import scrubbed, shortened
 
 MAX_CAUSE, MAX_QUOTE = 1000, 200
 """Characters of a cause, and of a client's text in it."""
+MAX_LISTED = 5
 
 
 class Cause(NamedTuple):
@@ -24,6 +29,33 @@ class Cause(NamedTuple):
         return Cause(shortened(text, MAX_CAUSE), shortened(without_metadata or text, MAX_CAUSE))
 
 
-def quoted(text: str) -> str:
-    """A client's text in backticks. It has no secret, and cannot end the quotation or the line."""
-    return f"`{shortened(printable(scrubbed(text)), MAX_QUOTE).replace('`', BACKTICK)}`"
+def plain(text: str, length: int = MAX_QUOTE) -> str:
+    """A client's text that has no secret, and cannot end a quotation or the line."""
+    return shortened(printable(scrubbed(text)), length).replace("`", BACKTICK)
+
+
+def quoted(text: str, length: int = MAX_QUOTE) -> str:
+    """A client's text in backticks."""
+    return f"`{plain(text, length)}`"
+
+
+def listed(texts: Sequence[str]) -> str:
+    """The first texts in backticks, and the number of the others."""
+    more = f" and {len(texts) - MAX_LISTED} more" if len(texts) > MAX_LISTED else ""
+    return ", ".join(quoted(text, 64) for text in texts[:MAX_LISTED]) + more
+
+
+def command(x: Exchange, *words: str) -> str:
+    """A command for this server, in backticks. It is empty if a word cannot be shown as it is."""
+    if any(plain(word) != word for word in words):
+        return ""
+    return PrintedCommands.of(x.services.settings).complete(f"`{PROGRAM} {shlex.join(words)}`")
+
+
+def joined(*sentences: str) -> str:
+    """The sentences that fit into a cause. None is cut, because a part of a command must not be run."""
+    text = ""
+    for sentence in filter(None, sentences):
+        if len(longer := f"{text} {sentence}".lstrip()) <= MAX_CAUSE:
+            text = longer
+    return text

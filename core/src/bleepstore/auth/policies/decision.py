@@ -8,17 +8,54 @@ Authority: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_e
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from copy import copy
 from dataclasses import replace
 from functools import cache
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
-from bleepstore.access import Decision, User
+from bleepstore.access import Decision, Permission, User
 from bleepstore.auth.policies.actions import OF_VERSIONS, SNAPSHOT_REMOVAL
+from bleepstore.auth.refusal_reasons import keep_evidence
 from bleepstore.exchange import Access, Exchange
+from bleepstore.metadata import BucketRecord, ObjectRecord, UploadRecord
 
 _ALLOW, _DENY, _ABSTAIN = Decision.ALLOW, Decision.DENY, Decision.ABSTAIN
 _OF_SIGNATURE = ("x-amz-content-sha256", "x-amz-date", "x-amz-security-token")
+
+
+class RefusedAccess(NamedTuple):
+    """The evidence for the cause of AccessDenied. Its exchange would form a cycle of references."""
+
+    permission: Permission
+    rule: str
+    resource: str | None = None
+    """The ARN of a resource outside of S3."""
+    facts: Mapping[str, str | None] | None = None
+    bucket: BucketRecord | None = None
+    object: ObjectRecord | None = None
+    upload: UploadRecord | None = None
+    key: str | None = None
+    version: str | None = None
+    key_prefix: str | None = None
+
+    @classmethod
+    def of(cls, access: Access, rule: str) -> RefusedAccess:
+        records = access.bucket, access.object, access.upload
+        return cls(
+            access.permission,
+            rule,
+            None,
+            access.facts,
+            *records,
+            access.key,
+            access.version,
+            access.key_prefix,
+        )
+
+    def access(self, x: Exchange) -> Access:
+        fields = {name: value for name, value in self._asdict().items() if name not in ("rule", "resource")}
+        return Access(identity=x.identity, exchange=x, **fields)
 
 
 class _UserPolicy(Protocol):
@@ -114,8 +151,10 @@ async def is_allowed(access: Access) -> bool:
 
 
 def refusal(access: Access) -> str:
-    """Why :func:`decide` did not allow the access."""
-    return access.rule or f"neither a policy nor an ACL allows {_action(access)}"
+    """Why :func:`decide` did not allow the access. The exchange keeps the access as its evidence."""
+    rule = access.rule or f"neither a policy nor an ACL allows {_action(access)}"
+    keep_evidence(access.exchange, RefusedAccess.of(access, rule))
+    return rule
 
 
 def _action(access: Access) -> str:

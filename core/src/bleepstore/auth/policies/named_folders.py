@@ -47,7 +47,7 @@ def named_folders(identity: Identity, dialect: Dialect | None) -> Iterator[Named
 def _of_statement(statement: Statement) -> Iterator[NamedFolder]:
     """An allow names what it includes, and a deny what it excepts."""
     resources = statement.resources
-    listed = [prefix for text in _listed_prefixes(statement) for prefix in _folders(text)]
+    listed = [prefix for text in listed_prefixes(statement) for prefix in _folders(text)]
     if not (statement.allow or resources.negated or listed):
         return
     patterns = ["*"] if statement.allow and resources.negated else [one.text for one in resources.patterns]
@@ -61,7 +61,7 @@ def _of_statement(statement: Statement) -> Iterator[NamedFolder]:
             yield from (NamedFolder(name, prefix) for prefix in prefixes)
 
 
-def _listed_prefixes(statement: Statement) -> Iterator[str]:
+def listed_prefixes(statement: Statement) -> Iterator[str]:
     """The patterns of the conditions on ``s3:prefix``."""
     for condition in statement.conditions:
         if condition.key == "s3:prefix" and condition.negated is not statement.allow:
@@ -72,14 +72,18 @@ def _listed_prefixes(statement: Statement) -> Iterator[str]:
                     yield value.translate(_MARKED)
 
 
+def literal_start(pattern: str) -> tuple[str, str]:
+    """The text before the first wildcard of a pattern, and the rest."""
+    start = _WILDCARD.split(pattern, maxsplit=1)[0]
+    return start.translate(_UNMARKED), pattern[len(start) :].translate(_UNMARKED)
+
+
 def _folders(pattern: str) -> Iterator[str]:
     """``home/`` for ``home/*.txt``; ``home/`` and ``home/anna/`` for ``home/anna*``."""
-    start = _WILDCARD.split(pattern, maxsplit=1)[0]
-    is_open = pattern.startswith("*", len(start))
-    start = start.translate(_UNMARKED)
+    start, rest = literal_start(pattern)
     if len(start.encode(errors="replace")) > _MAX_KEY_BYTES or re.search(r"[\ud800-\udfff]", start):
         return
     folder = start[: start.rfind("/") + 1]
     yield folder
-    if is_open and start != folder:
+    if rest.startswith("*") and start != folder:
         yield f"{start}/"

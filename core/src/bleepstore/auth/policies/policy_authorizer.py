@@ -66,6 +66,13 @@ class PolicyAuthorizer(Authorizer):
         actions = [action, OF_VERSIONS.get(action, action)]
         return policy.could_allow(access, actions) and not await self._obstacle(access, bucket, policy)
 
+    async def bucket_policy(self, access: Access) -> Policy | None:
+        """The compiled policy of the bucket of an access, if it has one."""
+        bucket = access.bucket
+        return (
+            None if bucket is None or POLICY not in bucket.documents else await self._policy(access, bucket)
+        )
+
     async def _policy(self, access: Access, bucket: BucketRecord) -> Policy | None:
         """The compiled policy of the bucket, from a cache."""
         metadata, dialect = access.exchange.services.metadata, access.exchange.services.dialect

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from bleepstore.access import Accounts, Identity
+from bleepstore.auth.refusal_reasons import keep_evidence
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.http.dates import iso_time
@@ -18,6 +19,13 @@ class PermanentKey(NamedTuple):
     """As in :class:`bleepstore.access.UserKey`."""
 
 
+class RefusedKey(NamedTuple):
+    """The evidence for the cause of InvalidAccessKeyId."""
+
+    access_key: str
+    is_of_ended_session: bool = False
+
+
 async def find_permanent_key(x: Exchange, accounts: Accounts, access_key: str, scheme: str) -> PermanentKey:
     """The key of an account or a user. Raises S3Error InvalidAccessKeyId."""
     pair = accounts.credentials(access_key)
@@ -26,8 +34,10 @@ async def find_permanent_key(x: Exchange, accounts: Accounts, access_key: str, s
     users, iam_seq = x.services.users, x.services.metadata.iam_seq
     key = None if users is None or iam_seq is None else await users.key(access_key)
     if key is None:
+        keep_evidence(x, RefusedKey(access_key))
         raise S3Error("InvalidAccessKeyId", AWSAccessKeyId=access_key[:128])
     if key.expires is not None and key.expires <= x.now:
+        keep_evidence(x, RefusedKey(access_key))
         message = f"The access key has expired at {iso_time(key.expires)}."
         error = S3Error("InvalidAccessKeyId", message, AWSAccessKeyId=access_key)
         error.add_note(f"the access key {access_key} of user {key.user.name} has expired")

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from bleepstore.access import Accounts, Identity, PolicyText, Session
-from bleepstore.auth.refusal_reasons import caller_arn
-from bleepstore.auth.users.permanent_keys import find_permanent_key
+from bleepstore.auth.refusal_reasons import caller_arn, keep_evidence
+from bleepstore.auth.users.permanent_keys import RefusedKey, find_permanent_key
 from bleepstore.auth.users.session_tokens import PREFIX, Claims, read_token, sealing_key
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
@@ -37,6 +37,7 @@ async def find_session(
     try:
         parent = await find_permanent_key(x, accounts, sealed.parent, scheme)
     except S3Error:
+        keep_evidence(x, RefusedKey(access_key, is_of_ended_session=True))
         error = S3Error("InvalidAccessKeyId", AWSAccessKeyId=access_key)
         error.add_note(
             "the access key that requested the session was disabled or deleted, or its key file is missing"

@@ -10,8 +10,8 @@ from collections.abc import Iterable
 
 from bleepstore.access import AclRight, Decision, Permission, Scope, ServiceCaller
 from bleepstore.auth.policies.actions import OF_VERSIONS
-from bleepstore.auth.policies.decision import decide, implied_request, refusal
-from bleepstore.auth.refusal_reasons import refuse_session
+from bleepstore.auth.policies.decision import RefusedAccess, decide, implied_request, refusal
+from bleepstore.auth.refusal_reasons import keep_evidence, refuse_session
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange
 from bleepstore.metadata import BucketRecord, Encryption
@@ -38,6 +38,7 @@ class Author:
     def __init__(self, x: Exchange, code: str = "AccessDenied") -> None:
         refuse_session(x.identity, "configure replication, reports or logs")
         self._x = implied_request(x, "PutObject")
+        self._request = x
         self._code = code
 
     async def require_objects(
@@ -102,9 +103,10 @@ class Author:
         if decision is Decision.DENY or (needs_allow and decision is not Decision.ALLOW):
             assert access.bucket is not None
             resource = access.bucket.name if access.key is None else f"{access.bucket.name}/{access.key}"
+            rule = refusal(access)
+            keep_evidence(self._request, RefusedAccess.of(access, rule))
             raise self._error(
-                f"This configuration needs your right {access.permission.action} for {resource}",
-                refusal(access),
+                f"This configuration needs your right {access.permission.action} for {resource}", rule
             )
 
     def _error(self, what: str, rule: str) -> S3Error:

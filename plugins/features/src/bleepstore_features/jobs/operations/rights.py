@@ -8,8 +8,8 @@ and change only their own jobs unless they are administrators.
 from __future__ import annotations
 
 from bleepstore.access import AclRight, Decision, Permission, Scope, account_number
-from bleepstore.auth.policies.decision import decide_by_policies, vote
-from bleepstore.auth.refusal_reasons import refuse_session
+from bleepstore.auth.policies.decision import RefusedAccess, decide_by_policies, vote
+from bleepstore.auth.refusal_reasons import keep_evidence, refuse_session
 from bleepstore.auth.regions import default_region
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange
@@ -74,11 +74,12 @@ async def authorize_job_call(x: Exchange) -> None:
     identity, action = x.identity, x.operation.permission.action
     access = Access(identity=identity, permission=x.operation.permission, exchange=x)
     decision = await vote(access)
+    resource = "*" if identity.account is None else job_arn(x, identity.account.id, _job_id(x) or "*")
     if decision is Decision.ALLOW and identity.account is not None:
-        resource = job_arn(x, identity.account.id, _job_id(x) or "*")
         decision = await decide_by_policies(access, resource)
     if decision is not Decision.ALLOW:
         x.refusal = access.rule or f"no policy allows {action}"
+        keep_evidence(x, RefusedAccess(x.operation.permission, x.refusal, resource))
         raise denied(x)
     if action == "s3:CreateJob":
         refuse_session(identity, "create a job or add tasks")

@@ -1,0 +1,231 @@
+"""The cause of AccessDenied names the missing right, the nearest right, and a remedy that helps."""
+
+import httpx
+import pytest
+from bleepstore.auth.users.built_in_policies import statements
+
+from tests.access.iam.refusal_causes import Causes, run_remedy
+from tests.support.accounts import SECOND
+from tests.support.iam_policies import allow, deny, policy
+from tests.support.query_calls import KeyPair
+from tests.support.server import ServerProcess
+
+
+@pytest.fixture
+def causes(server):
+    return Causes(server)
+
+
+def test_listing_without_slash_names_the_folder_and_a_command_that_runs(causes, connect, new_user, bucket):
+    pair = new_user(
+        *statements("read-only", f"{bucket}/other/"), *statements("read-write", f"{bucket}/uploads/")
+    )
+    cause = causes.of(connect("s3", pair).list_objects_v2, Bucket=bucket, Prefix="uploads")
+    assert cause.startswith(
+        f"The user {pair.user} lacks s3:ListBucket on `arn:aws:s3:::{bucket}`, with the prefix `uploads`. "
+        f"The user {pair.user} may list `uploads/`, and asked for `uploads`. "
+        f"Allow s3:ListBucket in a policy of user {pair.user}."
+    )
+    assert run_remedy(cause, status=1).startswith("denied: no policy")
+
+
+def test_right_that_a_deny_or_a_session_removes_is_not_claimed(
+    causes, connect, new_user, new_session, bucket
+):
+    places = [f"{bucket}/{folder}/*" for folder in ("in1", "in2", "other")]
+    pair = new_user(allow("s3:PutObject", *places), deny("s3:PutObject", f"{bucket}/in1/secret/*"))
+    session = new_session(pair, allow("s3:PutObject", places[0], places[2], f"{bucket}/in3/*"))
+    cause = causes.of(connect("s3", session).put_object, Bucket=bucket, Key="in2/a")
+    assert f"The session of user {pair.user} may write `other/`, and asked for `in2/a`." in cause
+    assert cause.endswith("Allow s3:PutObject in the session policy.")
+
+
+def test_values_of_a_referer_condition_are_not_shown(server, causes, s3, bucket):
+    statement = {**allow("s3:GetObject", f"{bucket}/*"), "Principal": "*"}
+    statement["Condition"] = {"StringLike": {"aws:Referer": "the-password"}}
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(statement))
+    cause = causes.of_reply(httpx.get(f"{server.url}/{bucket}/a", headers={"referer": "a-wrong-password"}))
+    assert "the condition StringLike on `aws:referer`." in cause
+    assert "password" not in cause
+
+
+@pytest.mark.full
+def test_listing_without_prefix_says_so(causes, connect, new_user, bucket):
+    home = {"StringLike": {"s3:prefix": "home/${aws:username}/*"}}
+    pair = new_user({**allow("s3:ListBucket", bucket), "Condition": home})
+    cause = causes.of(connect("s3", pair).list_objects_v2, Bucket=bucket)
+    assert ", with no prefix." in cause
+    assert f"may list `home/{pair.user}/`, and asked for the whole bucket." in cause
+
+
+@pytest.mark.full
+def test_put_with_tags_names_the_action_for_tags(causes, connect, new_user, new_session, bucket):
+    writer = new_user(allow("s3:PutObject", f"{bucket}/*"))
+    session = new_session(new_user(allow("s3:*")), allow("s3:PutObject"))
+    for pair in (writer, session):
+        cause = causes.of(connect("s3", pair).put_object, Bucket=bucket, Key="k", Tagging="a=b")
+        assert f"lacks s3:PutObjectTagging on `arn:aws:s3:::{bucket}/k`." in cause
+        assert "may write this object (s3:PutObject)." in cause
+        assert "Allow s3:PutObjectTagging in " in cause
+
+
+@pytest.mark.full
+def test_copy_names_its_source(causes, connect, new_user, bucket):
+    pair = new_user(*statements("read-write", f"{bucket}/public/"))
+    copy = connect("s3", pair).copy_object
+    for key in ("private/b", "private/absent"):
+        cause = causes.of(copy, Bucket=bucket, Key="public/b", CopySource=f"{bucket}/{key}")
+        assert f"lacks s3:GetObject on `arn:aws:s3:::{bucket}/{key}`, the source of the copy." in cause
+        assert f"may read `public/`, and asked for `{key}`." in cause
+
+
+@pytest.mark.full
+def test_missing_key_names_the_right_to_list(causes, connect, new_user, bucket):
+    pair = new_user(allow("s3:GetObject", f"{bucket}/*"))
+    cause = causes.of(connect("s3", pair).head_object, Bucket=bucket, Key="absent")
+    assert "lacks s3:ListBucket" in cause
+    assert "The object does not exist." in cause
+
+
+@pytest.mark.full
+def test_right_of_a_group_in_another_bucket_is_the_nearest(causes, connect, iam, s3, new_user, bucket, name):
+    pair = new_user()
+    s3.create_bucket(Bucket=name)
+    iam.create_group(GroupName=name)
+    rights = policy(allow("s3:GetObject", f"{name}/*", f"{bucket}-absent/*"))
+    iam.put_group_policy(GroupName=name, PolicyName="rights", PolicyDocument=rights)
+    iam.add_user_to_group(GroupName=name, UserName=pair.user)
+    cause = causes.of(connect("s3", pair).get_object, Bucket=bucket, Key="a")
+    assert f"may read all objects of the bucket `{name}`, and asked for the bucket `{bucket}`." in cause
+
+
+@pytest.mark.full
+def test_reader_that_writes_may_read(causes, connect, new_user, bucket):
+    client = connect("s3", new_user(*statements("read-only", bucket)))
+    assert "may read this object (s3:GetObject)." in causes.of(client.put_object, Bucket=bucket, Key="a")
+    assert "may read all objects of the bucket" in causes.of(client.delete_bucket_cors, Bucket=bucket)
+
+
+@pytest.mark.full
+def test_user_of_a_folder_that_lists_or_creates_buckets_may_read_the_folder(
+    causes, connect, new_user, bucket
+):
+    client = connect("s3", new_user(*statements("read-write", f"{bucket}/raw/")))
+    for cause in (causes.of(client.list_buckets), causes.of(client.create_bucket, Bucket=bucket)):
+        assert "may read `raw/`" in cause
+
+
+@pytest.mark.full
+def test_failed_condition_is_named_with_its_values(causes, connect, new_user, bucket):
+    office = {"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}}
+    pair = new_user({**allow("s3:GetObject", f"{bucket}/*"), "Condition": office})
+    cause = causes.of(connect("s3", pair).get_object, Bucket=bucket, Key="a")
+    assert "`aws:sourceip`: the policy has `192.0.2.0/24`, and the request has `127.0.0.1`." in cause
+    assert " may " not in cause
+
+
+@pytest.mark.full
+def test_costly_policy_is_not_searched_for_a_right(causes, connect, iam, new_user, bucket, name):
+    pair = new_user(allow("s3:PutObject", f"{bucket}/in/*"))
+    for number in range(2):
+        costly = policy(allow("s3:PutObject", *(f"{bucket}/{'*a?' * 40}{each}" for each in range(35))))
+        arn = iam.create_policy(PolicyName=f"{name}-{number}", PolicyDocument=costly)["Policy"]["Arn"]
+        iam.attach_user_policy(UserName=pair.user, PolicyArn=arn)
+    cause = causes.of(connect("s3", pair).put_object, Bucket=bucket, Key="a" * 1000)
+    assert "lacks s3:PutObject" in cause
+    assert " may " not in cause
+
+
+@pytest.mark.full
+def test_explicit_deny_gets_no_grant(causes, connect, new_user, bucket):
+    pair = new_user(allow("s3:*"), deny("s3:GetObject", f"{bucket}/private/*"))
+    cause = causes.of(connect("s3", pair).get_object, Bucket=bucket, Key="private/b")
+    assert f"statement 2 of policy rights of user {pair.user} denies s3:GetObject." in cause
+    assert "No allow overrides a deny" in cause
+    assert "may read" not in cause
+    assert "Allow " not in cause
+
+
+@pytest.mark.full
+def test_other_account_and_anonymous_client_get_rights_of_the_bucket_policy(
+    server, causes, connect, s3, bucket
+):
+    public = {**allow("s3:GetObject", f"{bucket}/public/*"), "Principal": "*"}
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(public))
+    of_account = causes.of(connect("s3", SECOND).get_object, Bucket=bucket, Key="a")
+    assert "its owner can allow s3:GetObject in the bucket policy." in of_account
+    anonymous = causes.of_reply(httpx.get(f"{server.url}/{bucket}/a"))
+    assert "The request has no signature" in anonymous
+    for cause in (of_account, anonymous):
+        assert "may read `public/`, and asked for `a`." in cause
+        assert run_remedy(cause, status=1).startswith("denied: neither a policy")
+    assert "can allow" not in causes.of(connect("s3", SECOND).get_bucket_policy, Bucket=bucket)
+
+
+@pytest.mark.full
+def test_actions_of_iam_and_sts_are_named(causes, connect, new_user, new_session, name):
+    pair = new_user(deny("sts:GetSessionToken"))
+    cause = causes.of(connect("iam", pair).create_user, UserName=name)
+    assert "lacks iam:CreateUser on `arn:aws:iam::" in cause
+    assert "denied" in run_remedy(cause, status=1)
+    assert "lacks sts:GetSessionToken" in causes.of(connect("sts", pair).get_session_token)
+    assert "Allow" not in causes.of(connect("iam", new_session(pair)).create_user, UserName=name)
+    assert "lacks s3:ListAllMyBuckets" in causes.of(connect("s3", pair).list_buckets)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(
+    "key", ["a'; touch x; $(id) \"b", "a`bleepstore user remove x`", "a\x1b[2J\n", "ä" * 500]
+)
+def test_key_of_a_client_stays_text(causes, connect, new_user, bucket, key):
+    cause = causes.of(connect("s3", new_user()).put_object, Bucket=bucket, Key=key)
+    assert "`bleepstore user" not in cause
+    if "admin explain" in cause:
+        assert run_remedy(cause, status=1).startswith("denied: no policy")
+
+
+@pytest.mark.full
+def test_refusals_without_a_policy_name_their_own_cause(causes, connect, new_user, s3, name):
+    s3.create_bucket(Bucket=name, ObjectLockEnabledForBucket=True)
+    version = s3.put_object(Bucket=name, Key="k", ObjectLockLegalHoldStatus="ON")["VersionId"]
+    client = connect("s3", new_user(allow("s3:DeleteObjectVersion")))
+    locked = causes.of(
+        client.delete_object, Bucket=name, Key="k", VersionId=version, BypassGovernanceRetention=True
+    )
+    assert locked.startswith("Object lock protects the version.")
+    link = connect("s3", signature_version="s3v4").generate_presigned_url(
+        "get_object", {"Bucket": name, "Key": "k"}
+    )
+    assert "these headers: `x-amz-meta-a`." in causes.of_reply(httpx.get(link, headers={"x-amz-meta-a": "b"}))
+    link = s3.generate_presigned_url("get_object", {"Bucket": name, "Key": "k"}, ExpiresIn=-60)
+    assert causes.of_reply(httpx.get(link)).startswith("The link expired at ")
+    form = s3.generate_presigned_post(name, "k")
+    reply = httpx.post(form["url"], data={**form["fields"], "acl": "private"}, files={"file": b""})
+    assert "fields that its policy does not name" in causes.of_reply(reply)
+
+
+@pytest.mark.full
+def test_denied_key_of_a_batch_delete_is_named(causes, connect, new_user, bucket):
+    client = connect("s3", new_user(allow("s3:DeleteObject", f"{bucket}/private/*")))
+    reply = client.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "a"}, {"Key": "private/b"}]})
+    cause = causes.record(reply["ResponseMetadata"]["RequestId"])["cause"]
+    assert f"lacks s3:DeleteObject on `arn:aws:s3:::{bucket}/a`." in cause
+    assert "may delete `private/`, and asked for `a`." in cause
+
+
+@pytest.mark.full
+def test_dialect_of_minio_has_causes(tmp_path):
+    server = ServerProcess(tmp_path, settings={"server": {"dialect": "minio"}})
+    try:
+        causes, bucket = Causes(server.start()), server.bucket("a")
+        server.iam.create_user(UserName="app")
+        rights = policy(allow("s3:PutObject", f"{bucket}/in/*"))
+        server.iam.put_user_policy(UserName="app", PolicyName="rights", PolicyDocument=rights)
+        key = server.iam.create_access_key(UserName="app")["AccessKey"]
+        client = server.client(KeyPair("app", key["AccessKeyId"], key["SecretAccessKey"]))
+        cause = causes.of(client.put_object, Bucket=bucket, Key="out/a", Tagging="a=b")
+        assert "lacks s3:PutObject on" in cause
+        assert "may write `in/`, and asked for `out/a`." in cause
+        assert "lacks s3:ListAllMyBuckets" in causes.of(client.list_buckets)
+    finally:
+        server.kill()
