@@ -102,7 +102,7 @@ def test_new_document_never_makes_a_bucket_forget_its_others(hit):
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("seed", range(FIRST_SEED, FIRST_SEED + rounds(10, 200)))
+@pytest.mark.parametrize("seed", sorted({136, 170, *range(FIRST_SEED, FIRST_SEED + rounds(10, 200))}))
 def test_command_after_a_flipped_key_fails_or_does_the_same(seed):
     intact = State(database())
     commands = Commands(intact.connection, seed)

@@ -101,6 +101,7 @@ class DatabaseRepair:
         except sqlite3.Error as error:
             record_damage(self._database, error)
         end = monotonic() + START_TIMEOUT
+        # The problem is a file, so there is no event to wait for.
         while self._problems.recorded(DAMAGED_METADATA) and (self._is_copying or monotonic() < end):  # noqa: ASYNC110
             await asyncio.sleep(INTERVAL / 10)
 

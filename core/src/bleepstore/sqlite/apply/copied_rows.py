@@ -17,7 +17,7 @@ from bleepstore.sqlite.apply import annotation_rows, overhead
 from bleepstore.sqlite.apply.references import LIST_COLUMNS
 from bleepstore.sqlite.apply.transaction import Transaction
 from bleepstore.sqlite.damaged_values import DamagedRow
-from bleepstore.sqlite.seals import check, check_where
+from bleepstore.sqlite.seals import check, check_where, sealed_tables
 
 _ROWS = """FROM current c WHERE bucket_id = :source AND key BETWEEN :first AND :last
     AND NOT EXISTS (SELECT 1 FROM copied_keys WHERE target = :target AND key = c.key)"""
@@ -65,6 +65,10 @@ _COPY_LISTS = (
 _USE_COPIED_LISTS = f"""UPDATE current SET segments = new FROM {_LISTS}
     WHERE bucket_id = :target AND current.key BETWEEN :first AND :last AND current.key = l.key"""
 _ANNOTATED = f"SELECT key, seq {_ROWS} AND EXISTS (SELECT 1 {_ANNOTATIONS}) ORDER BY key"
+_HIDDEN_ANNOTATIONS = f"""SELECT 1 FROM current c WHERE bucket_id = :source AND key BETWEEN :first AND :last
+    AND (SELECT count(*) {_ANNOTATIONS})
+    != (SELECT count(*) {_ANNOTATIONS.replace("annotations", "annotations_seals")})"""
+"""After a damaged key, the search for the annotations of one object can miss rows that a scan finds."""
 
 
 def copy_page(transaction: Transaction, target: int, rows: int) -> bool:
@@ -108,6 +112,9 @@ def _copy(transaction: Transaction, source: int, target: int, first: bytes, last
     # Else the copy of a damaged row would get a right seal.
     check_where(db, "current", "bucket_id = :source AND key BETWEEN :first AND :last", values)
     check_where(db, "copied_keys", "target = :target AND key BETWEEN :first AND :last", values)
+    is_checked = transaction.facts(source).annotated and "annotations" in sealed_tables(db)
+    if is_checked and db.execute(_HIDDEN_ANNOTATIONS, values).fetchone():
+        raise DamagedRow("annotations")
     query = f"SELECT count(*), coalesce(sum(size), 0), count(segments) {_ROWS}"
     objects, size, lists = db.execute(query, values).fetchone()
     if not objects:

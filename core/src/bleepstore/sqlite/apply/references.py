@@ -177,6 +177,7 @@ def drop_list(connection: sqlite3.Connection, seq: int, segments: int) -> None:
     drop_bytes(connection, seq, segments)
     check(connection, "parts", segments)
     connection.execute("DELETE FROM parts WHERE list = ?", (segments,))
+    check(connection, "parts", segments)  # a damaged key can hide rows during the deletion
 
 
 def drop_bytes(connection: sqlite3.Connection, seq: int, segments: int) -> None:
