@@ -85,7 +85,7 @@ def test_other_replies_to_a_browser_stay(server):
 
 
 @pytest.mark.full
-def test_link_of_an_expired_key_or_session_is_a_page_with_the_status_of_its_error(server, run, monkeypatch):
+def test_link_of_an_expired_key_or_session_is_a_page_with_status_403(server, run, monkeypatch):
     monkeypatch.setenv("BLEEPSTORE_AUTH_ACCESS_KEY", server.access_key)
     monkeypatch.setenv("BLEEPSTORE_AUTH_SECRET_KEY", server.secret_key)
     options = ("--endpoint", server.endpoint, "--json")
@@ -103,4 +103,4 @@ def test_link_of_an_expired_key_or_session_is_a_page_with_the_status_of_its_erro
             url = link(server, version, 600, **signer)
             wait_for(lambda url=url: fetch(url, {})[0] != 200)
             assert fetch(url, {})[0] == status
-            assert fetch(url, BROWSER)[::2] == (status, PAGE)
+            assert fetch(url, BROWSER)[::2] == (403, PAGE)

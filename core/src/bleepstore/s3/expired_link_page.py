@@ -1,6 +1,6 @@
 """The page for a browser that opens an expired link. People cannot read much in an error document.
 
-The page is constant, so it has no text of the request. The error keeps its status, code and reason.
+The page is constant, so it has no text of the request. The error keeps its code and reason.
 """
 
 from __future__ import annotations
@@ -35,5 +35,5 @@ def use_page_if_expired(x: Exchange, error: S3Error) -> None:
     """Replace the document of ``error`` by the page, if it refuses an expired link. Call it for browsers."""
     is_link = "X-Amz-Signature" in x.query or "Signature" in x.query
     if is_link and error.code in EXPIRIES and error.message.startswith(EXPIRIES[error.code]):
-        error.document = PAGE
+        error.document, error.status = PAGE, 403  # ExpiredToken has 400
         error.headers |= HEADERS
