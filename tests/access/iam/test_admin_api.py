@@ -147,8 +147,8 @@ def test_last_requests_are_shown_without_waiting_for_new_ones(server, admin, s3,
         s3.put_object(Bucket=bucket, Key=f"last/{number}", Body=b"")
     wait_for(lambda: "last/4" in admin("requests", "--bucket", bucket))
     shown = admin("requests", "--bucket", bucket, "--last", "2").splitlines()
-    assert [line.split()[3] for line in shown] == [f"{bucket}/last/3", f"{bucket}/last/4"]
-    datetime.fromisoformat(shown[0].split()[0])
+    assert [line.split()[5] for line in shown] == [f"{bucket}/last/3", f"{bucket}/last/4"]
+    datetime.fromisoformat(" ".join(shown[0].split()[:2]))
     (one,) = map(json.loads, admin("requests", "--bucket", bucket, "-n", "1", "--json").splitlines())
     assert (one["key"], one["status"]) == ("last/4", 200)
     assert admin("requests", "--bucket", bucket, "--errors") == ""

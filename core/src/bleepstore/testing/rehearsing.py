@@ -12,7 +12,6 @@ from typing import Any, Literal, TypeVar
 
 from bleepstore.testing.faults import Fault, Hold
 from bleepstore.testing.recorded_requests import Request
-from bleepstore.testing.request_report import report_lines
 
 SHOWN = 20
 """Maximum number of requests in the report of a failed test."""
@@ -197,6 +196,8 @@ class Rehearsing(ABC):
 
     def _last_requests(self, position: int, with_details: int = 0) -> list[str]:
         """Lines for the last requests after a position, and one for the number of the others."""
+        from bleepstore.testing.request_report import report_lines  # each run of pytest imports this module
+
         omitted = max(self._counts[POSITION] - position - SHOWN, 0)
         lines = report_lines(self._requests_after(position + omitted), with_details)
         return [f"... {omitted} earlier", *lines] if omitted else lines
