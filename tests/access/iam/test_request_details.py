@@ -59,6 +59,8 @@ def test_no_secret_is_recorded_from_headers_or_query(watched, connect, new_sessi
         fetch(url.replace("&", "&amp;")),
         fetch(url.replace("=", "%3D").replace("&", "%26")),
         fetch(url.replace("?", "%3F").replace("=", "%3D").replace("&", "%26")),
+        fetch(url.replace("=", "%3D")),
+        fetch(f"{watched.url}/{quote(url, safe='')}"),
         fetch(f"{watched.url}/{bucket}/a", Authorization="Basic hush", x_amz_mfa="hush"),
     ]
     options = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": customer_key, "Metadata": {"link": url}}
@@ -68,10 +70,12 @@ def test_no_secret_is_recorded_from_headers_or_query(watched, connect, new_sessi
         ids.append(request_id(put(Bucket=bucket, Key="c", Body=b"hush", **options)))
     except s3.exceptions.ClientError as error:  # SSE-C may need TLS
         ids.append(request_id(error.response))
+    delete = connect("s3").delete_objects
+    ids.append(request_id(delete(Bucket=bucket, Delete={"Objects": [{"Key": url[-900:]}]})))
     recorded = [traced_request(watched, id=one) for one in ids]
     assert all(request["details"] for request in recorded)
     assert recorded[0]["details"]["request_headers"]["cookie"] is None
-    text = json.dumps(recorded)
+    text = json.dumps(recorded) + watched.log.read_text()
     signature = query.get("signature") or query["x-amz-signature"]
     for secret in ("hush", keys.secret_key, keys.token[8:40], signature[:12], encoded[:20], digest[:12]):
         assert secret not in text
@@ -107,6 +111,15 @@ def test_details_and_metadata_need_their_own_action(watched, new_user, bucket):
     reply = user("bleepstore:ListRequests", "bleepstore:TraceRequests").ask("GET", f"{target}&details=1")
     assert json.loads(reply.body)["requests"] == [refusal]
     assert "x-amz-meta-patient: private" in refusal["cause"]
+
+
+def test_errors_include_a_batch_delete_with_a_refused_key(server, connect, new_user, bucket):
+    s3 = connect("s3", new_user(allow("s3:DeleteObject", f"{bucket}/a")))
+    for key in ("a", "private/b"):
+        s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": key}]})
+    request = traced_request(server, bucket=bucket, errors=1)
+    assert "lacks s3:DeleteObject" in request["cause"]
+    assert request["details"]["keys"] == [{"key": "private/b", "version": None, "error": "AccessDenied"}]
 
 
 def test_without_a_watcher_only_refusals_have_details(tmp_path):

@@ -11,6 +11,7 @@ import json
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any
 
 from bleepstore.access import Decision
@@ -18,7 +19,6 @@ from bleepstore.admin.processes import CAUSES, DETAILS, REFUSAL_DETAILS, Process
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json
 from bleepstore.auth.policies.decision import decide_by_policies
 from bleepstore.exchange import Access
-from bleepstore.tracing.details import scrubbed
 
 WATCH = 15_000
 """Milliseconds for which all requests are recorded after a poll."""
@@ -39,18 +39,20 @@ class Filter:
     bucket: str | None
     user: str | None
     errors: bool
-    """Only failed and aborted requests. A reply with status 404 to the console is not a failure."""
+    """Only failed and aborted requests, and a DeleteObjects with a refused key. A reply with status 404 to
+    the console is not a failure."""
     console: bool
     """Also requests of the console."""
     id: str | None
 
     def __call__(self, request: Json) -> bool:
         is_probe = request["console"] and request["status"] == 404
+        has_failed = (request["status"] >= 400 and not is_probe) or not request["whole"] or request["cause"]
         return (
             self.bucket in (None, request["bucket"])
             and self.id in (None, request["id"])
             and self.user in (None, request["user"])
-            and (not self.errors or (request["status"] >= 400 and not is_probe) or not request["whole"])
+            and (not self.errors or bool(has_failed))
             and (self.console or not request["console"])
         )
 
@@ -78,15 +80,17 @@ async def list_requests(call: Call) -> Json:
         processes.watch(clock() + WATCH)
         until = processes.position()
         if any(count > since.get(ring, 0) for ring, count in until.items()):
-            requests, some_missed = await asyncio.to_thread(_requests, processes, since, until, wanted)
+            read = partial(_requests, processes, since, until, wanted, may_trace=may_trace)
+            requests, some_missed = await asyncio.to_thread(read)
             missed = missed or some_missed
         since = until
         if requests or clock() >= end:
             break
         await asyncio.sleep(INTERVAL)
     after = ".".join(f"{ring}-{count}" for ring, count in until.items())
-    if requests := requests[-limit:]:
-        await asyncio.to_thread(_add_traces, processes, requests, may_trace=may_trace, details=details)
+    requests = requests[-limit:]
+    if requests and details:
+        await asyncio.to_thread(_add_details, processes, requests)
     return {"requests": requests, "missed": missed, "after": after}
 
 
@@ -99,18 +103,10 @@ async def can_trace(call: Call) -> bool:
     return await decide_by_policies(access, "*") is Decision.ALLOW
 
 
-def _add_traces(processes: Processes, requests: Sequence[Json], *, may_trace: bool, details: bool) -> None:
-    """Add the members ``cause`` and ``details``."""
-    causes = processes.by_request(CAUSES)
-    all_details = processes.by_request(DETAILS, REFUSAL_DETAILS) if details else {}
+def _add_details(processes: Processes, requests: Sequence[Json]) -> None:
+    details = processes.by_request(DETAILS, REFUSAL_DETAILS)
     for request in requests:
-        if request["status"] >= 400:  # if the ``?`` of a link is encoded, the key has its signature
-            request["key"] = scrubbed(request["key"])
-        request_id = request["id"].encode()
-        texts = _parsed(causes.get(request_id)) or [""]
-        request["cause"] = texts[0 if may_trace else -1]
-        if details:
-            request["details"] = _parsed(all_details.get(request_id))
+        request["details"] = _parsed(details.get(request["id"].encode()))
 
 
 def _parsed(line: bytes | None) -> Any:
@@ -128,11 +124,16 @@ def _read(position: str) -> Mapping[int, int]:
 
 
 def _requests(
-    processes: Processes, since: Mapping[int, int], until: Mapping[int, int], wanted: Filter
+    processes: Processes,
+    since: Mapping[int, int],
+    until: Mapping[int, int],
+    wanted: Filter,
+    *,
+    may_trace: bool,
 ) -> tuple[list[Json], bool]:
     """The recorded requests in order of time, and whether some are missing."""
     lines, missed = processes.recorded(since, until)
-    requests = []
+    causes, requests = processes.by_request(CAUSES), []
     for line in lines:
         try:
             request = {"console": False, "session": None, **json.loads(line)}
@@ -140,6 +141,8 @@ def _requests(
         except (ValueError, KeyError):  # another worker has just overwritten a part of the line
             missed = True
         else:
+            texts = _parsed(causes.get(request["id"].encode())) or [""]
+            request["cause"] = texts[0 if may_trace else -1]
             if wanted(request):
                 requests.append(request)
     return sorted(requests, key=lambda request: str(request["time"])), missed

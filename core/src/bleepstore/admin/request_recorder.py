@@ -64,6 +64,7 @@ class Recorder:
         else:
             self._batches(reply)
         is_refusal = status == 403 or x.error in BAD_CREDENTIALS
+        is_refusal = is_refusal or (reply.operation == "DeleteObjects" and hasattr(x, "refusal"))
         if is_watched or is_refusal:
             self._tracer.record(reply, is_refusal=is_refusal, is_watched=is_watched)
 

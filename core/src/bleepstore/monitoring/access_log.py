@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Sequence
 from json.encoder import encode_basestring, encode_basestring_ascii
 
 from bleepstore.access import Identity
+from bleepstore.monitoring.link_secrets import redacted
 from bleepstore.monitoring.log_time import local_second
 from bleepstore.monitoring.reply_batches import Entry
 from bleepstore.terminal import printable
@@ -61,6 +62,8 @@ def _text(entries: Iterable[Entry]) -> str:
         whole,
         rule,
     ) in entries:
+        if error:
+            bucket, key = bucket and redacted(bucket), key and redacted(key)
         second = at // 1000
         if second != now:
             now = second
@@ -107,6 +110,8 @@ def _json_text(entries: Iterable[Entry]) -> str:
         whole,
         rule,
     ) in entries:
+        if error:
+            bucket, key = bucket and redacted(bucket), key and redacted(key)
         second = at // 1000
         if second != now:
             now = second

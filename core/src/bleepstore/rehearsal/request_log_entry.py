@@ -12,8 +12,9 @@ from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.address import parse_copy_source
 from bleepstore.http.cycle import RequestCycle
 from bleepstore.http.reply_writer import ReplyWriter
+from bleepstore.monitoring.link_secrets import redacted
 from bleepstore.rehearsal.client_requests import user_name
-from bleepstore.tracing.details import headers_of, request_details, scrubbed
+from bleepstore.tracing.details import headers_of, request_details
 
 MAX_TEXT = 1024
 """Characters that are kept of a text that the client chooses. No valid key is longer."""
@@ -67,22 +68,25 @@ class LogEntry:
         query = getattr(x, "query", {})
         is_unsent = isinstance(writer, RequestCycle) and not writer.has_sent_head
         reply_headers = {} if is_unsent or self.reply is None else headers_of(self.reply)
+
+        def shown(text: str | None) -> str | None:
+            return _shortened(text and redacted(text) if x.error else text)
+
         return {
             "number": self.number,
             "time": x.now,
             "operation": operation or None,
             "method": x.method,
-            "bucket": _shortened(x.bucket_name),
-            # If the ``?`` of a link is encoded, the key has its signature.
-            "key": _shortened(scrubbed(x.key) if x.key and x.error else x.key),
+            "bucket": shown(x.bucket_name),
+            "key": shown(x.key),
             "keys": [key[:MAX_TEXT] for key, _, _ in x.deletions] if hasattr(x, "deletions") else None,
-            "prefix": _shortened(query.get("prefix")),
-            "source": _copy_source(x),
+            "prefix": shown(query.get("prefix")),
+            "source": shown(_copy_source(x)) if x.error else _copy_source(x),
             "version": _shortened(query.get("versionId")),
             "range": _shortened(x.headers.get("range") or x.headers.get("x-amz-copy-source-range")),
             "status": None if is_unsent else writer.status or None,
             "error": x.error or None,
-            "reason": _shortened(self._reason(x, writer.status)) if x.error else None,
+            "reason": shown(self._reason(x, writer.status)) if x.error else None,
             "received": x.body.received if hasattr(x, "body") else 0,
             "sent": writer.sent,
             "user": user_name(identity),

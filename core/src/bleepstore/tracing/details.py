@@ -14,6 +14,7 @@ from bleepstore.admin_calls import Json
 from bleepstore.auth.signatures.canonical import ALGORITHM
 from bleepstore.auth.signatures.signers import signing_access_key
 from bleepstore.exchange import Exchange, Reply
+from bleepstore.monitoring.link_secrets import redacted
 
 MAX_NAMES, MAX_NAME, MAX_VALUE = 60, 64, 1024
 """Limits for the query and for each set of headers: the number of names, and characters."""
@@ -35,14 +36,9 @@ max-parts max-uploads metadata part-number-marker partnumber prefix select-type 
 uploadid version version-id-marker versionid x-id
 """
 _HEADERS, _PARAMETERS = frozenset(_HEADER_NAMES.split()), frozenset(_PARAMETER_NAMES.split())
-_SECRET_NAME = re.compile("token|signature|customer-key|secret|passw|mfa|credential|authorization|cookie")
-_SECRET_IN_TEXT = re.compile(
-    r"((?:[?&;]|%(?:25)?(?:3f|26|3b)|x-amz-|aws)[\w-]{0,60}?"
-    r"(?:signature|token|customer-key(?:-md5)?|credential|accesskeyid))(?:=|%(?:25)?3d).*",
-    re.IGNORECASE | re.DOTALL,
+_SECRET_NAME = re.compile(
+    "token|signature|customer-key|secret|passw|mfa|credential|authorization|auth$|cookie|api.?key"
 )
-"""A link can be the value of a header, or a part of the path if its query was encoded. A key such as
-``table/token=5/`` is not changed."""
 _SCOPE = re.compile(r"(.*?)(/[0-9]{8}/[\w-]{0,32}/[\w-]{1,32}/aws4_request)?", re.S)
 _AWS_KEY = re.compile("A[KS]IA[A-Z0-9]{12,20}")
 
@@ -54,7 +50,7 @@ def request_details(x: Exchange, reply_headers: Mapping[str, str]) -> Json:
     deletions = getattr(x, "deletions", None)
     keys = None if deletions is None else _first_keys(deletions)
     return {
-        "path": shortened(scrubbed(_decoded(x.root_path + x.raw_path)), 3 * MAX_VALUE),
+        "path": shortened(redacted(_decoded(x.root_path + x.raw_path)), 3 * MAX_VALUE),
         "query": _bounded((name, _parameter(x, name, value)) for name, value in query.items()),
         "request_headers": _bounded((name, header(x, name, value)) for name, value in headers.items()),
         "reply_headers": _bounded((name, header(x, name, value)) for name, value in reply_headers.items()),
@@ -76,7 +72,7 @@ def header(x: Exchange, name: str, value: str) -> str | None:
     if name == "location":  # the address of an application, with its own parameters
         value = value.partition("?")[0]
     is_allowed = name in _HEADERS or name.startswith("access-control-") or _is_public_of_aws(name)
-    return scrubbed(_decoded(value)) if is_allowed else None
+    return redacted(_decoded(value)) if is_allowed else None
 
 
 def shown_key(access_key: str) -> str:
@@ -84,12 +80,6 @@ def shown_key(access_key: str) -> str:
     if _AWS_KEY.fullmatch(access_key):
         return access_key
     return f"{access_key[: min(4, len(access_key) - 1)]}…"
-
-
-def scrubbed(text: str) -> str:
-    """A client's text, which ends where a signature or a token begins."""
-    text = text[: 4 * MAX_VALUE]
-    return _SECRET_IN_TEXT.sub(r"\1=REDACTED", text) if "=" in text or "%" in text else text
 
 
 def shortened(text: str, length: int) -> str:
@@ -101,7 +91,7 @@ def _parameter(x: Exchange, name: str, value: str) -> str | None:
     if name in ("x-amz-credential", "awsaccesskeyid"):
         return _credential(x, value)
     is_allowed = not value or name in _PARAMETERS or name.startswith("response-") or _is_public_of_aws(name)
-    return scrubbed(value) if is_allowed else None
+    return redacted(value) if is_allowed else None
 
 
 def _is_public_of_aws(name: str) -> bool:
@@ -139,14 +129,15 @@ def _bounded(pairs: Iterable[tuple[str, str | None]]) -> dict[str, str | None]:
         if value:
             value = shortened(value, MAX_VALUE if left > 0 else MIN_VALUE)
             left -= len(encode_basestring_ascii(value))
-        recorded[shortened(scrubbed(name), MAX_NAME)] = value
+        name, is_encoded, _ = name.partition("=")  # with an encoded ``=``, the name has the value
+        recorded[shortened(redacted(name) + ("=…" if is_encoded else ""), MAX_NAME)] = value
     return recorded
 
 
 def _first_keys(deletions: Iterable[tuple[str, str | None, str]]) -> list[Json]:
     keys, left = list[Json](), MAX_KEYS_BYTES
     for key, version, error in deletions:
-        key, version = shortened(key, MAX_VALUE), version and shortened(version, MAX_NAME)
+        key, version = shortened(redacted(key), MAX_VALUE), version and shortened(version, MAX_NAME)
         left -= len(encode_basestring_ascii(key + (version or "")))
         if left < 0:
             break

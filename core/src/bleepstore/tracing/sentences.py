@@ -8,9 +8,10 @@ from typing import NamedTuple
 
 from bleepstore.exchange import Exchange
 from bleepstore.monitoring.client_text import BACKTICK
+from bleepstore.monitoring.link_secrets import redacted
 from bleepstore.monitoring.printed_commands import PROGRAM, PrintedCommands
 from bleepstore.terminal import printable
-from bleepstore.tracing.details import scrubbed, shortened
+from bleepstore.tracing.details import shortened
 
 MAX_CAUSE, MAX_QUOTE = 1000, 200
 """Characters of a cause, and of a client's text in it."""
@@ -31,7 +32,7 @@ class Cause(NamedTuple):
 
 def plain(text: str, length: int = MAX_QUOTE) -> str:
     """A client's text that has no secret, and cannot end a quotation or the line."""
-    return shortened(printable(scrubbed(text)), length).replace("`", BACKTICK)
+    return shortened(printable(redacted(text)), length).replace("`", BACKTICK)
 
 
 def quoted(text: str, length: int = MAX_QUOTE) -> str:
