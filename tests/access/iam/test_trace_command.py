@@ -3,12 +3,15 @@
 import json
 import signal
 import subprocess
-from argparse import Namespace
-from contextlib import contextmanager
+from argparse import ArgumentParser, Namespace
+from contextlib import contextmanager, nullcontext
+from types import SimpleNamespace
 
 import httpx
 import pytest
 from bleepstore.cli.admin import requests_command
+from bleepstore.client import transport
+from bleepstore.terminal import CommandFailed
 from botocore.exceptions import ClientError
 
 from tests.support.accounts import FIRST
@@ -57,6 +60,41 @@ def test_trace_ends_without_a_further_request_if_the_pipe_is_closed(server, name
     with tracing(server, "--bucket", name) as process:
         process.stdout.close()
         assert (process.stderr.read(), process.wait()) == ("", 0)
+
+
+def follow(monkeypatch, replies, *, follows):
+    """Run the command against these replies. A number is the status of a failure. Returns the positions."""
+    positions = []
+
+    def call(*_, after, **__):
+        positions.append(after)
+        if isinstance(reply := replies.pop(0), int):
+            raise CommandFailed(f"status {reply}") from transport.ClientError(reply, "Failed", "")
+        return {"requests": [{"id": each} for each in reply], "missed": False, "after": "0-9", "node": "n1"}
+
+    server = SimpleNamespace(call=call, endpoint="URL")
+    monkeypatch.setattr(requests_command, "admin_client", lambda _: nullcontext(server))
+    monkeypatch.setattr(requests_command, "is_output_closed", lambda: False)
+    requests_command.configure(parser := ArgumentParser(), follows=follows)
+    with pytest.raises(CommandFailed):
+        requests_command.run(parser.parse_args(["--follow", "--json"]))
+    return positions
+
+
+def test_only_trace_continues_after_a_restart_and_shows_no_request_twice(monkeypatch, capsys):
+    assert follow(monkeypatch, ["a", 502, 503, "ab", "c", 403], follows=True) == [
+        "",
+        "0-9",
+        "",
+        "",
+        "0-9",
+        "0-9",
+    ]
+    out, err = capsys.readouterr()
+    assert [json.loads(line)["id"] for line in out.splitlines()] == ["a", "b", "c"]
+    assert (err.count("waiting until it answers"), "only the requests to node n1" in err) == (1, True)
+    assert follow(monkeypatch, [502], follows=True) == [""]
+    assert follow(monkeypatch, ["a", 502], follows=False) == ["", "0-9"]
 
 
 @pytest.fixture

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 from argparse import SUPPRESS, ArgumentParser, Namespace
+from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
+from time import sleep
 
 from bleepstore.arguments.bucket_addresses import whole_bucket
+from bleepstore.backoff import Backoff
 from bleepstore.cli.admin.output import Json, Shown, add_options, is_output_closed, print_shown, styled
 from bleepstore.cli.options import admin_client
 from bleepstore.client.blocking import BlockingClient, Refusal
+from bleepstore.client.transport import ClientError
 from bleepstore.terminal import (
     DONE,
     CommandFailed,
@@ -23,6 +27,10 @@ LAST = 20
 """Default of ``--last``."""
 WAIT = 1
 """Seconds that the server waits for a new request before it answers. A closed pipe is noticed after them."""
+RETRY_DELAYS = (0.1, 2.0)
+"""The first and the longest pause, in seconds, while ``trace`` waits for a server."""
+REMEMBERED = 50_000
+"""Ids of requests that are not shown again after a lost connection. A server keeps fewer."""
 COLOURS = {2: "green", 3: "cyan", 4: "yellow", 5: "red"}
 WITHOUT_DETAILS = {
     "AccessDenied": "--verbose needs the action bleepstore:TraceRequests: ask an administrator to allow it",
@@ -33,7 +41,7 @@ NO_DETAILS = "not recorded: no trace was running, or there were too many request
 
 
 def configure(parser: ArgumentParser, *, follows: bool = False) -> None:
-    """``follows``: whether the command follows new requests without ``--follow``."""
+    """``follows``: whether the command follows new requests without ``--follow``, and after a restart."""
     help_ = f"{'begin with the last' if follows else 'show'} N requests (default: {LAST})"
     parser.add_argument("--last", "-n", type=int, default=LAST, metavar="N", help=help_)
     help_ = SUPPRESS if follows else "show new requests until Ctrl-C"
@@ -45,6 +53,7 @@ def configure(parser: ArgumentParser, *, follows: bool = False) -> None:
     help_ = "only requests of this user or account; '-' for requests without a valid signature"
     parser.add_argument("--user", metavar="NAME", help=help_)
     add_options(parser)
+    parser.set_defaults(reconnects=follows)
 
 
 def run(options: Namespace) -> int:
@@ -52,16 +61,44 @@ def run(options: Namespace) -> int:
         page = _page(server, options, after="")
         last = page["requests"]
         _print(last[max(len(last) - options.last, 0) :], options)
+        if node := page.get("node"):
+            print_error(f"these are only the requests to node {node}: use --endpoint for each other node")
         if options.follow:
             print_error(f"waiting for requests to {server.endpoint}; Ctrl-C stops")
+            _follow(server, options, page)
         elif not last:
             print_error("no requests match; use --follow to wait for new ones")
-        while options.follow and not is_output_closed():
-            page = _page(server, options, after=page["after"], wait=WAIT)
-            if page["missed"]:
-                print_error("some requests are missing: there were more than the server keeps")
-            _print(page["requests"], options)
     return DONE
+
+
+def _follow(server: BlockingClient, options: Namespace, page: Json) -> None:
+    """Print the requests after a page until the output is closed. Raises CommandFailed."""
+    after, is_connected, backoff = page["after"], True, Backoff(*RETRY_DELAYS)
+    seen = deque((request["id"] for request in page["requests"]), REMEMBERED)
+    while not is_output_closed():
+        try:
+            # A new server has other positions, so all its requests are read.
+            page = _page(server, options, after=after if is_connected else "", wait=WAIT)
+        except CommandFailed as error:
+            cause = error.__cause__
+            if not (options.reconnects and isinstance(cause, ClientError) and cause.status >= 500):
+                raise
+            if is_connected:
+                print_error(f"lost the connection to {server.endpoint}; waiting until it answers")
+            is_connected = False
+            sleep(backoff.next_delay())
+            continue
+        requests = page["requests"]
+        if not is_connected:
+            print_error(f"connected to {server.endpoint} again")
+            known = set(seen)  # only the network may have failed
+            requests = [request for request in requests if request["id"] not in known]
+        elif page["missed"]:
+            print_error("some requests are missing: there were more than the server keeps")
+        after, is_connected = page["after"], True
+        backoff.reset()
+        seen.extend(request["id"] for request in requests)
+        _print(requests, options)
 
 
 def _page(server: BlockingClient, options: Namespace, **query: str | int | None) -> Json:
