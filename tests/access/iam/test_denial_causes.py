@@ -24,9 +24,20 @@ def test_listing_without_slash_names_the_folder_and_a_command_that_runs(causes, 
     assert cause.startswith(
         f"The user {pair.user} lacks s3:ListBucket on `arn:aws:s3:::{bucket}`, with the prefix `uploads`. "
         f"The user {pair.user} may list `uploads/`, and asked for `uploads`. "
-        f"Allow s3:ListBucket in a policy of user {pair.user}."
+        "Send the prefix `uploads/`. Check it with "
     )
     assert run_remedy(cause, status=1).startswith("denied: no policy")
+
+
+def test_grant_is_as_narrow_as_the_request_and_only_for_another_folder(causes, connect, new_user, bucket):
+    client = connect("s3", new_user(*statements("read-write", f"{bucket}/raw/")))
+    for prefix, right in (("", "raw/"), ("/raw/a", "raw/a"), ("Raw", "raw/")):
+        cause = causes.of(client.list_objects_v2, Bucket=bucket, Prefix=prefix)
+        assert (f"Send the prefix `{right}`." in cause, "Allow" in cause) == (True, False)
+    assert "Use the key `raw/A`." in causes.of(client.put_object, Bucket=bucket, Key="RAW/A")
+    assert (
+        f"Allow s3:ListBucket on `arn:aws:s3:::{bucket}`, with the condition StringEquals on s3:prefix `ra`,"
+    ) in causes.of(client.list_objects_v2, Bucket=bucket, Prefix="ra")
 
 
 def test_right_that_a_deny_or_a_session_removes_is_not_claimed(
@@ -37,7 +48,7 @@ def test_right_that_a_deny_or_a_session_removes_is_not_claimed(
     session = new_session(pair, allow("s3:PutObject", places[0], places[2], f"{bucket}/in3/*"))
     cause = causes.of(connect("s3", session).put_object, Bucket=bucket, Key="in2/a")
     assert f"The session of user {pair.user} may write `other/`, and asked for `in2/a`." in cause
-    assert cause.endswith("Allow s3:PutObject in the session policy.")
+    assert cause.endswith(f"Allow s3:PutObject on `arn:aws:s3:::{bucket}/in2/a` in the session policy.")
 
 
 def test_values_of_a_referer_condition_are_not_shown(server, causes, s3, bucket):
@@ -66,7 +77,7 @@ def test_put_with_tags_names_the_action_for_tags(causes, connect, new_user, new_
         cause = causes.of(connect("s3", pair).put_object, Bucket=bucket, Key="k", Tagging="a=b")
         assert f"lacks s3:PutObjectTagging on `arn:aws:s3:::{bucket}/k`." in cause
         assert "may write this object (s3:PutObject)." in cause
-        assert "Allow s3:PutObjectTagging in " in cause
+        assert "Allow s3:PutObjectTagging on " in cause
 
 
 @pytest.mark.full
@@ -77,6 +88,11 @@ def test_copy_names_its_source(causes, connect, new_user, bucket):
         cause = causes.of(copy, Bucket=bucket, Key="public/b", CopySource=f"{bucket}/{key}")
         assert f"lacks s3:GetObject on `arn:aws:s3:::{bucket}/{key}`, the source of the copy." in cause
         assert f"may read `public/`, and asked for `{key}`." in cause
+    cause = causes.of(copy, Bucket=bucket, Key="private/c", CopySource=f"{bucket}/private/b")
+    for action, key in (("s3:PutObject", "private/c"), ("s3:GetObject", "private/b")):
+        assert f"lacks {action} on `arn:aws:s3:::{bucket}/{key}`" in cause
+        assert f"Allow {action} on `arn:aws:s3:::{bucket}/{key}`" in cause
+    assert "s3:GetObject on" not in causes.of(copy, Bucket=bucket, Key="c", CopySource=f"{bucket}/public/b")
 
 
 @pytest.mark.full
@@ -153,7 +169,9 @@ def test_other_account_and_anonymous_client_get_rights_of_the_bucket_policy(
     public = {**allow("s3:GetObject", f"{bucket}/public/*"), "Principal": "*"}
     s3.put_bucket_policy(Bucket=bucket, Policy=policy(public))
     of_account = causes.of(connect("s3", SECOND).get_object, Bucket=bucket, Key="a")
-    assert "its owner can allow s3:GetObject in the bucket policy." in of_account
+    assert (
+        f"its owner can allow s3:GetObject on `arn:aws:s3:::{bucket}/a` in the bucket policy." in of_account
+    )
     anonymous = causes.of_reply(httpx.get(f"{server.url}/{bucket}/a"))
     assert "The request has no signature" in anonymous
     for cause in (of_account, anonymous):
@@ -192,7 +210,7 @@ def test_refusals_without_a_policy_name_their_own_cause(causes, connect, new_use
     locked = causes.of(
         client.delete_object, Bucket=name, Key="k", VersionId=version, BypassGovernanceRetention=True
     )
-    assert locked.startswith("Object lock protects the version.")
+    assert locked.startswith("A legal hold protects the version.")
     link = connect("s3", signature_version="s3v4").generate_presigned_url(
         "get_object", {"Bucket": name, "Key": "k"}
     )
@@ -202,6 +220,59 @@ def test_refusals_without_a_policy_name_their_own_cause(causes, connect, new_use
     form = s3.generate_presigned_post(name, "k")
     reply = httpx.post(form["url"], data={**form["fields"], "acl": "private"}, files={"file": b""})
     assert "fields that its policy does not name" in causes.of_reply(reply)
+
+
+@pytest.mark.full
+def test_retention_names_the_remedy_of_its_mode(causes, connect, new_user, s3, name):
+    s3.create_bucket(Bucket=name, ObjectLockEnabledForBucket=True)
+    delete = connect("s3", new_user(allow("s3:DeleteObjectVersion"))).delete_object
+    for mode, bypass, remedy in (
+        ("COMPLIANCE", True, "No right bypasses it"),
+        ("GOVERNANCE", False, "send x-amz-bypass-governance-retention: true"),
+        ("GOVERNANCE", True, f"Allow s3:BypassGovernanceRetention on `arn:aws:s3:::{name}/k`"),
+    ):
+        stored = s3.put_object(
+            Bucket=name, Key="k", ObjectLockMode=mode, ObjectLockRetainUntilDate="2090-01-01"
+        )
+        version = stored["VersionId"]
+        cause = causes.of(delete, Bucket=name, Key="k", VersionId=version, BypassGovernanceRetention=bypass)
+        assert (mode in cause, remedy in cause, "legal hold" in cause) == (True, True, False), cause
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("version", ["s3", "s3v4"])
+def test_damaged_link_names_the_damage_and_no_secret(causes, connect, bucket, version):
+    client = connect("s3", signature_version=version)
+    link = client.generate_presigned_url("get_object", {"Bucket": bucket, "Key": "k"})
+    for old, new in (("&", "&amp;"), ("&", "\\u0026"), ("&", "%26"), ("?", "%3F"), ("=", "%3D")):
+        cause = causes.of_reply(httpx.get(link.replace(old, new)))
+        assert cause.startswith(f"The link is damaged: it has `{new}` in place of `{old}`.")
+        assert link.partition("Signature=")[2][:8] not in cause
+    assert "ends before its first `&`" in causes.of_reply(httpx.get(link.partition("&")[0]))
+    assert "Signature`" in causes.of_reply(httpx.get(link.replace("Signature=", "x=")))
+
+
+@pytest.mark.full
+def test_website_names_the_bucket_policy(server, causes, s3, bucket):
+    s3.put_bucket_website(Bucket=bucket, WebsiteConfiguration={"IndexDocument": {"Suffix": "index.html"}})
+    cause = causes.of_reply(httpx.get(server.url, headers={"host": f"{bucket}.s3-website.localhost"}))
+    assert ("in the bucket policy" in cause, "sign it" in cause) == (True, False)
+
+
+@pytest.mark.full
+def test_write_to_a_read_only_folder_gets_no_grant(tmp_path):
+    (tmp_path / "files/box").mkdir(parents=True)
+    files = {"path": str(tmp_path / "files"), "read_only": True}
+    server = ServerProcess(tmp_path / "server", settings={"storage": {"backend": "files", "files": files}})
+    try:
+        causes = Causes(server.start())
+        server.iam.create_user(UserName="app")
+        key = server.iam.create_access_key(UserName="app")["AccessKey"]
+        client = server.client(KeyPair("app", key["AccessKeyId"], key["SecretAccessKey"]))
+        cause = causes.of(client.put_object, Bucket="box", Key="a")
+        assert ("is read-only" in cause, "Allow" in cause) == (True, False)
+    finally:
+        server.kill()
 
 
 @pytest.mark.full

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from bleepstore.auth.policies.decision import RefusedAccess
 from bleepstore.auth.refusal_reasons import evidence_of
 from bleepstore.exchange import Exchange
+from bleepstore.s3.authorization import BYPASS
 from bleepstore.terminal import format_time
 from bleepstore.tracing.missing_right import missing_right
 from bleepstore.tracing.sentences import Cause, listed
@@ -14,11 +15,9 @@ from bleepstore.tracing.sentences import Cause, listed
 _MISSING = {"": "", "the object does not exist, and ": "object", "the source does not exist, and ": "source"}
 """The object that does not exist, by the words before the rule in ``Exchange.refusal``."""
 _FORM = "Invalid according to Policy: "
-_LOCKED = (
-    "Object lock protects the version. Remove its legal hold, or wait until its retention ends. Only a "
-    "retention in the mode GOVERNANCE can be bypassed, with x-amz-bypass-governance-retention: true and the "
-    "right s3:BypassGovernanceRetention."
-)
+_RETENTION = "object lock: the version has a retention period in mode "
+_GOVERNANCE = "A retention in the mode GOVERNANCE protects the version."
+_LOCKED = "Object lock protects the version. Remove its legal hold, or wait until its retention ends."
 _BY_REASON = {
     "Request is not yet valid": "The date of the signature is in the future. Correct the signer's clock.",
     "AWS authentication requires a valid Date": "The request has no valid date. Send x-amz-date or Date.",
@@ -38,6 +37,16 @@ _BY_REASON = {
     "Only the first account (auth.access_key) and its users can call IAM": (
         "No other account has the actions of IAM. Sign with a key of the first account or of its users."
     ),
+    "object lock: the version has a legal hold": (
+        "A legal hold protects the version. Remove it with PutObjectLegalHold."
+    ),
+    f"{_RETENTION}COMPLIANCE": (
+        "A retention in the mode COMPLIANCE protects the version. No right bypasses it: wait until it ends."
+    ),
+    f"{_RETENTION}GOVERNANCE": (
+        f"{_GOVERNANCE} Wait until it ends, or send x-amz-bypass-governance-retention: true, which needs the "
+        "right s3:BypassGovernanceRetention."
+    ),
     "object lock: ": _LOCKED,
     "Access Denied because object protected by object lock": _LOCKED,
 }
@@ -47,6 +56,12 @@ _BY_REASON = {
 def denial_cause(x: Exchange) -> Cause:
     """It is empty if ``x.refusal`` says all that is known."""
     evidence, reason = evidence_of(x), getattr(x, "refusal", "")
+    if (
+        isinstance(evidence, RefusedAccess)
+        and evidence.permission is BYPASS
+        and reason == f"{_RETENTION}GOVERNANCE"
+    ):
+        return missing_right(x, evidence, start=_GOVERNANCE)
     # An earlier question, whose refusal did not end the request, has also left evidence.
     if isinstance(evidence, RefusedAccess) and reason.endswith(evidence.rule):
         missing = _MISSING.get(reason.removesuffix(evidence.rule))

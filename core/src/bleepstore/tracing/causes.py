@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 
 from bleepstore.exchange import Exchange
 from bleepstore.tracing.access_denied import batch_delete_cause, denial_cause
+from bleepstore.tracing.damaged_link import damaged_link
 from bleepstore.tracing.refused_preflight import refused_preflight
 from bleepstore.tracing.sentences import Cause
 from bleepstore.tracing.unknown_key import unknown_key
@@ -27,6 +28,8 @@ def cause_of(x: Exchange, hosts_of: HostsOfKey = lambda key: (), *, may_guess: b
     """
     if x.error == "SignatureDoesNotMatch":
         return signature_cause(x, hosts_of, may_guess=may_guess)
+    if x.error and (damage := damaged_link(x)):
+        return Cause.of(damage)
     if x.error == "AccessDenied":
         return denial_cause(x)
     if not x.error and hasattr(x, "deletions"):

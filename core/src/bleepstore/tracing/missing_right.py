@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from dataclasses import replace
+from dataclasses import astuple, replace
 
 from bleepstore.access import Identity
 from bleepstore.auth.policies.actions import OF_VERSIONS, OWN_SERVICE, POLICY_ACTIONS
@@ -12,9 +12,12 @@ from bleepstore.auth.policies.decision import RefusedAccess
 from bleepstore.auth.policies.policy_conditions import Condition
 from bleepstore.auth.policies.policy_language import Policy, Statement
 from bleepstore.auth.policy_terms import ARN, NO_LISTING
+from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange
+from bleepstore.http.address import parse_copy_source
+from bleepstore.s3.folder_requests import CHANGES
 from bleepstore.tracing.nearest_right import LISTINGS, nearest_rights, requested_prefix, statements_about
-from bleepstore.tracing.right_probes import Probes
+from bleepstore.tracing.right_probes import Probes, without_waiting
 from bleepstore.tracing.sentences import Cause, command, joined, listed, plain, quoted
 
 _DENY = re.compile(r"(.*) denies (\S+)", re.DOTALL)
@@ -26,24 +29,56 @@ _EXPLAINED = frozenset({*OF_VERSIONS, *OF_VERSIONS.values(), *LISTINGS, "s3:PutO
 """Actions that ``admin explain`` knows, besides those of operations."""
 
 
-def missing_right(x: Exchange, refused: RefusedAccess, missing: str = "") -> Cause:
-    """Values of conditions count as metadata. ``missing`` names the object, if it does not exist."""
+def missing_right(x: Exchange, refused: RefusedAccess, missing: str = "", start: str = "") -> Cause:
+    """Values of conditions count as metadata. ``missing`` names the object, if it does not exist.
+
+    ``start`` is a sentence that comes first.
+    """
     probes, absent = Probes(x, refused), ""
     if missing:
         probes, refused, absent = _for_missing_key(x, probes, refused, missing)
     denial = _DENY.fullmatch(refused.rule)
     actions, holders = ([denial[2]], []) if denial else _missing_actions(probes)
-    rule = f" Reason: {plain(refused.rule, 240).removesuffix('.')}."
-    first = f"{_lack(probes, actions)}{'' if _says_nothing(refused.rule) else rule}"
+    first = _lack(probes, actions) + _reason(refused.rule)
     with_values, without_values = _condition(probes, actions[0], denial[1] if denial else None)
     remedy = _remedy(probes, refused.rule, actions, holders, has_condition=bool(with_values))
-    rights = "; it also ".join(nearest_rights(probes))
-    nearest = rights and f"{_caller(x.identity)} {rights}."
+    rights, change = nearest_rights(probes)
+    nearest = f"{_caller(x.identity)} {'; it also '.join(rights)}." if rights else ""
+    source, source_remedy = _refused_source(x) if refused.permission is x.operation.permission else ("", "")
+    remedies = list(dict.fromkeys((change or remedy, source_remedy)))
+    if x.services.objects.is_read_only and x.operation.name in CHANGES:
+        remedies = ["The store is read-only, so the request would fail with any right."]
     check = "" if with_values else _check(probes, actions[0])
     return Cause(
-        joined(first, absent, with_values, nearest, remedy, check),
-        joined(first, absent, without_values, nearest, remedy, check),
+        joined(start, first, source, absent, with_values, nearest, *remedies, check),
+        joined(start, first, source, absent, without_values, nearest, *remedies, check),
     )
+
+
+def _refused_source(x: Exchange) -> tuple[str, str]:
+    """The right that a refused copy also lacks for its source, and the remedy."""
+    if x.operation.source is None:
+        return "", ""
+    try:
+        bucket_name, key, version = astuple(parse_copy_source(x.headers.get("x-amz-copy-source", "")))
+    except S3Error:
+        return "", ""
+    rows = bucket_name.isascii() and without_waiting(x.services.metadata.object(bucket_name, key, version))
+    if not rows or rows[0] is None:
+        return "", ""
+    source = RefusedAccess(x.operation.source, "", bucket=rows[0], object=rows[1], key=key, version=version)
+    probes = Probes(x, source)
+    if not (rule := probes.refusal(replace(probes.access))):
+        return "", ""
+    denial = _DENY.fullmatch(rule)
+    actions, holders = ([denial[2]], []) if denial else _missing_actions(probes)
+    return _lack(probes, actions) + _reason(rule), _remedy(
+        probes, rule, actions, holders, has_condition=False
+    )
+
+
+def _reason(rule: str) -> str:
+    return "" if _says_nothing(rule) else f" Reason: {plain(rule, 240).removesuffix('.')}."
 
 
 def _for_missing_key(
@@ -84,8 +119,23 @@ def _lack(probes: Probes, actions: list[str]) -> str:
         detail = f", with the prefix {quoted(prefix)}" if prefix else ", with no prefix"
     elif x.operation.source is not None and access.permission.action.startswith("s3:GetObject"):
         detail = ", the source of the copy"
-    resource = "*" if probes.resource == ARN else probes.resource
-    return f"{_caller(access.identity)} lacks {plain(' and '.join(actions))} on {quoted(resource)}{detail}."
+    return f"{_caller(access.identity)} lacks {_right(probes, actions)}{detail}."
+
+
+def _right(probes: Probes, actions: list[str]) -> str:
+    return f"{plain(' and '.join(actions))} on {quoted('*' if probes.resource == ARN else probes.resource)}"
+
+
+def _grant(probes: Probes, actions: list[str]) -> str:
+    """The narrowest right for the request. The words "in a policy" follow it."""
+    access, right = probes.access, _right(probes, actions)
+    if access.permission.action not in LISTINGS or access.bucket is None:
+        return right
+    if (prefix := requested_prefix(access)) is None:
+        return f"{right}, which shows all its keys,"
+    delimiter = value_of("s3:delimiter", access)
+    level = f" and s3:delimiter {quoted(delimiter, 16)}" if delimiter and isinstance(delimiter, str) else ""
+    return f"{right}, with the condition StringEquals on s3:prefix {quoted(prefix)}{level},"
 
 
 def _says_nothing(rule: str) -> bool:
@@ -158,7 +208,7 @@ def _sentences(subject: str, condition: Condition, access: Access) -> tuple[str,
 
 
 def _remedy(probes: Probes, rule: str, actions: list[str], holders: list[str], *, has_condition: bool) -> str:
-    access, wanted = probes.access, plain(" and ".join(actions))
+    access, wanted = probes.access, _grant(probes, actions)
     if _DENY.fullmatch(rule):
         change = "the request or " if has_condition else ""
         return f"No allow overrides a deny: change {change}the rule that denies it."
@@ -166,6 +216,9 @@ def _remedy(probes: Probes, rule: str, actions: list[str], holders: list[str], *
         allow = "Meet the condition, or allow" if has_condition and len(holders) == 1 else "Allow"
         return f"{allow} {wanted} in {plain(', and in '.join(holders), 240)}."
     account, bucket = access.identity.account, access.bucket
+    if getattr(access.exchange, "is_website", False):
+        grant = f": allow {wanted} for the principal `*` in the bucket policy" if _says_nothing(rule) else ""
+        return f"A website ignores signatures, and shows only public objects{grant}."
     if account is None:
         return "The request has no signature: sign it, or use a presigned link."
     if bucket is None or account.acts_as(bucket.owner) or _OBSTACLE.search(rule) or not _says_nothing(rule):

@@ -58,18 +58,40 @@ def statements_about(access: Access, action: str, policies: Iterable[Policy | No
             yield statement
 
 
-def nearest_rights(probes: Probes) -> list[str]:
-    """Phrases such as "may list `a/`, and asked for `a`": the action elsewhere, and another action here."""
+def nearest_rights(probes: Probes) -> tuple[list[str], str]:
+    """Phrases such as "may list `a/`, and asked for `a`": the action elsewhere, and another action here.
+
+    The second result is a sentence with a small change that makes the request fit, if there is one.
+    """
     if probes.is_outside:
-        return []
-    access, phrases = probes.access, []
+        return [], ""
+    access, phrases, change = probes.access, [], ""
     here = _other_action(probes)
     has_places = access.bucket is not None and (
         access.permission.action in LISTINGS or access.key is not None
     )
     if has_places and (place := _nearest_place(probes, access, _name(access))):
         phrases.append(f"may {_right(access, place)}, and asked for {_request(access, place)}")
-    return [*phrases, here] if here else phrases or _any_right(probes)
+        change = _small_change(probes, place)
+    return [*phrases, here] if here else phrases or _any_right(probes), change
+
+
+def _small_change(probes: Probes, place: _Place) -> str:
+    """The allowed name that differs only in a slash at its start or end, or in case, or a missing prefix."""
+    access = probes.access
+    is_listing = access.permission.action in LISTINGS
+    if place.bucket != _bucket(access) or is_listing != access.exchange.operation.name.startswith("List"):
+        return ""  # HeadBucket and the read of a missing object have no prefix to change
+    name = _name(access).lstrip("/")
+    if name and not (name + "/" * is_listing).lower().startswith(place.start.lower()):
+        return ""
+    name = place.start + name[len(place.start) :]
+    moved = _moved(access, _Place(place.bucket, name, ""))
+    if moved is None or not probes.allows(moved):
+        return ""
+    if not is_listing:
+        return f"Use the key {quoted(name)}."
+    return f"Send the prefix {quoted(name)}." if name else "Send an empty prefix."
 
 
 def _plain(access: Access, permission: Permission) -> Access:

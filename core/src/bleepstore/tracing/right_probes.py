@@ -7,6 +7,7 @@ be unknown, and then nothing is claimed.
 from __future__ import annotations
 
 from collections.abc import Coroutine, Iterable
+from copy import copy
 from dataclasses import replace
 from typing import Any, TypeVar
 
@@ -102,7 +103,9 @@ class Probes:
 
     def refusal(self, access: Access) -> str:
         """Why an access is refused; empty if it is allowed, or if that is unknown."""
-        return "" if self.decision(access) in (None, Decision.ALLOW) else refusal(access)
+        if self.decision(access) in (None, Decision.ALLOW):
+            return ""
+        return refusal(replace(access, exchange=copy(access.exchange)))  # the request keeps its evidence
 
     def allowed_by(self, policy: Policy | None) -> list[str]:
         """The needed actions that one policy allows."""
