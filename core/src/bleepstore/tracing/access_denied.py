@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from bleepstore.auth.policies.decision import RefusedAccess
 from bleepstore.auth.refusal_reasons import evidence_of
 from bleepstore.exchange import Exchange
-from bleepstore.s3.authorization import BYPASS
 from bleepstore.terminal import format_time
 from bleepstore.tracing.missing_right import missing_right
 from bleepstore.tracing.sentences import Cause, listed
@@ -58,7 +57,7 @@ def denial_cause(x: Exchange) -> Cause:
     evidence, reason = evidence_of(x), getattr(x, "refusal", "")
     if (
         isinstance(evidence, RefusedAccess)
-        and evidence.permission is BYPASS
+        and evidence.permission.action == "s3:BypassGovernanceRetention"
         and reason == f"{_RETENTION}GOVERNANCE"
     ):
         return missing_right(x, evidence, start=_GOVERNANCE)

@@ -15,7 +15,6 @@ from bleepstore.auth.policy_terms import ARN, NO_LISTING
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange
 from bleepstore.http.address import parse_copy_source
-from bleepstore.s3.folder_requests import CHANGES
 from bleepstore.tracing.nearest_right import LISTINGS, nearest_rights, requested_prefix, statements_about
 from bleepstore.tracing.right_probes import Probes, without_waiting
 from bleepstore.tracing.sentences import Cause, command, joined, listed, plain, quoted
@@ -25,6 +24,8 @@ _OBSTACLE = re.compile(r", but (?!nothing allows)")
 """In a rule: a statement allows the access, and something else prevents it."""
 _SECRET_KEYS = ("aws:referer", "aws:useragent")
 """Policies use these as passwords, so their values are never shown."""
+_CHANGES = ("s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:DeleteBucket")
+"""Actions that a read-only store refuses."""
 _EXPLAINED = frozenset({*OF_VERSIONS, *OF_VERSIONS.values(), *LISTINGS, "s3:PutObject"})
 """Actions that ``admin explain`` knows, besides those of operations."""
 
@@ -46,7 +47,7 @@ def missing_right(x: Exchange, refused: RefusedAccess, missing: str = "", start:
     nearest = f"{_caller(x.identity)} {'; it also '.join(rights)}." if rights else ""
     source, source_remedy = _refused_source(x) if refused.permission is x.operation.permission else ("", "")
     remedies = list(dict.fromkeys((change or remedy, source_remedy)))
-    if x.services.objects.is_read_only and x.operation.name in CHANGES:
+    if x.services.objects.is_read_only and x.operation.permission.action in _CHANGES:
         remedies = ["The store is read-only, so the request would fail with any right."]
     check = "" if with_values else _check(probes, actions[0])
     return Cause(
