@@ -2785,7 +2785,7 @@ components:
         level: {type: string, enum: [debug, info, warning, error]}
     Requests:
       type: object
-      required: [requests, missed, after]
+      required: [requests, missed, after, node]
       additionalProperties: false
       properties:
         requests: {type: array, items: {$ref: "#/components/schemas/Request"}}
@@ -2795,6 +2795,9 @@ components:
         after:
           type: string
           description: The position for the next call.
+        node:
+          type: [string, "null"]
+          description: In a cluster, the node that has answered. The requests of other nodes are not listed.
     Request:
       type: object
       required: [time, id, user, session, operation, method, bucket, key, status, error, rule, cause, whole, in, out, ms, address, console]

@@ -9,7 +9,14 @@ import pytest
 from bleepstore.arguments.bucket_addresses import address
 from bleepstore.cli.admin import output, uploads_command
 
-UPLOAD = {"bucket": "b", "key": "k", "begun": "then", "last_part": None, "parts": 0, "bytes": 0}
+UPLOAD = {
+    "bucket": "b",
+    "key": "k",
+    "begun": "2026-01-31T10:05:00Z",
+    "last_part": None,
+    "parts": 0,
+    "bytes": 0,
+}
 
 
 @pytest.mark.parametrize("as_json", [True, False])

@@ -39,7 +39,7 @@ async def verdict(authenticator: Any, x: Any) -> Any:
 
 
 async def test_signing_key_is_derived_once_a_day(
-    authenticator: Any, ask: Any, signed: Any, derived: list[str]
+    derived: list[str], authenticator: Any, ask: Any, signed: Any
 ) -> None:
     for path in ("/b/k", "/b/l", "/b/m"):
         found = await authenticator.authenticate(ask("GET", path, signed("GET", path)))

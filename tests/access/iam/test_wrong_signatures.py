@@ -14,7 +14,7 @@ from tests.support import query_calls
 from tests.support.accounts import FIRST, Account
 from tests.support.expectations import refused, send
 from tests.support.server import ServerProcess
-from tests.support.traced_requests import signature_cause, traced
+from tests.support.traced_requests import signature_cause, traced, traced_request
 from tests.support.waiting import wait_for
 from tests.support.wire.signed_wire import Wire
 
@@ -118,6 +118,24 @@ def test_link_of_version_2_covers_headers_that_it_does_not_name(own):
         own, url, "PUT", Content_Type="image/png"
     )
     assert "signed without `x-amz-acl`" in cause_of_link(own, url, "PUT", x_amz_acl="private")
+    url = link(own.url, "s3", "put_object", ACL="private", Metadata={"a": "b"})
+    cause = cause_of_link(own, url, "PUT", x_amz_acl="public-read", x_amz_meta_a="b")
+    assert cause.startswith("The link was signed with another value of `x-amz-acl`. Sign")
+    assert "Do not send" in cause_of_link(own, link(own.url, "s3"), Content_Type="application/json")
+
+
+def test_header_in_another_encoding_is_named(own):
+    url = link(own.url, "s3v4", "put_object", ContentDisposition="café")
+    assert "`content-disposition` was signed as UTF-8" in cause_of_link(
+        own, url, "PUT", Content_Disposition="café"
+    )
+
+
+def test_malformed_signature_has_the_message_of_the_reply_as_its_cause(own):
+    reply = send(link(own.url, "s3v4"), "GET", None, {"Authorization": "Bearer hush"})
+    request = traced_request(own, id=reply.headers["x-amz-request-id"])
+    assert request["cause"].startswith("Only one auth mechanism allowed")
+    assert "hush" not in json.dumps(request)
 
 
 def test_missing_signed_header_is_named(own):
@@ -128,7 +146,12 @@ def test_missing_signed_header_is_named(own):
 @VERSIONS
 @pytest.mark.parametrize(
     ("form", "mistake"),
-    [("{}\r\n", "ends with a line break"), ('"{}"', "is in quotes"), ("{}\n", "ends with a line break")],
+    [
+        ("{}\r\n", "ends with a line break"),
+        ("\ufeff{}", "begins with a BOM"),
+        ('"{}"', "is in quotes"),
+        ("{}\n", "ends with a line break"),
+    ],
 )
 @pytest.mark.sample(2)
 def test_secret_with_further_characters_is_described_but_not_shown(own, version, form, mistake):

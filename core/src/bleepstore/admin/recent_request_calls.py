@@ -91,7 +91,8 @@ async def list_requests(call: Call) -> Json:
     requests = requests[-limit:]
     if requests and details:
         await asyncio.to_thread(_add_details, processes, requests)
-    return {"requests": requests, "missed": missed, "after": after}
+    node = call.services.metadata.node or None
+    return {"requests": requests, "missed": missed, "after": after, "node": node}
 
 
 async def can_trace(call: Call) -> bool:

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 
 from bleepstore.access import ANONYMOUS
 from bleepstore.admin.processes import FAILURES, WATCHED, Processes
-from bleepstore.auth.refused_attempts import BAD_CREDENTIALS
 from bleepstore.exchange import EndedReply
 from bleepstore.http.address import MAX_HOST_LENGTH
 from bleepstore.monitoring.access_log import AccessLog
@@ -63,7 +62,7 @@ class Recorder:
             self._failures(reply)
         else:
             self._batches(reply)
-        is_refusal = status == 403 or x.error in BAD_CREDENTIALS
+        is_refusal = status == 403 or (status == 400 and identity is ANONYMOUS)
         is_refusal = is_refusal or (reply.operation == "DeleteObjects" and hasattr(x, "refusal"))
         if is_watched or is_refusal:
             self._tracer.record(reply, is_refusal=is_refusal, is_watched=is_watched)

@@ -48,6 +48,7 @@ _COMMANDS = {
         "keys of the configuration or of BLEEPSTORE_AUTH_ACCESS_KEY and BLEEPSTORE_AUTH_SECRET_KEY"
     ),
     "policy policies group groups iam acl rights permissions grant": _RIGHTS,
+    "cors": f"{_AWS}api put-bucket-cors, or the setting server.cors_origins for all buckets",
     "anonymous public": "`bleepstore serve ./data --bucket NAME:public-read` creates a public bucket",
     "init setup configure install": (
         "`bleepstore serve ./data` creates a store at its first start, and `bleepstore config init` writes a "

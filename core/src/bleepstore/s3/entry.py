@@ -15,7 +15,7 @@ from functools import partial
 from time import perf_counter
 from typing import Any
 
-from bleepstore.auth.refusal_reasons import refusal_reason
+from bleepstore.auth.refusal_reasons import evidence_of, keep_evidence, refusal_reason
 from bleepstore.auth.refused_attempts import RefusedAttempts
 from bleepstore.errors import S3Error
 from bleepstore.exchange import AsgiApplication, Exchange, Handler, Reply, ReplyObserver, Services
@@ -211,6 +211,8 @@ class S3Entry:
         x.error = error.code
         if error.status == 403:
             x.refusal = refusal_reason(x, error)
+        elif error.status == 400 and not hasattr(x, "authentication") and evidence_of(x) is None:
+            keep_evidence(x, error.message)  # a browser or an SDK often does not show it
         # A request that could not be parsed has no headers.
         control = x.raw_path.startswith(CONTROL_PATH) and ACCOUNT_ID in getattr(x, "headers", ())
         return error_reply(error, x.raw_path, x.request_id, self._host_id, control=control)

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
+from bleepstore.auth.refusal_reasons import evidence_of
 from bleepstore.exchange import Exchange
 from bleepstore.tracing.access_denied import batch_delete_cause, denial_cause
 from bleepstore.tracing.damaged_link import damaged_link
 from bleepstore.tracing.refused_preflight import refused_preflight
-from bleepstore.tracing.sentences import Cause
+from bleepstore.tracing.sentences import MAX_CAUSE, Cause, plain
 from bleepstore.tracing.unknown_key import unknown_key
 from bleepstore.tracing.wrong_signatures import HostsOfKey, signature_cause
 
@@ -34,5 +35,7 @@ def cause_of(x: Exchange, hosts_of: HostsOfKey = lambda key: (), *, may_guess: b
         return denial_cause(x)
     if not x.error and hasattr(x, "deletions"):
         return batch_delete_cause(x)
+    if isinstance(message := evidence_of(x), str):  # the signature or the request is malformed
+        return Cause.of(plain(message, MAX_CAUSE))
     explain = _BY_ERROR.get(x.error)
     return Cause.of(explain(x) if explain else "")

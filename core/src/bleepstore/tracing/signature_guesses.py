@@ -15,7 +15,7 @@ from bleepstore.auth.signatures.canonical import canonical_path
 from bleepstore.exchange import Exchange
 from bleepstore.http.address import hostname
 from bleepstore.secret import Secret
-from bleepstore.tracing.sentences import quoted
+from bleepstore.tracing.sentences import listed, quoted
 
 MAX_HOSTS = 14
 USUAL_TYPES = (
@@ -28,6 +28,7 @@ USUAL_TYPES = (
 )
 USUAL_PREFIXES = ("/s3", "/storage", "/minio")
 KEEP_HOST = "Let the proxy keep the Host header with its port (nginx: `proxy_set_header Host $http_host;`)."
+KEEP_METHOD = "A proxy must keep the method (nginx: `proxy_cache_convert_head off;`)."
 KEEP_PATH = "Let the proxy pass the path unchanged (nginx: `proxy_pass` without a path after the port)."
 
 
@@ -72,6 +73,11 @@ def secret_guesses(sent: Signed) -> Iterator[Guess]:
     for variants, mistake in (
         ((f"{secret}\n", f"{secret}\r\n", f"{secret}\r"), from_file),
         ((f"{secret} ",), "ends with a space. Remove the space."),
+        (
+            (f"\ufeff{secret}", f"\ufeff{secret}\r\n"),
+            "begins with a BOM. Save its file as UTF-8 without BOM.",
+        ),
+        ((f'"{secret}"\n',), "is in quotes and ends with a line break. Remove both."),
         ((f" {secret}",), "begins with a space. Remove the space."),
         ((f'"{secret}"', f"'{secret}'"), "is in quotes. Remove them: `docker run --env-file` keeps them."),
     ):
@@ -89,11 +95,12 @@ def _methods(sent: Signed) -> Iterator[Guess]:
         for method in ("GET", "HEAD", "PUT"):
             if method != sent.method:
                 cause = f"The link was signed for {method} and used with {sent.method}."
-                yield replace(sent, method=method), f"{cause} Sign a link for each method."
+                remedy = "Sign a link for each method."
+                if (method, sent.method) == ("HEAD", "GET"):
+                    remedy += f" {KEEP_METHOD}"
+                yield replace(sent, method=method), f"{cause} {remedy}"
     elif sent.method == "GET":
-        cause = "The request was signed for HEAD and arrived as GET."
-        remedy = "Let the proxy keep the method (nginx: `proxy_cache_convert_head off;`)."
-        yield replace(sent, method="HEAD"), f"{cause} {remedy}"
+        yield replace(sent, method="HEAD"), f"It was signed for HEAD and arrived as GET. {KEEP_METHOD}"
 
 
 # --- headers ------------------------------------------------------------------------------------------
@@ -110,12 +117,31 @@ def _headers(x: Exchange, sent: Signed) -> Iterator[Guess]:
                 cause = f"A proxy changed `Accept-Encoding` from `{value}` {change}."
                 # ``identity`` needs no guess, because the server accepts it.
                 yield sent.with_header("accept-encoding", value), f"{cause} Let the proxy keep this header."
-    if sent.version == 2:  # it covers these headers, although a link does not name them
-        added = [name for name, value in sent.headers.items() if value and name != "content-type"]
-        if added and sent.is_link:
-            cause = f"The link was signed without {', '.join(map(quoted, added[:5]))}, and used with it."
-            headers = {**sent.headers, **dict.fromkeys(added)}
-            yield replace(sent, headers=headers), f"{cause} Name the same headers when the link is signed."
+    if sent.version == 2 and sent.is_link:
+        yield from _headers_of_link_v2(x, sent)
+    # Node sends the characters of a value as ISO-8859-1, and its SDK signs them as UTF-8.
+    if foreign := {name: value for name, value in sent.headers.items() if value and not value.isascii()}:
+        headers = {
+            **sent.headers,
+            **{name: text.encode().decode("latin-1") for name, text in foreign.items()},
+        }
+        cause = f"The value of {listed([*foreign])} was signed as UTF-8 and sent as ISO-8859-1."
+        yield replace(sent, headers=headers), f"{cause} Use only ASCII in headers: percent-encode the value."
+
+
+def _headers_of_link_v2(x: Exchange, sent: Signed) -> Iterator[Guess]:
+    """The signature covers headers that the link does not name. The signed ones are in its query."""
+    signed = {name.lower(): value.encode().decode("latin-1") for name, value in x.query.items()}
+    names = [name for name, value in sent.headers.items() if value and value != signed.get(name)]
+    if names := [name for name in names if name != "content-type"]:
+        changed, added = (
+            [name for name in names if name in signed],
+            [name for name in names if name not in signed],
+        )
+        cause = f"The link was signed with another value of {listed(changed)}. " if changed else ""
+        cause += f"The link was signed without {listed(added)}, and used with it. " if added else ""
+        headers = {**sent.headers, **dict.fromkeys(names)}
+        yield replace(sent, headers=headers), f"{cause}Sign the link with the headers that are sent."
 
 
 def _types(x: Exchange, sent: Signed) -> Iterator[Guess]:
@@ -136,7 +162,9 @@ def _types(x: Exchange, sent: Signed) -> Iterator[Guess]:
         if not value:
             cause = f"It was signed with an empty `Content-Type` and sent with {shown}."
             remedy = "Sign the type too (boto3: `ContentType`), or use Signature Version 4 (boto3: `s3v4`)."
-        if is_form:
+        if not value and sent.method != "PUT":
+            remedy = "Do not send this header, or use Signature Version 4 (boto3: `s3v4`)."
+        elif is_form:
             remedy = f"Send the file itself as the body, not a FormData. {remedy}"
         yield sent.with_header("content-type", value), f"{cause} {remedy}"
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import hmac
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache
-from itertools import islice
+from itertools import islice, product
 from typing import TypeAlias
 
 from bleepstore.auth.refusal_reasons import evidence_of
@@ -63,8 +63,8 @@ def signature_cause(x: Exchange, hosts_of: HostsOfKey, *, may_guess: bool) -> Ca
             f"The header {', '.join(map(quoted, missing[:3]))} was signed, but the request does not have it. "
             "Send it with the signed value, and check that no proxy removes it."
         )
-    start = f"{NOTHING_FITS if may_guess else NOT_EXAMINED} Check the client's secret key, and that it"
-    start += f" signed {quoted(x.method)} with these headers: "
+    start = f"{NOTHING_FITS if may_guess else NOT_EXAMINED} Check the client's secret key, and that"
+    start += f" nothing on the way changed the query, the path {quoted(sent.path)} or the signed headers: "
     text = start + _listed(x, sent.headers, with_metadata=True)
     if any(map(_is_metadata, sent.headers)):
         return Cause.of(text, start + _listed(x, sent.headers, with_metadata=False))
@@ -112,10 +112,14 @@ def _check_v4(claim: Claim) -> Check:
         readings = [values]
         if values.get("accept-encoding", "identity") != "identity":  # the server accepts this change
             readings.append({**values, "accept-encoding": "identity"})
-        start = variant.method, path_of(variant.path), query_of(variant.query)
-        for reading in readings:
+        targets = {(path_of(variant.path), query_of(variant.query))}
+        if not variant.is_link:  # the server also accepts what curl signs: the query as it is sent
+            targets.add((variant.path, variant.query))
+        for reading, target in product(readings, targets):
             headers = canonical.canonical_headers(reading, signer.names)
-            request = canonical.canonical_request(*start, headers, signer.signed, claim.payload)
+            request = canonical.canonical_request(
+                variant.method, *target, headers, signer.signed, claim.payload
+            )
             if _is_signature(key, canonical.string_to_sign(claim.date, signer.scope, request), variant):
                 return True
         return False
