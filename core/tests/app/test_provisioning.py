@@ -22,6 +22,7 @@ from bleepstore.settings import (
     UserSettings,
 )
 from bleepstore.sqlite.engine import SqliteEngine
+from bleepstore.sqlite.seals import keep_seals
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
@@ -132,6 +133,7 @@ async def test_start_leaves_the_feature_level_until_a_quota_is_configured(
 
     await level_after_start()
     connection = sqlite3.connect(tmp_path / "metadata.db", isolation_level=None)
+    keep_seals(connection)
     connection.execute("UPDATE state SET feature_level = 1")
     connection.execute("DELETE FROM buckets")
     connection.close()
