@@ -63,7 +63,7 @@ def test_killed_server_keeps_lines_older_than_a_second(serve: Any) -> None:
         s3.put_object(Bucket="photos", Key=f"key-{number}")
     files = first.folder / FOLDER
     first.wait_with_output(
-        lambda: files.is_dir() and len(read(next(files.iterdir()))[0]) == 20, "lines in the file"
+        lambda: [len(read(file)[0]) for file in files.glob("*")] == [20], "lines in the file"
     )
     first.end(signal.SIGKILL)
     second, s3 = serve(str(first.folder / "data"), interval="1h")
