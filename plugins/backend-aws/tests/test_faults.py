@@ -1,10 +1,10 @@
-"""Errors, timeouts, connection resets, and lost or wrong responses."""
+"""Errors, timeouts, connection resets, and wrong responses."""
 
 import asyncio
 import base64
 import hashlib
 import socket
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 from unittest.mock import Mock
 
@@ -13,30 +13,37 @@ import urllib3
 from bleepstore.storage import (
     AccessRefused,
     BackendFailed,
-    Blob,
     BlobMissing,
     Damaged,
     OutOfSpace,
     StorageFault,
     StoreMismatch,
-    Target,
     TokenMismatch,
     Unavailable,
     Unsupported,
-    UploadConflict,
 )
-from bleepstore.storage.native import NativePart, NativeUpload
 from bleepstore.testing.storage import MIB, STORE, random_bytes
 from bleepstore_backend_aws.backend import AwsBackend
 from bleepstore_backend_aws.names import STORE as STORE_MARKER
 
-from tests.support.emulators.aws import Endpoint
+from tests.support.emulators.aws_faults import (
+    ATTEMPTS,
+    HURRIED,
+    LARGE,
+    SMALL,
+    Read,
+    bodies,
+    faults,
+    put,
+    put_beside,
+    stage,
+    storage,
+    timeout,
+)
 from tests.support.emulators.faulty_http import (
     Faults,
     after,
     cut_off,
-    faulty,
-    lost,
     passed_on,
     refused,
     reset,
@@ -44,63 +51,10 @@ from tests.support.emulators.faulty_http import (
     silent,
     stalled,
 )
-from tests.support.emulators.native_writes import staged
+
+__all__ = ["faults", "storage", "timeout"]
 
 pytestmark = [pytest.mark.anyio, pytest.mark.system]  # takes minutes
-
-SMALL = b"a small body"
-LARGE = random_bytes(10 * MIB + 1)
-"""Two parts."""
-bodies = pytest.mark.parametrize("body", [SMALL, LARGE], ids=["small", "large"])
-ATTEMPTS = 2
-HURRIED = 2
-"""Timeout in seconds for tests that wait for it."""
-
-Read = Callable[..., Awaitable[bytes]]
-
-
-@pytest.fixture
-def faults(endpoint: Endpoint) -> Iterator[Faults]:
-    """A proxy between the backend and upstream. Upstream is BleepStore here."""
-    with faulty(endpoint.url) as faults:
-        yield faults
-
-
-@pytest.fixture
-def timeout() -> int:
-    """Timeout in seconds, long enough for a busy machine."""
-    return 60
-
-
-@pytest.fixture
-async def storage(
-    make: Callable[..., AwsBackend],
-    quick_start: None,
-    faults: Faults,
-    timeout: int,
-    monkeypatch: pytest.MonkeyPatch,
-) -> AsyncIterator[AwsBackend]:
-    """A backend with few attempts and short pauses."""
-    monkeypatch.setattr("botocore.retries.standard.ExponentialBackoff.delay_amount", lambda *_: 0.01)
-    storage = make(endpoint_url=faults.endpoint, timeout=timeout, attempts=ATTEMPTS, threads=4)
-    await storage.start(STORE, fresh=True)
-    faults.seen.clear()
-    yield storage
-    faults.disarm()
-    faults.released.set()
-    await storage.stop()
-
-
-async def stage(storage: AwsBackend, body: bytes = SMALL, key: str = "key") -> Any:
-    target = Target(bucket="bucket", key=key, headers={"content-type": "text/plain"}, metadata={"a": "b"})
-    return await staged(storage, body, target)
-
-
-async def put(storage: AwsBackend, body: bytes = SMALL, expect: str | None = None, key: str = "key") -> Blob:
-    staged = await stage(storage, body, key)
-    blob: Blob = await staged.publish(expect=expect)
-    await staged.settle()
-    return blob
 
 
 ERRORS = [
@@ -200,125 +154,6 @@ async def test_a_service_that_is_busy_once_is_asked_again(
     await storage.delete(blob.name, token=blob.token)
 
 
-# --- answers that are lost --------------------------------------------------------------------------
-
-
-@pytest.mark.full
-@pytest.mark.parametrize(
-    ("body", "step"),
-    [
-        (SMALL, {"method": "PUT"}),
-        (LARGE, {"method": "POST", "target": "?uploads"}),
-        (LARGE, {"method": "PUT", "target": ".bleepstore/writes"}),
-        (LARGE, {"method": "PUT", "target": "partNumber=1"}),
-        (LARGE, {"method": "POST", "target": "?uploadId="}),
-    ],
-    ids=["PutObject", "CreateMultipartUpload", "note", "UploadPart", "CompleteMultipartUpload"],
-)
-async def test_an_answer_that_is_lost_after_success_is_no_failure(
-    storage: AwsBackend, faults: Faults, read: Read, body: bytes, step: dict[str, str]
-) -> None:
-    """The first attempt has succeeded, so the precondition of the second is false."""
-    expect: str | None = ""
-    for n in range(2):
-        faults.arm(lost, **step)
-        blob = await put(storage, body + bytes([n]), expect=expect)
-        assert await read(blob) == body + bytes([n])
-        expect = blob.token
-    assert not [fault for fault in faults._armed if fault[1][0]]
-
-
-async def test_a_write_that_another_has_overtaken_is_not_taken_for_our_own(
-    storage: AwsBackend, faults: Faults
-) -> None:
-    """The first attempt fails by accident. Then another program writes, so the second must fail."""
-    staged = await stage(storage, b"late")
-    faults.arm(refused(500, "InternalError"), method="PUT")
-    faults.arm(
-        after(lambda: _put_beside(faults, storage, staged.blob_name)), method="PUT", header="if-none-match"
-    )
-    with pytest.raises(TokenMismatch):
-        await staged.publish(expect="")
-
-
-def _put_beside(faults: Faults, storage: AwsBackend, name: str, body: bytes = b"another's") -> None:
-    """Write an object as another program would."""
-    Endpoint(f"http://{faults.upstream}", 0).client().put_object(**storage.upstream.at(name), Body=body)
-
-
-async def test_a_delete_whose_answer_is_lost_has_deleted(storage: AwsBackend, faults: Faults) -> None:
-    blob = await put(storage)
-    faults.arm(lost, method="DELETE")
-    await storage.delete(blob.name, token=blob.token)
-    assert await storage.stat(blob.name) is None
-
-
-@pytest.mark.parametrize("status", [400, 403])
-async def test_listing_decides_what_a_refused_head_does_not(
-    storage: AwsBackend, faults: Faults, status: int
-) -> None:
-    """Otherwise an interrupted write would never be resolved, and its bucket could not be deleted."""
-    blob = await put(storage, key="key")
-    await put(storage, key="key-2")
-    faults.arm(refused(status), times=99, method="HEAD")
-    found = await storage.stat(blob.name)
-    assert found is not None
-    assert (found.key, found.token, found.size) == ("key", blob.token, blob.size)
-    if status == 400:
-        assert await storage.stat("bucket/ke") is None
-        faults.arm(refused(400, "XMinioInvalidObjectName"), method="GET", target="list-type")
-        assert await storage.stat("bucket/a//b") is None
-    else:
-        with pytest.raises(BackendFailed):
-            await storage.stat("bucket/ke")
-
-
-async def test_a_conflict_of_two_writes_is_asked_about_again(
-    storage: AwsBackend, faults: Faults, read: Read
-) -> None:
-    faults.arm(refused(409, "ConditionalRequestConflict"), times=2, method="PUT")
-    assert await read(await put(storage, expect="")) == SMALL
-    faults.arm(refused(409, "ConditionalRequestConflict"), times=10, method="PUT")
-    with pytest.raises(Unavailable):
-        await put(storage, b"new")
-
-
-async def test_conflict_while_an_upload_is_completed_ends_the_upload(
-    storage: AwsBackend, faults: Faults
-) -> None:
-    """AWS documents that the client must begin a new upload and send all parts again."""
-    target = Target(bucket="bucket", key="key")
-    upload = NativeUpload(name="e" * 32, handle=await storage.begin_upload("e" * 32, target), target=target)
-    part = await storage.stage_part(upload, 1, "f" * 32)
-    await part.write(SMALL)
-    assembly = await storage.stage_upload(upload, [NativePart(number=1, blob=await part.publish())])
-    await assembly.seal()
-    faults.arm(refused(409, "ConditionalRequestConflict"), method="POST")
-    with pytest.raises(UploadConflict):
-        await assembly.publish(expect="")
-    assert [request.method for request in faults.seen].count("POST") == 2  # the first began the upload
-
-
-@pytest.mark.full
-async def test_an_error_in_an_answer_of_success_is_an_error(
-    storage: AwsBackend, faults: Faults, read: Read
-) -> None:
-    """CompleteMultipartUpload and CopyObject send status 200 before they have the result."""
-    error = b"<?xml version='1.0'?><Error><Code>InternalError</Code><Message>late</Message></Error>"
-    staged = await stage(storage, LARGE)
-    await staged.seal()
-    faults.arm(lambda request: request.answer(200, {}, error), times=ATTEMPTS, method="POST")
-    with pytest.raises(Unavailable):
-        await staged.publish(expect="")
-    await staged.discard()
-    assert await storage.stat("bucket/key") is None
-    source = await put(storage, key="source")
-    copy = await storage.stage_copy("c" * 32, source, Target(bucket="bucket", key="copy"))
-    await copy.seal()
-    faults.arm(lambda request: request.answer(200, {}, error), method="PUT")
-    assert await read(await copy.publish(expect="")) == SMALL
-
-
 # --- no answers -------------------------------------------------------------------------------------
 
 
@@ -402,7 +237,7 @@ async def test_a_read_is_never_continued_in_another_state(
 ) -> None:
     blob = await put(storage, LARGE)
     faults.arm(cut_off, method="GET")
-    faults.arm(after(lambda: _put_beside(faults, storage, blob.name)), method="GET")
+    faults.arm(after(lambda: put_beside(faults, storage, blob.name)), method="GET")
     with pytest.raises(TokenMismatch):
         await read(blob)
 
@@ -454,7 +289,7 @@ async def test_bytes_that_are_stored_wrong_are_removed_and_an_etag_that_tells_no
     other = hashlib.md5(b"other bytes").hexdigest()
 
     def store_other(request: Any) -> None:
-        _put_beside(faults, storage, "bucket/key", b"other bytes")
+        put_beside(faults, storage, "bucket/key", b"other bytes")
         request.answer(200, {"etag": f'"{other}"'})
 
     faults.arm(store_other, method="PUT")

@@ -1,10 +1,8 @@
-"""Errors, timeouts, connection resets, and responses that are lost after the call succeeded."""
+"""Errors, timeouts, connection resets, and damaged reads."""
 
 import asyncio
 import secrets
-from collections.abc import AsyncIterator, Callable
-from dataclasses import replace as replace_in
-from typing import Any
+from collections.abc import Callable
 
 import pytest
 from bleepstore.storage import (
@@ -16,7 +14,6 @@ from bleepstore.storage import (
     OutOfSpace,
     StorageFault,
     StoreMismatch,
-    Target,
     TokenMismatch,
     Unavailable,
     Unsupported,
@@ -25,61 +22,26 @@ from bleepstore.testing.storage import MIB, STORE, random_bytes
 from bleepstore_backend_gcp.backend import GcpBackend
 from bleepstore_backend_gcp.names import STORE as STORE_MARKER
 
-from tests.support.emulators.faulty_http import Act, after, closed_port, cut_off, lost, reset, silent, then
+from tests.support.emulators.faulty_http import Act, after, closed_port, cut_off, reset, silent
 from tests.support.emulators.gcp import BUCKET
-from tests.support.emulators.gcp_stub import Stub, refused, shortened, spoilt
-from tests.support.emulators.native_writes import read, staged
+from tests.support.emulators.gcp_faults import (
+    LARGE,
+    NAME,
+    SMALL,
+    bodies,
+    hurry,
+    put,
+    replace,
+    stage,
+    storage,
+    stored,
+)
+from tests.support.emulators.gcp_stub import Stub, refused, spoilt
+from tests.support.emulators.native_writes import read
+
+__all__ = ["storage"]
 
 pytestmark = [pytest.mark.anyio, pytest.mark.system]  # takes minutes
-
-SMALL = b"a small body"
-LARGE = random_bytes(2 * MIB + 1)
-"""Three buffers."""
-NAME = "some/where/bucket/key"
-bodies = pytest.mark.parametrize("body", [SMALL, LARGE], ids=["small", "large"])
-
-
-@pytest.fixture
-async def storage(
-    make: Callable[..., GcpBackend], monkeypatch: pytest.MonkeyPatch
-) -> AsyncIterator[GcpBackend]:
-    """A backend with short pauses and buffers of 1 MiB."""
-    monkeypatch.setattr("bleepstore_backend_gcp.client.MIN_DELAY", 0.01)
-    monkeypatch.setattr("bleepstore_backend_gcp.client.MAX_DELAY", 0.02)
-    monkeypatch.setattr("bleepstore_backend_gcp.client.SLOW_SECONDS", 1)
-    storage = make(timeout=60, deadline=60, threads=4, buffer_mib=1)
-    await storage.start(STORE, fresh=True)
-    yield storage
-    await storage.stop()
-
-
-def hurry(storage: GcpBackend, *, timeout: int = 60, deadline: int = 1) -> None:
-    """Shorten the time for retries. All other calls may take long on a busy machine."""
-    storage.section = replace_in(storage.section, timeout=timeout, deadline=deadline)
-
-
-def target(**metadata: str) -> Target:
-    headers = {"content-type": "text/plain", "cache-control": "no-cache"}
-    return Target(bucket="bucket", key="key", headers=headers, metadata={"a": "b", **metadata})
-
-
-async def stage(storage: GcpBackend, body: bytes = SMALL) -> Any:
-    return await staged(storage, body, target())
-
-
-async def put(storage: GcpBackend, body: bytes = SMALL, expect: str | None = None) -> Blob:
-    blob: Blob = await (await stage(storage, body)).publish(expect=expect)
-    return blob
-
-
-def stored(stub: Stub) -> list[str]:
-    """Names of all objects except the store marker."""
-    return [name for name in stub.service.names(BUCKET) if not name.endswith(".bleepstore/store")]
-
-
-def replace(stub: Stub, body: bytes = b"by another", name: str = NAME) -> None:
-    """Write an object as another program would."""
-    stub.service.store(BUCKET, name, body, {}, {})
 
 
 # --- errors -------------------------------------------------------------------------------------------
@@ -183,163 +145,6 @@ async def test_connection_of_a_refused_read_is_used_again(storage: GcpBackend, s
         with pytest.raises(BackendFailed):
             await storage.open(blob)
     assert len(stub.connections) == before
-
-
-# --- answers that are lost after success --------------------------------------------------------------
-
-
-@bodies
-async def test_publishing_whose_answer_is_lost_is_recognised(storage: GcpBackend, stub: Stub, body: bytes):
-    expect = ""
-    for target in ("uploadType=multipart" if body is SMALL else "rewriteTo",) * 2:
-        staged = await stage(storage, body)
-        await staged.seal()
-        stub.arm(lost, method="POST", target=target)
-        blob = await staged.publish(expect=expect)
-        await staged.settle()
-        assert await read(storage, blob) == body
-        expect = blob.token
-    assert stored(stub) == [NAME]
-
-
-async def test_discard_keeps_an_object_that_was_only_recognised(storage: GcpBackend, stub: Stub):
-    """Another program may have written an equal object."""
-    staged = await stage(storage)
-    stub.arm(lost, method="POST")
-    blob = await staged.publish(expect="")
-    await staged.discard()
-    assert await read(storage, blob) == SMALL
-
-
-@bodies
-async def test_publishing_whose_answer_is_lost_and_that_was_replaced_is_refused(
-    storage: GcpBackend, stub: Stub, body: bytes
-):
-    staged = await stage(storage, body)
-    await staged.seal()
-    stub.arm(then(lambda: replace(stub)), method="POST")
-    with pytest.raises(TokenMismatch):
-        await staged.publish(expect="")
-    await staged.discard()
-    assert stored(stub) == [NAME]
-    assert stub.service.buckets[BUCKET][NAME].data == b"by another"
-
-
-async def test_same_bytes_with_other_metadata_are_not_recognised(storage: GcpBackend, stub: Stub):
-    staged = await stage(storage)
-    stub.arm(then(lambda: replace(stub, SMALL), act=reset), method="POST")
-    with pytest.raises(TokenMismatch):
-        await staged.publish(expect="")
-
-
-async def test_copy_onto_itself_whose_answer_is_lost_is_recognised(storage: GcpBackend, stub: Stub):
-    blob = await put(storage)
-    copy = await storage.stage_copy(secrets.token_hex(16), blob, target(new="1"))
-    await copy.seal()
-    stub.arm(lost, target="rewriteTo")
-    copied = await copy.publish(expect=blob.token)
-    found = await storage.stat(copied.name)
-    assert found is not None
-    assert (found.token, found.metadata) == (copied.token, {"a": "b", "new": "1"})
-
-
-async def test_copy_that_is_asked_again_says_what_is_missing(storage: GcpBackend, stub: Stub):
-    blob = await put(storage)
-    elsewhere = Target(bucket="bucket", key="copy")
-    staged = await storage.stage_copy(secrets.token_hex(16), blob, elsewhere)
-    await staged.seal()
-    stub.arm(then(lambda: replace(stub), act=reset), target="rewriteTo")
-    with pytest.raises(BlobMissing):
-        await staged.publish(expect="")
-    assert stored(stub) == [NAME]
-
-
-async def test_delete_whose_answer_is_lost_is_done(storage: GcpBackend, stub: Stub):
-    blob = await put(storage)
-    stub.arm(lost, method="DELETE")
-    await storage.delete(blob.name, token=blob.token)
-    assert stored(stub) == []
-
-
-@pytest.mark.parametrize("which", [0, 1, 2])
-@pytest.mark.parametrize("act", [lost, reset, silent], ids=["lost", "reset", "silent"])
-async def test_buffer_whose_answer_is_lost_is_not_sent_twice(
-    storage: GcpBackend, stub: Stub, which: int, act: Act
-):
-    hurry(storage, timeout=2 if act is silent else 60, deadline=60)
-    staged = await stage(storage, LARGE[: which * MIB])
-    await staged.finish()  # the previous buffers are sent
-    stub.arm(act, method="PUT")
-    await staged.write(LARGE[which * MIB :])
-    assert await read(storage, await staged.publish(expect="")) == LARGE
-    chunks = [r for r in stub.seen if r.method == "PUT" and r.body]
-    assert len(chunks) == (3 if act is lost else 4)
-    assert stored(stub) == [NAME]
-
-
-async def test_service_may_take_a_part_of_a_buffer(storage: GcpBackend, stub: Stub):
-    stub.arm(shortened, times=2, method="PUT")
-    assert await read(storage, await put(storage, LARGE)) == LARGE
-    assert len([r for r in stub.seen if r.method == "PUT"]) == 5
-
-
-async def test_service_that_takes_nothing_is_unavailable(storage: GcpBackend, stub: Stub):
-    def nothing(request: Any) -> None:
-        request.answer(308, {})
-
-    stub.arm(nothing, times=99, method="PUT")
-    staged = await stage(storage, LARGE[: MIB + 1])
-    with pytest.raises(Unavailable):
-        await staged.seal()
-    await staged.discard()
-    assert stored(stub) == []
-
-
-@pytest.mark.parametrize("status", [404, 410, 503])
-async def test_session_that_is_gone_fails_the_write_and_leaves_nothing(
-    storage: GcpBackend, stub: Stub, status: int
-):
-    staged = await stage(storage, LARGE)
-    await staged.finish()
-    hurry(storage)
-    stub.arm(refused(status), times=999, method="PUT")
-    with pytest.raises(Unavailable):  # the client may send it again
-        await staged.publish(expect="")
-    for _ in range(2):
-        with pytest.raises(StorageFault):  # after an error, all later calls fail
-            await staged.publish(expect="")
-    await staged.discard()
-    assert stored(stub) == []
-    assert stub.service.sessions == {}
-
-
-async def test_bytes_that_change_on_the_way_are_refused(storage: GcpBackend, stub: Stub):
-    def change(request: Any) -> None:
-        request.body = request.body.replace(b"small", b"smell")
-        request.answer(*request.forward())
-
-    stub.arm(change, method="POST")
-    with pytest.raises(BackendFailed):
-        await put(storage)
-    assert stored(stub) == []
-
-    def change_chunk(request: Any) -> None:
-        request.body = b"!" + request.body[1:]
-        request.answer(*request.forward())
-
-    stub.arm(change_chunk, method="PUT")
-    staged = await stage(storage, LARGE)
-    with pytest.raises(StorageFault):
-        await staged.seal()
-    await staged.discard()
-    assert stored(stub) == []
-
-
-async def test_rewrite_may_take_many_calls(storage: GcpBackend, stub: Stub):
-    stub.service.rewritten_at_once = MIB
-    assert await read(storage, await put(storage, LARGE, expect="")) == LARGE
-    assert len([r for r in stub.seen if "rewriteTo" in r.target]) == 3
-    assert stored(stub) == [NAME]
 
 
 # --- silence ------------------------------------------------------------------------------------------
