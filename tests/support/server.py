@@ -241,8 +241,8 @@ class ServerProcess:
 
     def check_rows(self) -> None:
         """Fail if a row of its database differs from its checksum, or if a request has met such a row."""
+        from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows
         from bleepstore.sqlite.schema import connect
-        from bleepstore.sqlite.seal_comparison import find_damaged_rows
 
         with closing(connect(self.data / "metadata.db", read_only=True)) as database:
             assert find_damaged_rows(database) == []

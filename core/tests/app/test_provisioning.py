@@ -21,8 +21,8 @@ from bleepstore.settings import (
     Settings,
     UserSettings,
 )
+from bleepstore.sqlite.checksums.seals import keep_seals
 from bleepstore.sqlite.engine import SqliteEngine
-from bleepstore.sqlite.seals import keep_seals
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 

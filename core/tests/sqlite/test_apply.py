@@ -37,9 +37,9 @@ from bleepstore.metadata.write_times import RecordWriteTimes
 from bleepstore.sqlite.apply.machine import APPLY, State
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD
 from bleepstore.sqlite.apply.usage_counters import COUNT
+from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows
+from bleepstore.sqlite.checksums.seal_filling import FillSeals
 from bleepstore.sqlite.rows import OVERHEAD, USAGE, dump_attributes, load_attributes, usage_values
-from bleepstore.sqlite.seal_comparison import find_damaged_rows
-from bleepstore.sqlite.seal_filling import FillSeals
 from bleepstore.sqlite.shrinking import Shrink
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st

@@ -42,8 +42,8 @@ from bleepstore.metadata.commands import (
     DeleteObject,
 )
 from bleepstore.sqlite.apply.machine import APPLY
-from bleepstore.sqlite.packing import pack, unpack
-from bleepstore.sqlite.seal_filling import FillSeals
+from bleepstore.sqlite.checksums.seal_filling import FillSeals
+from bleepstore.sqlite.concurrency.packing import pack, unpack
 from bleepstore.sqlite.shrinking import Shrink
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st

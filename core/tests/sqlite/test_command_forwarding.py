@@ -21,10 +21,10 @@ from bleepstore.metadata import (
 )
 from bleepstore.metadata.commands import Command, DeleteBucket, PutBucketDocument
 from bleepstore.shares import ACCOUNT
-from bleepstore.sqlite import command_forwarding as remote
-from bleepstore.sqlite import writer_socket
-from bleepstore.sqlite.command_forwarding import HEAD, SUBMITTED, CommandClient, CommandServer
-from bleepstore.sqlite.packing import pack
+from bleepstore.sqlite.concurrency import command_forwarding as remote
+from bleepstore.sqlite.concurrency import writer_socket
+from bleepstore.sqlite.concurrency.command_forwarding import HEAD, SUBMITTED, CommandClient, CommandServer
+from bleepstore.sqlite.concurrency.packing import pack
 
 from tests.support.waiting import PATIENCE
 

@@ -8,8 +8,8 @@ from unittest.mock import patch
 
 import pytest
 from bleepstore.metadata import Attributes, Checksum, ObjectEntry, UploadRecord
-from bleepstore.sqlite import key_listing
-from bleepstore.sqlite.key_listing import objects_page, uploads_page
+from bleepstore.sqlite.listings import key_listing
+from bleepstore.sqlite.listings.key_listing import objects_page, uploads_page
 from bleepstore.sqlite.rows import dump_attributes
 from bleepstore.testing.metadata.listing_tests import model_listing, names
 from hypothesis import HealthCheck, example, given, settings

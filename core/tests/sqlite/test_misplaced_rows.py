@@ -14,8 +14,8 @@ from bleepstore.metadata.commands import CountUsage, CreateBucket, PutBucketDocu
 from bleepstore.metadata.rehearsal_commands import AgeBucket
 from bleepstore.sqlite import schema
 from bleepstore.sqlite.apply.machine import State
+from bleepstore.sqlite.ddl.seal_tables import SEALED
 from bleepstore.sqlite.integrity import is_damage
-from bleepstore.sqlite.seal_tables import SEALED
 
 from core.tests.sqlite.conftest import Database
 from core.tests.sqlite.copy_histories import Commands

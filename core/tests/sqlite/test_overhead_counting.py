@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 from bleepstore.metadata import Reason
 from bleepstore.metadata.commands import PutBucketDocument, SetQuota
-from bleepstore.sqlite import overhead_counting
 from bleepstore.sqlite.apply import usage_counters
+from bleepstore.sqlite.maintenance import overhead_counting
 from bleepstore.testing.metadata import Store
 from bleepstore.testing.metadata.kit_store import refused
 

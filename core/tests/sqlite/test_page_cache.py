@@ -6,8 +6,8 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from bleepstore.sqlite import page_cache as module
-from bleepstore.sqlite.page_cache import PagePrefetcher
+from bleepstore.sqlite.concurrency import page_cache as module
+from bleepstore.sqlite.concurrency.page_cache import PagePrefetcher
 from bleepstore.testing.metadata import Store
 
 pytestmark = pytest.mark.anyio

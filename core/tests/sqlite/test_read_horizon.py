@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from bleepstore.sqlite.read_horizon import ReadHorizon
+from bleepstore.sqlite.concurrency.read_horizon import ReadHorizon
 
 
 @pytest.fixture

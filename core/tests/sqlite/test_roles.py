@@ -9,7 +9,7 @@ from bleepstore.metadata import MetadataBusy, MetadataFailed, MetadataUnavailabl
 from bleepstore.metadata import commands as c
 from bleepstore.sqlite import directory_locks
 from bleepstore.sqlite import engine as engine_module
-from bleepstore.sqlite.command_forwarding import CommandServer
+from bleepstore.sqlite.concurrency.command_forwarding import CommandServer
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.testing.metadata import Store
 

@@ -7,10 +7,11 @@ from contextlib import closing
 import pytest
 from bleepstore.metadata import MetadataDamaged
 from bleepstore.problems import Problems
-from bleepstore.sqlite import engine, seal_filling
+from bleepstore.sqlite import engine
+from bleepstore.sqlite.checksums import seal_filling
+from bleepstore.sqlite.checksums.seal_filling import FillSeals
+from bleepstore.sqlite.ddl.seal_tables import SEALED
 from bleepstore.sqlite.integrity import damaged_metadata
-from bleepstore.sqlite.seal_filling import FillSeals
-from bleepstore.sqlite.seal_tables import SEALED
 from bleepstore.testing.metadata import Store
 from bleepstore.testing.metadata.version_tests import set_versioning
 

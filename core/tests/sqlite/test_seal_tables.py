@@ -3,10 +3,10 @@
 import re
 from pathlib import Path
 
+from bleepstore.sqlite.checksums.seals import begin_seals
+from bleepstore.sqlite.ddl.seal_tables import SEALED, fits, seal
 from bleepstore.sqlite.rows import OBJECT_COLUMNS
 from bleepstore.sqlite.salvaging.table_shapes import table_shapes
-from bleepstore.sqlite.seal_tables import SEALED, fits, seal
-from bleepstore.sqlite.seals import begin_seals
 
 SPECIFICATION = Path(__file__).parents[3] / "specs" / "row-checksums.md"
 

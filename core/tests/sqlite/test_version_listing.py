@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 import pytest
 from bleepstore.metadata.version_ids import place_id
-from bleepstore.sqlite import version_listing
-from bleepstore.sqlite.version_listing import versions_page
+from bleepstore.sqlite.listings import version_listing
+from bleepstore.sqlite.listings.version_listing import versions_page
 
 from tests.support.runs.chance import rounds
 

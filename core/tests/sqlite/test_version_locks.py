@@ -26,7 +26,7 @@ from bleepstore.metadata.watch_commands import ExpireWatches, WatchBucket
 from bleepstore.metadata.write_times import RecordWriteTimes
 from bleepstore.sqlite.apply import key_versions, version_locks
 from bleepstore.sqlite.apply.machine import APPLY, State
-from bleepstore.sqlite.seal_filling import FillSeals
+from bleepstore.sqlite.checksums.seal_filling import FillSeals
 from bleepstore.sqlite.shrinking import Shrink
 
 NewDatabase = Callable[[], sqlite3.Connection]

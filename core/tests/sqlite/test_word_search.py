@@ -6,8 +6,8 @@ import re
 import pytest
 from bleepstore.metadata import Search
 from bleepstore.metadata.word_search import fold
-from bleepstore.sqlite import key_search
 from bleepstore.sqlite.engine import SqliteEngine
+from bleepstore.sqlite.listings import key_search
 from bleepstore.testing.metadata.kit_store import KitBase
 from bleepstore.testing.metadata.search_tests import ORDERS, _all
 

@@ -11,8 +11,8 @@ from types import SimpleNamespace
 
 import boto3
 import pytest
-from bleepstore.sqlite.seal_comparison import find_damaged_rows
-from bleepstore.sqlite.seal_tables import seal
+from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows
+from bleepstore.sqlite.ddl.seal_tables import seal
 from bleepstore.testing import Server
 from bleepstore.testing.events import Events
 from botocore.config import Config

@@ -10,7 +10,7 @@ from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket
 from bleepstore.metadata.commands import PutBucketDocument, SetQuota
 from bleepstore.metadata.object_annotations import Annotation, PutAnnotation
 from bleepstore.pacer import SHARE, Pacer
-from bleepstore.sqlite import copy_quota
+from bleepstore.sqlite.feature_reads import copy_quota
 from bleepstore.testing.metadata.kit_store import refused
 from bleepstore.upkeep import bucket_copying, plugin
 from bleepstore.upkeep.bucket_copying import GIVEN_UP, begin_copy, copy_rows, drop_rows, finish_all

@@ -8,8 +8,8 @@ from bleepstore.metadata import MetadataDamaged, ObjectProperties
 from bleepstore.metadata.commands import CommitObject, Content, SetQuota
 from bleepstore.objects.local import LocalReceived
 from bleepstore.problems import Problems
-from bleepstore.sqlite import seal_task
-from bleepstore.sqlite.seals import keep_seals
+from bleepstore.sqlite.checksums.seals import keep_seals
+from bleepstore.sqlite.maintenance import seal_task
 from bleepstore.testing.metadata.version_tests import set_versioning
 from bleepstore.upkeep.cleanup import AbandonedWrites
 from bleepstore.upkeep.scrub import Scrub

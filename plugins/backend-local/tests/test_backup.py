@@ -25,8 +25,8 @@ from bleepstore.metadata.commands import (
     SetQuota,
 )
 from bleepstore.settings import MetadataSettings, Settings, UpkeepSettings
+from bleepstore.sqlite.checksums.seals import keep_seals
 from bleepstore.sqlite.copying import copy_database
-from bleepstore.sqlite.seals import keep_seals
 from bleepstore.testing.metadata.kit_store import source_of
 from bleepstore.upkeep.cleanup import remove_garbage
 from bleepstore.upkeep.scrub import Finding, Scrub

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from bleepstore.cli.main import main
 from bleepstore.sqlite.backup_files import MAX_SMALL_FILE
-from bleepstore.sqlite.seals import keep_seals
+from bleepstore.sqlite.checksums.seals import keep_seals
 from bleepstore_backend_local.backup import backup as backup_module
 from bleepstore_backend_local.backup import notes
 

@@ -6,7 +6,7 @@ import uuid
 
 import pytest
 from bleepstore.cli.main import main
-from bleepstore.sqlite.past_versions import MARKER
+from bleepstore.sqlite.feature_reads.past_versions import MARKER
 
 from tests.support.accounts import FIRST, SECOND
 from tests.support.iam_policies import allow, deny, policy

@@ -11,13 +11,13 @@ import pytest
 from bleepstore.metadata import MetadataDamaged, MetadataFull
 from bleepstore.metadata import commands as c
 from bleepstore.problems import Problems
-from bleepstore.sqlite.damaged_values import DamagedRow
+from bleepstore.sqlite.checksums.damaged_values import DamagedRow
+from bleepstore.sqlite.checksums.seal_filling import FillSeals
+from bleepstore.sqlite.checksums.seals import sealed_tables
+from bleepstore.sqlite.ddl.seal_tables import SEALED
 from bleepstore.sqlite.disk_reserve import DiskReserve
 from bleepstore.sqlite.integrity import DAMAGED_METADATA, damaged_metadata, find_damage, record_hidden_damage
 from bleepstore.sqlite.schema import connect
-from bleepstore.sqlite.seal_filling import FillSeals
-from bleepstore.sqlite.seal_tables import SEALED
-from bleepstore.sqlite.seals import sealed_tables
 from bleepstore.testing.metadata import Store
 from bleepstore_metadata_raft import damaged_database, in_service
 from bleepstore_metadata_raft.cli.leave import leave

@@ -5,7 +5,7 @@ from contextlib import closing
 
 import boto3
 import pytest
-from bleepstore.sqlite.seals import keep_seals
+from bleepstore.sqlite.checksums.seals import keep_seals
 
 from tests.support.accounts import FIRST
 from tests.support.expectations import refused

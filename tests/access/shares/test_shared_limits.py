@@ -114,7 +114,7 @@ walk.aged_versions, walk.PAGE = endless, 100
 def test_slow_search_does_not_delay_that_of_another_account(tmp_path):
     prelude = """
 import asyncio
-from bleepstore.sqlite import key_search
+from bleepstore.sqlite.listings import key_search
 async def search_slice(db, bucket, search, *more, real=key_search.search_slice):
     if search.text == "slow":
         print("the slow search has begun")

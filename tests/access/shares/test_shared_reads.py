@@ -12,7 +12,8 @@ from tests.support.wire.s3_client import S3Client
 REQUESTS = 20
 SLOW = """
 import asyncio, time
-from bleepstore.sqlite import key_search, reads
+from bleepstore.sqlite.listings import key_search
+from bleepstore.sqlite import reads
 objects_page, search_slice = reads.objects_page, key_search.search_slice
 reads.objects_page = lambda *arguments: time.sleep(0.05) or objects_page(*arguments)
 async def slow_slice(*arguments):

@@ -6,9 +6,9 @@ import shlex
 import sqlite3
 
 import pytest
+from bleepstore.sqlite.checksums.seals import sealed_tables
+from bleepstore.sqlite.ddl.seal_tables import SEALED
 from bleepstore.sqlite.schema import connect
-from bleepstore.sqlite.seal_tables import SEALED
-from bleepstore.sqlite.seals import sealed_tables
 
 from tests.faults.backups.aging_store import HOUR
 from tests.faults.backups.saved_store import FILES, files_in

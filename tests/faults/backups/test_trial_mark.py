@@ -10,8 +10,8 @@ from bleepstore.app.application import create_app
 from bleepstore.app.discovery import discover
 from bleepstore.plugin import API_VERSION, hookimpl
 from bleepstore.settings import Settings
+from bleepstore.sqlite.files.trial_mark import is_trial
 from bleepstore.sqlite.schema import FEATURE_LEVEL
-from bleepstore.sqlite.trial_mark import is_trial
 
 from tests.faults.backups.test_restore import BEFORE_DATABASE, restore
 from tests.support.commands import run

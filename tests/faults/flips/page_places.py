@@ -8,7 +8,7 @@ from collections import defaultdict
 from pathlib import Path
 from typing import NamedTuple
 
-from bleepstore.sqlite.seal_tables import SEALED
+from bleepstore.sqlite.ddl.seal_tables import SEALED
 
 from tests.faults.salvage.database_damage import PAGE, opened
 

@@ -7,7 +7,7 @@ import sqlite3
 from pathlib import Path
 from typing import Any
 
-from bleepstore.sqlite.seals import keep_seals
+from bleepstore.sqlite.checksums.seals import keep_seals
 
 PAGE = 4096
 

@@ -28,9 +28,9 @@ from bleepstore.metadata.encryption import stored_size
 from bleepstore.objects.encryption.ciphers import ObjectKey
 from bleepstore.objects.encryption.customer_keys import CustomerKey
 from bleepstore.sqlite.apply.machine import State
+from bleepstore.sqlite.checksums.seal_filling import UNFINISHED, FillSeals, fill_seals
 from bleepstore.sqlite.rows import load_attributes
 from bleepstore.sqlite.schema import open_writer
-from bleepstore.sqlite.seal_filling import UNFINISHED, FillSeals, fill_seals
 
 from tests.faults.salvage.database_damage import opened
 from tests.release.releases.feature_store import FeatureStore

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from bleepstore.backups.recorded_runs import recorded_runs
-from bleepstore.sqlite.wal_frames import USUAL_SIZE, read_frames
+from bleepstore.sqlite.files.wal_frames import USUAL_SIZE, read_frames
 from bleepstore.terminal import CommandFailed
 from bleepstore_metadata_raft.cli.leave import leave
 

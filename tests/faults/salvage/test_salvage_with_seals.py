@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from bleepstore.sqlite.seal_tables import SEALED, seal
-from bleepstore.sqlite.seals import sealed_tables
+from bleepstore.sqlite.checksums.seals import sealed_tables
+from bleepstore.sqlite.ddl.seal_tables import SEALED, seal
 
 from tests.faults.salvage.damages import Damages
 from tests.faults.salvage.database_damage import (

@@ -18,8 +18,8 @@ from bleepstore.app import create_app
 from bleepstore.metadata import ObjectProperties
 from bleepstore.metadata.commands import CommitObject, Content
 from bleepstore.settings import MetadataSettings, Settings
+from bleepstore.sqlite.checksums.seals import keep_seals
 from bleepstore.sqlite.plugin import SqliteSettings
-from bleepstore.sqlite.seals import keep_seals
 from bleepstore.terminal import NO_STORE
 from bleepstore.upkeep.cleanup import remove_garbage
 from bleepstore.upkeep.scrub import Finding, Scrub

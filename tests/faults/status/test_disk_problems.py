@@ -5,8 +5,8 @@ import subprocess
 from contextlib import contextmanager
 
 import pytest
-from bleepstore.sqlite.disk_problems import disk_problems
 from bleepstore.sqlite.disk_reserve import nearly_full_below
+from bleepstore.sqlite.files.disk_problems import disk_problems
 from botocore.exceptions import ClientError
 
 from tests.support.encryption import MIB, content, encrypting_server

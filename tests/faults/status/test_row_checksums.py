@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 from bleepstore.cli.admin.protection_lines import protection_rows
-from bleepstore.sqlite.seals import keep_seals
+from bleepstore.sqlite.checksums.seals import keep_seals
 from botocore.exceptions import ClientError
 
 from tests.support.commands import run_command

@@ -25,7 +25,7 @@ OBJECTS = {"a": b"small", "b": bytes(LARGE)}
 SIZE = sum(map(len, OBJECTS.values()))
 HELD_COPIES = """
 import asyncio, os
-from bleepstore.sqlite.copy_reads import SqliteCopyReads
+from bleepstore.sqlite.feature_reads.copy_reads import SqliteCopyReads
 unfinished = SqliteCopyReads.unfinished
 async def when_released(self):
     while os.path.exists({path!r}):

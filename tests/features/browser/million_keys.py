@@ -7,7 +7,7 @@ from contextlib import closing
 from typing import NamedTuple
 
 import boto3
-from bleepstore.sqlite.seals import keep_seals
+from bleepstore.sqlite.checksums.seals import keep_seals
 
 from tests.features.browser.webdriver import Browser
 from tests.support.accounts import FIRST

@@ -203,7 +203,7 @@ def test_release_0_3_opens_a_store_that_crashed_with_a_listener(tmp_path):
         server.stop()
         server.code, server.settings = {}, {"upkeep": {"interval": 1}}
         server.prelude = (
-            "from bleepstore.sqlite import watch_reads\nfrom bleepstore.upkeep import cleanup\n"
+            "from bleepstore.sqlite.feature_reads import watch_reads\nfrom bleepstore.upkeep import cleanup\n"
             "expired, expire = watch_reads.SqliteWatchReads.has_expired, cleanup.ExpireWatches\n"
             "watch_reads.SqliteWatchReads.has_expired = lambda self, now: expired(self, now + 60_000)\n"
             "cleanup.ExpireWatches = lambda id, at: expire(id=id, at=at + 60_000)"

@@ -7,7 +7,7 @@ from contextlib import closing
 from itertools import pairwise
 
 import pytest
-from bleepstore.sqlite.seals import keep_seals
+from bleepstore.sqlite.checksums.seals import keep_seals
 
 from tests.features.replication.replication_load import QUICK, foreign, listed, without_ids, writes
 from tests.support.accounts import FIRST, SECOND, Account

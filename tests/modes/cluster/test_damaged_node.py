@@ -10,11 +10,11 @@ from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
+from bleepstore.sqlite.checksums.seals import sealed_tables
+from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.files.wal_frames import USUAL_SIZE, read_frames
 from bleepstore.sqlite.integrity import find_damage
 from bleepstore.sqlite.schema import connect
-from bleepstore.sqlite.seal_tables import SEALED
-from bleepstore.sqlite.seals import sealed_tables
-from bleepstore.sqlite.wal_frames import USUAL_SIZE, read_frames
 from botocore.exceptions import ClientError
 
 from tests.modes.cluster.log_damage import flip_bit, log_folder

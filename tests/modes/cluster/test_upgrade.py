@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 from bleepstore.problems import Problems
+from bleepstore.sqlite.checksums.seals import sealed_tables
+from bleepstore.sqlite.ddl.seal_tables import SEALED
 from bleepstore.sqlite.integrity import DAMAGED_METADATA, damaged_metadata, find_damage
 from bleepstore.sqlite.schema import connect
-from bleepstore.sqlite.seal_tables import SEALED
-from bleepstore.sqlite.seals import sealed_tables
 from bleepstore_backend_local.blobs.label_attribute import read_label
 
 from tests.support import stored_versions

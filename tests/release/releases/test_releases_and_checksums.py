@@ -4,10 +4,10 @@ import shutil
 from contextlib import closing, contextmanager
 
 import pytest
+from bleepstore.sqlite.checksums.seals import sealed_tables
 from bleepstore.sqlite.copying import first_damage
+from bleepstore.sqlite.ddl.seal_tables import SEALED
 from bleepstore.sqlite.schema import connect
-from bleepstore.sqlite.seal_tables import SEALED
-from bleepstore.sqlite.seals import sealed_tables
 
 from tests.support.commands import run, run_release
 from tests.support.encryption import content, key_file

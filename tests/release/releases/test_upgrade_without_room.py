@@ -6,10 +6,10 @@ from contextlib import closing
 import pytest
 from bleepstore.metadata.commands import DeleteObject
 from bleepstore.sqlite import schema
+from bleepstore.sqlite.checksums.seals import has_seal_tables, sealed_tables
 from bleepstore.sqlite.copying import first_damage
+from bleepstore.sqlite.ddl.seal_tables import SEALED
 from bleepstore.sqlite.engine import SqliteEngine
-from bleepstore.sqlite.seal_tables import SEALED
-from bleepstore.sqlite.seals import has_seal_tables, sealed_tables
 from bleepstore.sqlite.snapshot import SnapshotEngine
 
 from tests.support.releases.archives import LAST_RELEASE, archive_of, unpack

@@ -16,9 +16,9 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, TypeVar
 
+from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows
+from bleepstore.sqlite.ddl.seal_tables import SEALED
 from bleepstore.sqlite.schema import connect
-from bleepstore.sqlite.seal_comparison import find_damaged_rows
-from bleepstore.sqlite.seal_tables import SEALED
 from bleepstore.storage import StorageFault
 from bleepstore_metadata_raft.cluster_status import cluster_status
 from bleepstore_metadata_raft.internal_http.client import Client

@@ -20,7 +20,7 @@ from bleepstore.metadata.object_annotations import ANNOTATED
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.objects.name_rules import stored_key
 from bleepstore.sqlite.apply import overhead
-from bleepstore.sqlite.past_versions import MARKER
+from bleepstore.sqlite.feature_reads.past_versions import MARKER
 
 MAX_ANNOTATIONS = 1000
 """An object cannot have more."""

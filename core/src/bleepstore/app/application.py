@@ -77,7 +77,7 @@ from bleepstore.s3.cors_headers import allows_origin
 from bleepstore.s3.entry import S3Entry
 from bleepstore.s3.router import OperationTable, RouteConflict
 from bleepstore.settings import ConfigError, Settings
-from bleepstore.sqlite.trial_mark import is_trial
+from bleepstore.sqlite.files.trial_mark import is_trial
 from bleepstore.storage import StorageBackend, StorageFault
 from bleepstore.terminal import NO_STORE, CommandFailed
 from bleepstore.upkeep.event_delivery import NewSinks, delivery

@@ -24,7 +24,8 @@ from bleepstore.exchange import Services
 from bleepstore.interprocess import shared_memory, system
 from bleepstore.monitoring.printed_commands import PrintedCommands
 from bleepstore.settings import Settings
-from bleepstore.sqlite import directory_locks, packing
+from bleepstore.sqlite import directory_locks
+from bleepstore.sqlite.concurrency import packing
 from bleepstore.storage.disk_files import write_all
 
 POLL_INTERVAL = 0.1

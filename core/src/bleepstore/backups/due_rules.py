@@ -12,7 +12,7 @@ from bleepstore.metadata import BucketRecord, MetadataEngine
 from bleepstore.metadata.lifecycle_rules import Due, next_midnight
 from bleepstore.monitoring.clock_guard import DOCUMENT, MAX_DAYS, ClockRecord
 from bleepstore.settings import LifecycleSettings
-from bleepstore.sqlite.newest_write import newest_write
+from bleepstore.sqlite.feature_reads.newest_write import newest_write
 from bleepstore.sqlite.schema import connect
 from bleepstore.sqlite.snapshot import SnapshotEngine
 from bleepstore.upkeep.stored_rules import DOCUMENTS, aged_versions, stored_rules, uploads

@@ -45,7 +45,7 @@ from bleepstore.server import logs, startup
 from bleepstore.server.heap_trimmer import use_one_heap
 from bleepstore.server.sockets import BindFailed, PortRefused, bind_with_retries
 from bleepstore.settings import Settings
-from bleepstore.sqlite.trial_mark import is_trial
+from bleepstore.sqlite.files.trial_mark import is_trial
 from bleepstore.terminal import CommandFailed, format_duration, print_result
 
 if TYPE_CHECKING:

@@ -18,7 +18,7 @@ from bleepstore.config.served_folder import ServedFolder, configured_folder, pat
 from bleepstore.config.server_files import ServerFile, code_files, further_files, is_importable, named_files
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.settings import ConfigError, Settings
-from bleepstore.sqlite.trial_mark import is_trial
+from bleepstore.sqlite.files.trial_mark import is_trial
 
 MOUNTS = Path("/proc/self/mountinfo")
 MAX_STEPS = 100

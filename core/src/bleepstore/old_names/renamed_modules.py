@@ -22,8 +22,23 @@ VERSION_1 = {
     "operations": "access and bleepstore.exchange",
 }
 """The modules in ``old_names``, and the modules that plugins import today."""
+MOVED_IN_SQLITE = {
+    "concurrency": "command_forwarding packing page_cache read_horizon writer_socket",
+    "ddl": "annotation_tables copy_tables job_tables replication_tables restore_table tables watch_tables",
+    "feature_reads": "aged_versions annotation_reads copy_differences copy_reads job_reads past_versions "
+    "rehearsal_reads replication_lookups replication_reads watch_reads write_evidence",
+    "files": "disk_problems file_modes wal_frames wal_mismatch",
+    "listings": "key_listing key_search version_copy_file version_listing",
+    "maintenance": "database_measures overhead_counting",
+}
+"""The folders of ``sqlite``, with the modules that were directly in ``sqlite`` until release 0.5."""
 RENAMED = {
     **{f"bleepstore.{name}": f"bleepstore.old_names.{name}" for name in VERSION_1},
+    **{
+        f"bleepstore.sqlite.{name}": f"bleepstore.sqlite.{folder}.{name}"
+        for folder, names in MOVED_IN_SQLITE.items()
+        for name in names.split()
+    },
     "bleepstore.metadata.locks": "bleepstore.metadata.default_retention",
     "bleepstore.objects.gateway.adoption": "bleepstore.objects.gateway.upstream_changes",
     "bleepstore.objects.gateway.intents": "bleepstore.objects.gateway.intent_resolution",
@@ -32,7 +47,7 @@ RENAMED = {
     "bleepstore.objects.gateway.uploads": "bleepstore.objects.gateway.upstream_uploads",
     "bleepstore.objects.names": "bleepstore.objects.name_rules",
     "bleepstore.objects.stores": "bleepstore.objects.store_factory",
-    "bleepstore.sqlite.aging": "bleepstore.sqlite.aged_versions",
+    "bleepstore.sqlite.aging": "bleepstore.sqlite.feature_reads.aged_versions",
     "bleepstore.sqlite.apply.adoption": "bleepstore.sqlite.apply.adopt_object",
     "bleepstore.sqlite.apply.buckets": "bleepstore.sqlite.apply.bucket_commands",
     "bleepstore.sqlite.apply.conditions": "bleepstore.sqlite.apply.preconditions",
@@ -46,12 +61,12 @@ RENAMED = {
     "bleepstore.sqlite.apply.uploads": "bleepstore.sqlite.apply.upload_commands",
     "bleepstore.sqlite.apply.usage": "bleepstore.sqlite.apply.usage_counters",
     "bleepstore.sqlite.apply.versions": "bleepstore.sqlite.apply.key_versions",
-    "bleepstore.sqlite.folded": "bleepstore.sqlite.wal_mismatch",
-    "bleepstore.sqlite.forwarding": "bleepstore.sqlite.command_forwarding",
-    "bleepstore.sqlite.listing": "bleepstore.sqlite.key_listing",
+    "bleepstore.sqlite.folded": "bleepstore.sqlite.files.wal_mismatch",
+    "bleepstore.sqlite.forwarding": "bleepstore.sqlite.concurrency.command_forwarding",
+    "bleepstore.sqlite.listing": "bleepstore.sqlite.listings.key_listing",
     "bleepstore.sqlite.locks": "bleepstore.sqlite.directory_locks",
-    "bleepstore.sqlite.measures": "bleepstore.sqlite.database_measures",
-    "bleepstore.sqlite.modes": "bleepstore.sqlite.file_modes",
+    "bleepstore.sqlite.measures": "bleepstore.sqlite.maintenance.database_measures",
+    "bleepstore.sqlite.modes": "bleepstore.sqlite.files.file_modes",
     "bleepstore.sqlite.place": "bleepstore.sqlite.moved_database",
     "bleepstore.sqlite.records": "bleepstore.sqlite.rows",
     "bleepstore.sqlite.threads": "bleepstore.sqlite.statement_threads",

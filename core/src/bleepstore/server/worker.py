@@ -34,7 +34,7 @@ from bleepstore.server import logs
 from bleepstore.server.heap_trimmer import use_one_heap
 from bleepstore.server.rebalancer import POLL_INTERVAL, Rebalancer
 from bleepstore.settings import Settings
-from bleepstore.sqlite import packing
+from bleepstore.sqlite.concurrency import packing
 from bleepstore.terminal import DONE, FAILED, CommandFailed, print_error
 
 if TYPE_CHECKING:

@@ -14,11 +14,11 @@ from typing import NamedTuple
 
 from bleepstore.auth.users.iam_records import key_document
 from bleepstore.metadata.job_records import CANCELLABLE, DRY_RUN, NEW, PREPARING, RESTORED, SUSPENDED
+from bleepstore.sqlite.checksums.seals import keep_seals, trust_restore
+from bleepstore.sqlite.ddl.tables import NOTES_TABLE
+from bleepstore.sqlite.files.trial_mark import mark_as_trial
 from bleepstore.sqlite.restore_notes import LAST_RESTORE, note_name
 from bleepstore.sqlite.schema import migrate
-from bleepstore.sqlite.seals import keep_seals, trust_restore
-from bleepstore.sqlite.tables import NOTES_TABLE
-from bleepstore.sqlite.trial_mark import mark_as_trial
 
 JUMP_WITHOUT_CLOCK = 10**10
 """Added to a sequence number that is ahead of the clock."""

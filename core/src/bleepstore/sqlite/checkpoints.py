@@ -25,8 +25,8 @@ from pathlib import Path
 
 from bleepstore.metadata import MetadataBusy
 from bleepstore.sqlite.disk_reserve import MAX_RESERVE, DiskReserve
+from bleepstore.sqlite.files.wal_mismatch import FoldedNote
 from bleepstore.sqlite.schema import connect
-from bleepstore.sqlite.wal_mismatch import FoldedNote
 from bleepstore.storage.disk_files import sync_file
 
 LOG_PAGES = 4000

@@ -9,8 +9,8 @@ import sqlite3
 from collections.abc import Iterator
 from pathlib import Path
 
+from bleepstore.sqlite.concurrency.read_horizon import BACKUP, ReadHorizon
 from bleepstore.sqlite.integrity import find_damage, is_damage
-from bleepstore.sqlite.read_horizon import BACKUP, ReadHorizon
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage.disk_files import open_lock
 

@@ -37,23 +37,23 @@ from bleepstore.metadata.commands import Command
 from bleepstore.sqlite import directory_locks
 from bleepstore.sqlite.checkpoints import Checkpoints, fold_log
 from bleepstore.sqlite.claims import check_unclaimed
-from bleepstore.sqlite.command_forwarding import CommandClient, CommandServer
 from bleepstore.sqlite.command_queue import CommandQueue
-from bleepstore.sqlite.database_measures import measures, seal_measures
+from bleepstore.sqlite.concurrency.command_forwarding import CommandClient, CommandServer
+from bleepstore.sqlite.concurrency.read_horizon import ReadHorizon
+from bleepstore.sqlite.concurrency.writer_socket import check_private, socket_elsewhere
 from bleepstore.sqlite.disk_reserve import DiskReserve
 from bleepstore.sqlite.integrity import with_remedy
+from bleepstore.sqlite.maintenance.database_measures import measures, seal_measures
+from bleepstore.sqlite.maintenance.overhead_counting import count_overhead
+from bleepstore.sqlite.maintenance.seal_task import fill_in_background
 from bleepstore.sqlite.moved_database import DatabasePath
-from bleepstore.sqlite.overhead_counting import count_overhead
-from bleepstore.sqlite.read_horizon import ReadHorizon
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.reads import SqliteReads
 from bleepstore.sqlite.scan import Scan
 from bleepstore.sqlite.schema import connect, open_writer
-from bleepstore.sqlite.seal_task import fill_in_background
 from bleepstore.sqlite.shrinking import Shrinking
 from bleepstore.sqlite.statement_threads import in_thread
 from bleepstore.sqlite.writer import Writer
-from bleepstore.sqlite.writer_socket import check_private, socket_elsewhere
 from bleepstore.storage import Measure
 from bleepstore.storage.disk_files import is_present, make_folder
 

@@ -19,11 +19,11 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bleepstore.metadata import MetadataFailed
+from bleepstore.sqlite.ddl.seal_tables import seal_statements
+from bleepstore.sqlite.ddl.tables import DDL, LATER_COLUMNS
 from bleepstore.sqlite.file_uri import file_uri
 from bleepstore.sqlite.integrity import is_damage
 from bleepstore.sqlite.schema import FEATURE_LEVEL
-from bleepstore.sqlite.seal_tables import seal_statements
-from bleepstore.sqlite.tables import DDL, LATER_COLUMNS
 
 MAX_STATEMENT = 16 * 1024
 """The longest statement of a release has fewer than 1,000 characters."""

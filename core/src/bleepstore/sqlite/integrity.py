@@ -12,7 +12,7 @@ from pathlib import Path
 
 from bleepstore.metadata import MetadataDamaged, MetadataUnavailable
 from bleepstore.problems import Problem, Problems
-from bleepstore.sqlite.damaged_values import MAX_FINDINGS, MISMATCH, any_text
+from bleepstore.sqlite.checksums.damaged_values import MAX_FINDINGS, MISMATCH, any_text
 from bleepstore.storage import Damaged
 
 DAMAGED_METADATA = "damaged-metadata"
@@ -95,7 +95,7 @@ def is_damage(error: BaseException) -> bool:
 
 def find_damage(database: sqlite3.Connection) -> Sequence[str]:
     """The first findings; empty if there is no damage. Reads the whole file. Raises sqlite3.Error."""
-    from bleepstore.sqlite.seal_comparison import find_damaged_rows
+    from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows
 
     return find_broken_structure(database) or find_damaged_rows(database)
 

@@ -51,7 +51,7 @@ async def find_full_disks(services: Services) -> Iterable[Problem]:
             short[content] = size, free
     if not short:
         return ()
-    from bleepstore.sqlite.disk_problems import disk_problems, several_disks_problems
+    from bleepstore.sqlite.files.disk_problems import disk_problems, several_disks_problems
 
     if disks := await services.storage.disks():
         file_system = None if services.directory is None else services.directory.stat().st_dev

@@ -31,9 +31,18 @@ from bleepstore.metadata.bucket_copies import HIDDEN, HiddenName
 from bleepstore.metadata.commands import REPLICATION_LEVEL
 from bleepstore.metadata.version_ids import NULL_VERSION, version_seq
 from bleepstore.shares import SharedThreads
+from bleepstore.sqlite.checksums.seals import (
+    NEWEST,
+    attach_empty_seals,
+    check,
+    check_no_null,
+    check_where,
+    has_seal_tables,
+)
+from bleepstore.sqlite.concurrency.page_cache import NOTICEABLE, PagePrefetcher
+from bleepstore.sqlite.concurrency.read_horizon import ReadHorizon
+from bleepstore.sqlite.ddl.seal_tables import seal
 from bleepstore.sqlite.integrity import DamagedInline, record_damage, unreadable
-from bleepstore.sqlite.page_cache import NOTICEABLE, PagePrefetcher
-from bleepstore.sqlite.read_horizon import ReadHorizon
 from bleepstore.sqlite.rows import (
     BUCKET_COLUMNS,
     GARBAGE_COLUMNS,
@@ -55,15 +64,6 @@ from bleepstore.sqlite.rows import (
     upload_record,
 )
 from bleepstore.sqlite.schema import connect
-from bleepstore.sqlite.seal_tables import seal
-from bleepstore.sqlite.seals import (
-    NEWEST,
-    attach_empty_seals,
-    check,
-    check_no_null,
-    check_where,
-    has_seal_tables,
-)
 
 T = TypeVar("T")
 

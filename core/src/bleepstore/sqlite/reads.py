@@ -46,21 +46,24 @@ from bleepstore.metadata.rehearsal_commands import RehearsalReads
 from bleepstore.metadata.replication import ReplicationReads
 from bleepstore.metadata.version_ids import place_id
 from bleepstore.metadata.watch_commands import WatchReads
-from bleepstore.sqlite import task_reads
-from bleepstore.sqlite.aged_versions import aged_versions
-from bleepstore.sqlite.annotation_reads import SqliteAnnotationReads
 from bleepstore.sqlite.apply.dialect_note import DIALECT_QUERY
 from bleepstore.sqlite.apply.references import segment_spans
 from bleepstore.sqlite.apply.upkeep_commands import FIRST_ACCOUNT
-from bleepstore.sqlite.copy_reads import SqliteCopyReads
-from bleepstore.sqlite.intact_pages import checked_page
-from bleepstore.sqlite.job_reads import SqliteJobReads
-from bleepstore.sqlite.key_listing import objects_page, uploads_page
-from bleepstore.sqlite.key_ranges import KeyRange
-from bleepstore.sqlite.read_horizon import ReadHorizon
+from bleepstore.sqlite.checksums.seals import check, checked_rows
+from bleepstore.sqlite.concurrency.read_horizon import ReadHorizon
+from bleepstore.sqlite.feature_reads import task_reads
+from bleepstore.sqlite.feature_reads.aged_versions import aged_versions
+from bleepstore.sqlite.feature_reads.annotation_reads import SqliteAnnotationReads
+from bleepstore.sqlite.feature_reads.copy_reads import SqliteCopyReads
+from bleepstore.sqlite.feature_reads.intact_pages import checked_page
+from bleepstore.sqlite.feature_reads.job_reads import SqliteJobReads
+from bleepstore.sqlite.feature_reads.rehearsal_reads import SqliteRehearsalReads
+from bleepstore.sqlite.feature_reads.replication_reads import SqliteReplicationReads
+from bleepstore.sqlite.feature_reads.watch_reads import SqliteWatchReads
+from bleepstore.sqlite.listings.key_listing import objects_page, uploads_page
+from bleepstore.sqlite.listings.key_ranges import KeyRange
+from bleepstore.sqlite.listings.version_listing import versions_page
 from bleepstore.sqlite.reader import LEVEL, Reader
-from bleepstore.sqlite.rehearsal_reads import SqliteRehearsalReads
-from bleepstore.sqlite.replication_reads import SqliteReplicationReads
 from bleepstore.sqlite.restore_notes import LAST_RESTORE, RESTORE_BEFORE_SEQ
 from bleepstore.sqlite.rows import (
     BUCKET_COLUMNS,
@@ -74,9 +77,6 @@ from bleepstore.sqlite.rows import (
     usage_values,
 )
 from bleepstore.sqlite.scan import Scan
-from bleepstore.sqlite.seals import check, checked_rows
-from bleepstore.sqlite.version_listing import versions_page
-from bleepstore.sqlite.watch_reads import SqliteWatchReads
 from bleepstore.storage import ENDINGS, Blob
 
 if TYPE_CHECKING:
@@ -366,7 +366,7 @@ class SqliteReads(MetadataEngine):
 
     async def newest_write(self, before: int) -> int | None:
         """The time of the newest write up to ``before``. It reads all versions."""
-        from bleepstore.sqlite.newest_write import search_newest_write
+        from bleepstore.sqlite.feature_reads.newest_write import search_newest_write
 
         return await search_newest_write(self._path, before)
 
@@ -382,14 +382,16 @@ class SqliteReads(MetadataEngine):
     async def objects_at(
         self, bucket: int, time: int, *, prefix: str, delimiter: str, after: str, limit: int
     ) -> PastListing:
-        from bleepstore.sqlite.past_versions import objects_at  # here, because few servers need it
+        from bleepstore.sqlite.feature_reads.past_versions import (
+            objects_at,  # here, because few servers need it
+        )
 
         return await self._reader.long(
             lambda db: objects_at(db, bucket, time, prefix, delimiter, after, limit)
         )
 
     async def changed_keys(self, bucket: int, time: int, *, prefix: str, after: str) -> ChangedKeys:
-        from bleepstore.sqlite.past_versions import TABLES, changed_keys
+        from bleepstore.sqlite.feature_reads.past_versions import TABLES, changed_keys
 
         keys = KeyRange.of_bucket(TABLES, bucket, prefix, after)
         return await checked_page(

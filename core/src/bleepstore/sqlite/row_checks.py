@@ -7,8 +7,8 @@ from collections.abc import Sequence
 
 from bleepstore.metadata.encryption import BLOCK, TAG
 from bleepstore.sqlite.apply.usage_counters import has_damaged_counters
-from bleepstore.sqlite.damaged_values import MAX_FINDINGS, any_text
-from bleepstore.sqlite.row_descriptions import holders_of_blobs
+from bleepstore.sqlite.checksums.damaged_values import MAX_FINDINGS, any_text
+from bleepstore.sqlite.checksums.row_descriptions import holders_of_blobs
 from bleepstore.sqlite.rows import IS_ENCRYPTED
 
 SLICE = 200_000

@@ -36,7 +36,7 @@ from bleepstore.metadata.search import FoundObject, search_slices
 from bleepstore.shares import Slots
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD, LIMITED, without_annotations
 from bleepstore.sqlite.apply.usage_counters import COUNT
-from bleepstore.sqlite.damaged_values import DamagedRow
+from bleepstore.sqlite.checksums.damaged_values import DamagedRow
 from bleepstore.sqlite.integrity import (
     find_broken_structure,
     is_damage,
@@ -158,8 +158,8 @@ class Scan:
 
     async def find_damage(self) -> Sequence[str]:
         """The findings of a check of the whole database. Raises MetadataUnavailable."""
+        from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows_in_steps
         from bleepstore.sqlite.row_checks import find_contradictions
-        from bleepstore.sqlite.seal_comparison import find_damaged_rows_in_steps
 
         findings: Sequence[str] = ()
         try:
@@ -250,7 +250,7 @@ class Scan:
 
     async def known_for_certain(self, blobs: Sequence[str]) -> set[str]:
         """:meth:`known`. Raises MetadataDamaged if a damaged row may reference one of the other blobs."""
-        from bleepstore.sqlite.seal_comparison import find_damaged_rows_in_steps
+        from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows_in_steps
 
         known = await self.known(blobs)
         if known.issuperset(blobs):
@@ -310,7 +310,9 @@ class Scan:
 
         SQLite does this without Python's global lock, so that requests run at the same time.
         """
-        from bleepstore.sqlite.version_copy_file import copy_versions  # here, because only reports need it
+        from bleepstore.sqlite.listings.version_copy_file import (
+            copy_versions,  # here, because only reports need it
+        )
 
         async with self._connection(self._connect_with_low_priority) as connection:
             await copy_versions(connection, bucket, file, prefix, older=older)
@@ -319,7 +321,7 @@ class Scan:
         self, bucket: int, search: Search, after: str, seconds: float, words: str = ""
     ) -> FoundObjects:
         """See :meth:`bleepstore.metadata.MetadataEngine.search` and ``search_words``."""
-        from bleepstore.sqlite.key_search import search_slice, search_slice_for_words
+        from bleepstore.sqlite.listings.key_search import search_slice, search_slice_for_words
 
         async with self._searches[current_holder()], self._connection(self._connect_with_low_priority) as db:
 

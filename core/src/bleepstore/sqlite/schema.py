@@ -11,13 +11,13 @@ from pathlib import Path
 
 from bleepstore.metadata import MetadataFailed
 from bleepstore.sqlite.apply.usage_counters import count_all, has_damaged_counters
-from bleepstore.sqlite.file_modes import keep_private
+from bleepstore.sqlite.checksums.seals import TRUSTED, attach_empty_seals, begin_seals, has_seal_tables
+from bleepstore.sqlite.ddl.seal_tables import SEALED, seal
+from bleepstore.sqlite.ddl.tables import ADDED_COLUMNS, ADDITIONS, DDL, MIGRATIONS
 from bleepstore.sqlite.file_uri import file_uri
+from bleepstore.sqlite.files.file_modes import keep_private
+from bleepstore.sqlite.files.wal_mismatch import FoldedNote
 from bleepstore.sqlite.integrity import SALVAGE, record_hidden_damage, with_remedy
-from bleepstore.sqlite.seal_tables import SEALED, seal
-from bleepstore.sqlite.seals import TRUSTED, attach_empty_seals, begin_seals, has_seal_tables
-from bleepstore.sqlite.tables import ADDED_COLUMNS, ADDITIONS, DDL, MIGRATIONS
-from bleepstore.sqlite.wal_mismatch import FoldedNote
 
 SCHEMA_VERSION = 2
 FEATURE_LEVEL = 22

@@ -18,10 +18,10 @@ from typing import Any, NoReturn
 from bleepstore.metadata import MetadataFailed, MetadataUnavailable
 from bleepstore.metadata.commands import Command
 from bleepstore.sqlite.claims import check_unclaimed
-from bleepstore.sqlite.database_measures import seal_measures
+from bleepstore.sqlite.concurrency.read_horizon import ReadHorizon
 from bleepstore.sqlite.integrity import with_remedy
+from bleepstore.sqlite.maintenance.database_measures import seal_measures
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
-from bleepstore.sqlite.read_horizon import ReadHorizon
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.reads import SqliteReads
 from bleepstore.sqlite.scan import Scan
@@ -71,7 +71,7 @@ class SnapshotEngine(SqliteReads):
 
     async def attach(self) -> bool:
         """Open the database for reading. Raises MetadataFailed if a server or a backup is writing to it."""
-        from bleepstore.sqlite.private_folder import private_folder
+        from bleepstore.sqlite.files.private_folder import private_folder
 
         try:
             self._check_backup()

@@ -21,10 +21,10 @@ from pathlib import Path
 
 from bleepstore.metadata import MetadataFailed
 from bleepstore.sqlite.directory_locks import has_writer
+from bleepstore.sqlite.files.wal_frames import FRAME_HEADER, USUAL_SIZE, Frame, read_frames
+from bleepstore.sqlite.files.wal_mismatch import seq_of_file
 from bleepstore.sqlite.integrity import is_damage
 from bleepstore.sqlite.schema import connect
-from bleepstore.sqlite.wal_frames import FRAME_HEADER, USUAL_SIZE, Frame, read_frames
-from bleepstore.sqlite.wal_mismatch import seq_of_file
 from bleepstore.storage.disk_files import sync_file
 
 SECTOR = 512

@@ -31,9 +31,9 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import Holder, MetadataUnavailable, Refused
 from bleepstore.metadata.commands import CountUsage
 from bleepstore.pacer import Pacer
-from bleepstore.sqlite.damaged_values import MAX_FINDINGS
-from bleepstore.sqlite.database_measures import PROGRESS
+from bleepstore.sqlite.checksums.damaged_values import MAX_FINDINGS
 from bleepstore.sqlite.integrity import DAMAGED_METADATA, damaged_metadata
+from bleepstore.sqlite.maintenance.database_measures import PROGRESS
 from bleepstore.storage import (
     ENDINGS,
     Aside,

@@ -10,7 +10,7 @@ from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, D
 from bleepstore.metadata.encryption import SSE_C, SSE_S3
 from bleepstore.metadata.object_annotations import Annotation, PutAnnotation
 from bleepstore.metadata.version_ids import VERSIONING
-from bleepstore.sqlite import copy_differences
+from bleepstore.sqlite.feature_reads import copy_differences
 from bleepstore.testing.metadata.kit_store import OWNER, refused
 from bleepstore_features.undo.snapshot_undo import NeedsVersioning, SnapshotUndo
 from bleepstore_features.undo.undo import Changes, Stopped

@@ -20,7 +20,7 @@ from bleepstore.metadata.encryption import SSE_S3
 from bleepstore.metadata.lifecycle_rules import DAY, LIFECYCLE
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.metadata.write_times import UndatedObject
-from bleepstore.sqlite import past_versions
+from bleepstore.sqlite.feature_reads import past_versions
 from bleepstore.testing.metadata.kit_store import OWNER
 from bleepstore.xml.shapes import (
     LifecycleConfiguration,

@@ -16,11 +16,11 @@ from typing import Any, NoReturn
 from bleepstore.metadata import MetadataBusy, MetadataFailed, Refused
 from bleepstore.metadata.commands import Command, ForgetGarbage
 from bleepstore.sqlite.apply.machine import State
-from bleepstore.sqlite.damaged_values import DamagedRow
+from bleepstore.sqlite.checksums.damaged_values import DamagedRow
+from bleepstore.sqlite.checksums.seals import checked_rows, keep_seals
 from bleepstore.sqlite.disk_reserve import spends
 from bleepstore.sqlite.feature_levels import log_level
 from bleepstore.sqlite.schema import FEATURE_LEVEL, connect, open_writer
-from bleepstore.sqlite.seals import checked_rows, keep_seals
 from bleepstore.storage.disk_files import is_present
 
 from bleepstore_metadata_raft.log import Generation

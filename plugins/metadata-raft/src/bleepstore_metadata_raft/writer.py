@@ -29,9 +29,9 @@ from typing import Any
 from bleepstore.events import CLIENT_LEVEL
 from bleepstore.metadata import MetadataBusy, MetadataFailed, MetadataFull
 from bleepstore.metadata.commands import Barrier, Command
+from bleepstore.sqlite.checksums.seal_filling import FillSeals
 from bleepstore.sqlite.command_queue import CommandQueue, QueuedCommand
 from bleepstore.sqlite.disk_reserve import DiskReserve
-from bleepstore.sqlite.seal_filling import FillSeals
 from bleepstore.sqlite.shrinking import Shrink
 from bleepstore.turns import is_set_within
 

@@ -13,7 +13,7 @@ from typing import TypeVar
 
 from bleepstore.arguments.bucket_addresses import address, whole_bucket
 from bleepstore.interprocess import system
-from bleepstore.sqlite.private_folder import end_process
+from bleepstore.sqlite.files.private_folder import end_process
 from bleepstore.storage import StorageFault
 from bleepstore.terminal import CommandFailed, Line, print_error
 

@@ -17,9 +17,9 @@ from bleepstore.sqlite.apply.annotation_rows import COLUMNS, OF_VERSION, Place, 
 from bleepstore.sqlite.apply.references import INLINE, release
 from bleepstore.sqlite.apply.skipped_rows import is_intact
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.key_ranges import LAST_TEXT, KeyRange
+from bleepstore.sqlite.checksums.seals import check, check_where
+from bleepstore.sqlite.listings.key_ranges import LAST_TEXT, KeyRange
 from bleepstore.sqlite.rows import DELETE_INLINE, REPLICA_SEQ, dump_attributes
-from bleepstore.sqlite.seals import check, check_where
 
 PURGED_VALUES = 8
 """Values that one PurgeAnnotations deletes. Each has up to 1 MiB."""

@@ -11,7 +11,7 @@ from bleepstore.metadata.restore_records import HAS_RESTORES, Restore
 from bleepstore.sqlite.apply import key_versions
 from bleepstore.sqlite.apply.rehearsal_mark import require_mark
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.restore_table import IS_DUE
+from bleepstore.sqlite.ddl.restore_table import IS_DUE
 
 _OF_VERSION = "bucket_id = ? AND key = ? AND seq = ?"
 

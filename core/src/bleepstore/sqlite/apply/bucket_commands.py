@@ -11,9 +11,9 @@ from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.metadata.watch_commands import BUCKET_CREATED, BUCKET_REMOVED
 from bleepstore.sqlite.apply import replication_progress, upload_parts, version_locks
 from bleepstore.sqlite.apply.transaction import Facts, Transaction
-from bleepstore.sqlite.copy_tables import IS_SNAPSHOT_OF
+from bleepstore.sqlite.checksums.seals import check, checked_rows
+from bleepstore.sqlite.ddl.copy_tables import IS_SNAPSHOT_OF
 from bleepstore.sqlite.rows import BUCKET_COLUMNS, bucket_record
-from bleepstore.sqlite.seals import check, checked_rows
 
 
 def create_bucket(transaction: Transaction, command: c.CreateBucket) -> BucketRecord:

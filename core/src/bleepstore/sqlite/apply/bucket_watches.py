@@ -5,7 +5,7 @@ from __future__ import annotations
 from bleepstore.metadata.commands import EVENT_LEVEL
 from bleepstore.metadata.watch_commands import ALL_BUCKETS, WATCHED, ExpireWatches, WatchBucket
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.watch_tables import LAST_NUMBER
+from bleepstore.sqlite.ddl.watch_tables import LAST_NUMBER
 
 _WATCH = "watches WHERE bucket_id = ? AND watcher = ?"
 

@@ -16,8 +16,8 @@ from bleepstore.metadata.encryption import BLOCK, TAG
 from bleepstore.sqlite.apply import annotation_rows, overhead
 from bleepstore.sqlite.apply.references import LIST_COLUMNS
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.damaged_values import DamagedRow
-from bleepstore.sqlite.seals import check, check_where, sealed_tables
+from bleepstore.sqlite.checksums.damaged_values import DamagedRow
+from bleepstore.sqlite.checksums.seals import check, check_where, sealed_tables
 
 _ROWS = """FROM current c WHERE bucket_id = :source AND key BETWEEN :first AND :last
     AND NOT EXISTS (SELECT 1 FROM copied_keys WHERE target = :target AND key = c.key)"""

@@ -25,8 +25,8 @@ from bleepstore.metadata.restore_commands import SettleRestores
 from bleepstore.metadata.watch_commands import BUCKET_CREATED
 from bleepstore.sqlite.apply import bucket_commands, copied_rows, overhead
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.copy_tables import IS_SNAPSHOT_OF
-from bleepstore.sqlite.seals import check, check_where
+from bleepstore.sqlite.checksums.seals import check, check_where
+from bleepstore.sqlite.ddl.copy_tables import IS_SNAPSHOT_OF
 
 INHERITED = (ENCRYPTION, "ownership", "public-access", TIERING_BY_DEFAULT)
 """The documents that a fork gets from its source."""
@@ -129,8 +129,8 @@ def _reserve(transaction: Transaction, source: int) -> tuple[int, int]:
     """The objects and bytes that a copy adds at most. Raises Refused QUOTA_EXCEEDED.
 
     The counters of the source also have its older versions. Other writes wait while the latest ones are
-    counted, so that happens only if the account is near its quota. ``sqlite/copy_quota.py`` makes the same
-    decision in a reader first.
+    counted, so that happens only if the account is near its quota. ``feature_reads/copy_quota.py`` makes
+    the same decision in a reader first.
     """
     usage = transaction.usage
     account = next((used for used in usage.limited(source) if not used.bucket), None)

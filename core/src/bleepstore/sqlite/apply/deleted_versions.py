@@ -9,8 +9,8 @@ from __future__ import annotations
 from bleepstore.metadata.replication import IMPORT_PERIOD, IMPORTED
 from bleepstore.sqlite.apply.references import CurrentRow
 from bleepstore.sqlite.apply.transaction import Transaction, Write
+from bleepstore.sqlite.checksums.seals import check
 from bleepstore.sqlite.rows import DELETED_VERSION
-from bleepstore.sqlite.seals import check
 
 _RECORD = f"""
     INSERT OR IGNORE INTO replicas (bucket_id, key, version, seq)

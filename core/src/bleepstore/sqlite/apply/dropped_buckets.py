@@ -9,8 +9,8 @@ from bleepstore.sqlite.apply import bucket_commands, key_versions
 from bleepstore.sqlite.apply.copy_commands import is_running, rename_bucket
 from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.seal_tables import SEALED
-from bleepstore.sqlite.seals import check, check_where
+from bleepstore.sqlite.checksums.seals import check, check_where
+from bleepstore.sqlite.ddl.seal_tables import SEALED
 
 _NEXT_VERSION = f"""SELECT key, {{marker}},
         1 + max(parts, (SELECT count(*) FROM segments WHERE list = v.segments))

@@ -11,8 +11,8 @@ from bleepstore.metadata.write_times import time_in_name
 from bleepstore.sqlite.apply import key_versions, overhead, write_times
 from bleepstore.sqlite.apply.references import Span, add_segments, drop_bytes, release
 from bleepstore.sqlite.apply.transaction import Transaction
+from bleepstore.sqlite.checksums.seals import check
 from bleepstore.sqlite.rows import KEY_CHECKSUM, dump_attributes, key_checksum
-from bleepstore.sqlite.seals import check
 
 NO_PART = 0
 """Part number of segments that do not end where the parts of their object end."""

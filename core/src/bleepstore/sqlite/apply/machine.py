@@ -44,7 +44,7 @@ from bleepstore.sqlite.apply import (
     write_intents,
 )
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.seal_filling import FillSeals, fill_seals
+from bleepstore.sqlite.checksums.seal_filling import FillSeals, fill_seals
 from bleepstore.sqlite.shrinking import Shrink, shrink
 
 APPLY: dict[type[c.Command], Callable[[Transaction, Any], Any]] = {

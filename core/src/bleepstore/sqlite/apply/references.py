@@ -16,9 +16,9 @@ from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from bleepstore.metadata.encryption import Encryption, stored_size
+from bleepstore.sqlite.checksums.seals import check, check_where
+from bleepstore.sqlite.ddl.seal_tables import SEALED, fits
 from bleepstore.sqlite.rows import DELETE_INLINE
-from bleepstore.sqlite.seal_tables import SEALED, fits
-from bleepstore.sqlite.seals import check, check_where
 
 INLINE, STORED = 1, 0
 """Kinds of blobs."""

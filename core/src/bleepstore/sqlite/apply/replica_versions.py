@@ -15,11 +15,11 @@ from contextlib import closing
 from bleepstore.metadata import Deleted, ObjectProperties, Reason, Refused
 from bleepstore.metadata import commands as c
 from bleepstore.metadata.replication import Replica
-from bleepstore.sqlite import seals
 from bleepstore.sqlite.apply import key_versions, replication_queue
 from bleepstore.sqlite.apply.key_versions import GAP
 from bleepstore.sqlite.apply.references import CurrentRow
 from bleepstore.sqlite.apply.transaction import Transaction, Write
+from bleepstore.sqlite.checksums import seals
 from bleepstore.sqlite.rows import IMPORTED_VERSION
 
 STEP = 16

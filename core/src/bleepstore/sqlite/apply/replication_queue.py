@@ -12,8 +12,8 @@ from bleepstore.metadata import ObjectProperties
 from bleepstore.metadata.replication import ACL, ANNOTATIONS, DATA, PENDING, TAGS, UNSUPPORTED
 from bleepstore.metadata.replication_rules import ParsedReplicationRule
 from bleepstore.sqlite.apply.transaction import Transaction, Write
+from bleepstore.sqlite.checksums.seals import check, check_where, checked_rows
 from bleepstore.sqlite.rows import OF_KEPT_ID, PROPERTY_COLUMNS, load_properties
-from bleepstore.sqlite.seals import check, check_where, checked_rows
 
 VERSION = "bucket_id = ? AND key = ? AND seq = ?"
 _ADD = f"""

@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from bleepstore.sqlite.apply.transaction import Transaction
+from bleepstore.sqlite.checksums.seals import check
 from bleepstore.sqlite.integrity import is_damage, record_damage
-from bleepstore.sqlite.seals import check
 
 
 def is_intact(transaction: Transaction, tables: Sequence[str], *key: object) -> bool:

@@ -20,9 +20,9 @@ from bleepstore.metadata.watch_commands import ALL_BUCKETS, MAX_WATCHED_EVENTS, 
 from bleepstore.sqlite.apply.event_headers import event_headers
 from bleepstore.sqlite.apply.references import CURRENT_COLUMNS, CurrentRow
 from bleepstore.sqlite.apply.usage_counters import UsageCounters
-from bleepstore.sqlite.seal_tables import SEALED
-from bleepstore.sqlite.seals import begin_seals, check, checked_rows
-from bleepstore.sqlite.watch_tables import LAST_NUMBER
+from bleepstore.sqlite.checksums.seals import begin_seals, check, checked_rows
+from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.ddl.watch_tables import LAST_NUMBER
 
 MAX_BUCKETS = MOST_BUCKETS = 10_000  # with its old name
 """Maximum number of buckets whose facts are cached."""

@@ -22,6 +22,7 @@ from bleepstore.sqlite.apply.references import (
     drop_part,
     drop_upload,
 )
+from bleepstore.sqlite.checksums.seals import check, checked_rows
 from bleepstore.sqlite.rows import (
     PROPERTY_COLUMNS,
     UPLOAD_COLUMNS,
@@ -29,7 +30,6 @@ from bleepstore.sqlite.rows import (
     dump_properties,
     upload_record,
 )
-from bleepstore.sqlite.seals import check, checked_rows
 
 MAX_DELETED_UPLOADS = MOST_UPLOADS = 100  # with its old name
 MAX_NUMBER = 10_000

@@ -13,9 +13,9 @@ import sqlite3
 from bleepstore.metadata import Usage
 from bleepstore.metadata.commands import COPY_LEVEL, QUOTA_LEVEL
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD, LIMITED
-from bleepstore.sqlite.copy_tables import RESERVED
+from bleepstore.sqlite.checksums.seals import check
+from bleepstore.sqlite.ddl.copy_tables import RESERVED
 from bleepstore.sqlite.rows import OVERHEAD, USAGE, usage_record, usage_values
-from bleepstore.sqlite.seals import check
 
 GAINING = 8
 """Maximum number of buckets with gains in ``state``. One more, and all gains are added to the rows in

@@ -13,8 +13,8 @@ from bleepstore.metadata import Lock, Reason, Refused
 from bleepstore.metadata import commands as c
 from bleepstore.metadata.default_retention import COMPLIANCE, OBJECT_LOCK, load_default
 from bleepstore.sqlite.apply.transaction import Facts, Transaction
+from bleepstore.sqlite.checksums.seals import check
 from bleepstore.sqlite.rows import LOCK, lock_record
-from bleepstore.sqlite.seals import check
 
 ENABLED = b"Enabled"
 

@@ -13,12 +13,12 @@ from bleepstore.metadata import Reason, Refused, Reserved
 from bleepstore.metadata import commands as c
 from bleepstore.metadata._file_commands import ReserveRename
 from bleepstore.metadata.codec import encode
-from bleepstore.sqlite import seals
 from bleepstore.sqlite.apply import key_versions, upload_parts
 from bleepstore.sqlite.apply.overhead import of_upload
 from bleepstore.sqlite.apply.preconditions import check, check_deletion, only_version
 from bleepstore.sqlite.apply.references import LIST_COLUMNS, CurrentRow
 from bleepstore.sqlite.apply.transaction import Transaction
+from bleepstore.sqlite.checksums import seals
 
 
 def reserve(transaction: Transaction, command: c.Reserve) -> Reserved:

@@ -9,12 +9,12 @@ from collections.abc import Iterable, Iterator
 from itertools import chain
 from typing import NamedTuple
 
+from bleepstore.sqlite.ddl.seal_tables import SEALED, seal
 from bleepstore.sqlite.salvaging.page_trees import PageTrees
 from bleepstore.sqlite.salvaging.readable_rows import LAST, Entry, Gap, TableRows
 from bleepstore.sqlite.salvaging.stored_seals import Seal, StoredSeals
 from bleepstore.sqlite.salvaging.table_shapes import Key, Row
 from bleepstore.sqlite.salvaging.tree_pages import Cell, TreePage, record_values
-from bleepstore.sqlite.seal_tables import SEALED, seal
 
 FLIPPED_BYTES = 200_000
 """In each table, single bits are tried in records of this total size. That can take a minute."""

@@ -11,8 +11,8 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from bleepstore.metadata import MetadataFailed
-from bleepstore.sqlite.wal_frames import USUAL_SIZE, read_at, read_frames
-from bleepstore.sqlite.wal_mismatch import FoldedNote
+from bleepstore.sqlite.files.wal_frames import USUAL_SIZE, read_at, read_frames
+from bleepstore.sqlite.files.wal_mismatch import FoldedNote
 from bleepstore.storage.disk_files import file_calls
 
 MAGIC = b"SQLite format 3\0"

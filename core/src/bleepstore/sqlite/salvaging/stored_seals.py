@@ -8,12 +8,12 @@ from collections.abc import Iterator
 from operator import attrgetter
 from typing import NamedTuple
 
+from bleepstore.sqlite.checksums.seals import sealed_tables
+from bleepstore.sqlite.ddl.seal_tables import seal
 from bleepstore.sqlite.salvaging.page_trees import PageTrees, Piece
 from bleepstore.sqlite.salvaging.readable_rows import FIRST, LAST, Entry, Gap, TableRows
 from bleepstore.sqlite.salvaging.table_shapes import SEAL_PROGRESS, Key, Shape
 from bleepstore.sqlite.salvaging.tree_pages import Cell, TreePage
-from bleepstore.sqlite.seal_tables import seal
-from bleepstore.sqlite.seals import sealed_tables
 
 
 def trusted_tables(trees: PageTrees) -> list[str]:

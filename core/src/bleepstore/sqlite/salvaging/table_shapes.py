@@ -18,9 +18,9 @@ from bleepstore.metadata.bucket_copies import COPY_OF, FORK, HIDDEN, SNAPSHOT, C
 from bleepstore.metadata.codec import decode
 from bleepstore.metadata.default_retention import MODES, OBJECT_LOCK, load_default
 from bleepstore.metadata.version_ids import VERSIONING
+from bleepstore.sqlite.ddl.seal_tables import SEALED
+from bleepstore.sqlite.ddl.tables import DDL, LATER_COLUMNS
 from bleepstore.sqlite.rows import load_attributes, load_checksum
-from bleepstore.sqlite.seal_tables import SEALED
-from bleepstore.sqlite.tables import DDL, LATER_COLUMNS
 
 Row: TypeAlias = dict[str, Any]
 Key: TypeAlias = tuple[Any, ...]

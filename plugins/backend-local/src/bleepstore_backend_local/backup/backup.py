@@ -21,10 +21,10 @@ from bleepstore.exchange import Services
 from bleepstore.sqlite.backup_files import check_backup_files
 from bleepstore.sqlite.claims import claimed_by_command
 from bleepstore.sqlite.copying import copy_database, first_damage, garbage_kept
+from bleepstore.sqlite.files.trial_mark import IS_TRIAL, is_trial
 from bleepstore.sqlite.foreign_schema import check_schema
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.sqlite.snapshot import SnapshotEngine, why_read_only
-from bleepstore.sqlite.trial_mark import IS_TRIAL, is_trial
 from bleepstore.sqlite.unused_store import lock_path
 from bleepstore.storage.disk_files import file_calls, is_present, sync_folder
 from bleepstore.terminal import (

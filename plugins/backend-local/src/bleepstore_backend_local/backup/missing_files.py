@@ -21,7 +21,7 @@ from bleepstore.metadata import Holder
 from bleepstore.metadata.bucket_copies import HIDDEN
 from bleepstore.sqlite.backup_files import check_backup_files
 from bleepstore.sqlite.copying import garbage_kept
-from bleepstore.sqlite.inline_mending import InlineMending
+from bleepstore.sqlite.maintenance.inline_mending import InlineMending
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.sqlite.snapshot import why_read_only
 from bleepstore.storage import (

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from bleepstore.sqlite.trial_mark import check_own_objects, trial_file
+from bleepstore.sqlite.files.trial_mark import check_own_objects, trial_file
 from bleepstore.storage.disk_files import is_present, write_file
 from bleepstore.terminal import CommandFailed
 

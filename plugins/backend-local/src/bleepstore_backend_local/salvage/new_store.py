@@ -12,13 +12,13 @@ from typing import NamedTuple
 from bleepstore.problems import Problem, Problems
 from bleepstore.sqlite.after_restore import Precautions, after_restore
 from bleepstore.sqlite.copying import leave_cluster
+from bleepstore.sqlite.files.trial_mark import TRIAL_QUERY, mark_as_trial, trial_file
 from bleepstore.sqlite.salvaging import finishing, version_repair
 from bleepstore.sqlite.salvaging.bucket_repair import repair_buckets
 from bleepstore.sqlite.salvaging.copy_repair import CopyRepair
 from bleepstore.sqlite.salvaging.findings import DAMAGE, LOST, Finding
 from bleepstore.sqlite.salvaging.row_import import Import
 from bleepstore.sqlite.salvaging.user_repair import repair_users
-from bleepstore.sqlite.trial_mark import TRIAL_QUERY, mark_as_trial, trial_file
 from bleepstore.storage.disk_files import file_calls, make_folder, sync_file, sync_folder, write_file
 from bleepstore.terminal import CommandFailed
 

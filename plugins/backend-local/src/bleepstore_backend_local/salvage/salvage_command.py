@@ -11,9 +11,9 @@ from pathlib import Path
 from bleepstore.backups.needed_files import KEY_FILE_INSIDE
 from bleepstore.backups.point_options import add_point_options, refuse_point_options
 from bleepstore.interprocess import system
+from bleepstore.sqlite.files.trial_mark import trial_file
 from bleepstore.sqlite.mount_points import why_no_new_store
 from bleepstore.sqlite.stored_keys import active_keys
-from bleepstore.sqlite.trial_mark import trial_file
 from bleepstore.storage.disk_files import is_present
 from bleepstore.storage.native import RESERVED
 from bleepstore.terminal import DONE, FOUND, CommandFailed, print_error, print_json, print_result

@@ -15,7 +15,7 @@ from bleepstore.exchange import Services
 from bleepstore.kms import KeyUnavailable
 from bleepstore.metadata import DataKey
 from bleepstore.settings import Settings
-from bleepstore.sqlite.private_folder import private_folder
+from bleepstore.sqlite.files.private_folder import private_folder
 
 from bleepstore_backend_local.backup.folder import DATABASE, OBJECTS
 

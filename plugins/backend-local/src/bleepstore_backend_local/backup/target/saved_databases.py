@@ -7,7 +7,7 @@ from collections.abc import AsyncGenerator, Callable, Collection, Sequence
 from pathlib import Path
 
 from bleepstore.metadata.write_times import time_in_name
-from bleepstore.sqlite.private_folder import private_folder
+from bleepstore.sqlite.files.private_folder import private_folder
 from bleepstore.terminal import CommandFailed, print_error
 
 from bleepstore_backend_local.backup.missing_inline import SavedDatabases

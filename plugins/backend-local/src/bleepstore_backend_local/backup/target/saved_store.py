@@ -18,8 +18,8 @@ from bleepstore.kms import KeyUnavailable
 from bleepstore.objects.encryption.root_keys import LocalProvider
 from bleepstore.settings import Settings
 from bleepstore.sqlite.copying import first_damage
+from bleepstore.sqlite.files.private_folder import private_folder
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
-from bleepstore.sqlite.private_folder import private_folder
 from bleepstore.storage.disk_files import write_file
 from bleepstore.terminal import CommandFailed, print_error
 

@@ -8,7 +8,7 @@ import signal
 from collections.abc import Coroutine, Iterator
 from typing import Any, TypeVar
 
-from bleepstore.sqlite.private_folder import end_process
+from bleepstore.sqlite.files.private_folder import end_process
 
 T = TypeVar("T")
 

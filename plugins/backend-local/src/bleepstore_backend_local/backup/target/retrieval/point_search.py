@@ -16,7 +16,7 @@ from typing import Any
 from bleepstore.arguments.bucket_addresses import Address
 from bleepstore.metadata import MetadataFailed
 from bleepstore.sqlite.file_uri import file_uri
-from bleepstore.sqlite.private_folder import private_folder
+from bleepstore.sqlite.files.private_folder import private_folder
 from bleepstore.sqlite.schema import connect
 from bleepstore.terminal import CommandFailed, counted, format_bytes
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from bleepstore.backups.recorded_runs import record_check
 from bleepstore.sqlite.directory_locks import is_own
-from bleepstore.sqlite.private_folder import private_folder
+from bleepstore.sqlite.files.private_folder import private_folder
 from bleepstore.storage.disk_files import is_present
 from bleepstore.terminal import DONE, FOUND, CommandFailed, Line, counted, print_error, print_outcome
 

@@ -7,10 +7,10 @@ from contextlib import suppress
 from pathlib import Path
 
 from bleepstore.metadata import MetadataUnavailable
+from bleepstore.sqlite.checksums.seal_filling import UNFINISHED
+from bleepstore.sqlite.checksums.seals import TRUSTED
+from bleepstore.sqlite.ddl.seal_tables import SEALED
 from bleepstore.sqlite.reader import Reader
-from bleepstore.sqlite.seal_filling import UNFINISHED
-from bleepstore.sqlite.seal_tables import SEALED
-from bleepstore.sqlite.seals import TRUSTED
 from bleepstore.storage import Measure, disk_measures
 
 PROGRESS = "checksum_progress_ratio"

@@ -43,8 +43,8 @@ from bleepstore.metadata import (
 )
 from bleepstore.metadata.commands import Command
 from bleepstore.shares import ACCOUNT
-from bleepstore.sqlite import writer_socket
-from bleepstore.sqlite.packing import DIGEST, pack, unpack
+from bleepstore.sqlite.concurrency import writer_socket
+from bleepstore.sqlite.concurrency.packing import DIGEST, pack, unpack
 
 HEAD = struct.Struct(">II")
 FRAME = 64 * 1024 * 1024

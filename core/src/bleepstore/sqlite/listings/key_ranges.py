@@ -6,9 +6,9 @@ import sqlite3
 from collections.abc import Sequence
 from typing import Any, NamedTuple, TypeAlias
 
-from bleepstore.sqlite.damaged_values import any_text
+from bleepstore.sqlite.checksums.damaged_values import any_text
+from bleepstore.sqlite.checksums.seals import sealed_tables
 from bleepstore.sqlite.integrity import is_damage
-from bleepstore.sqlite.seals import sealed_tables
 
 Key: TypeAlias = tuple[Any, ...]
 LAST_TEXT = "\U0010ffff"

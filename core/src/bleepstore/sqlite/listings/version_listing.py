@@ -12,7 +12,7 @@ import sqlite3
 
 from bleepstore.metadata import Listing, VersionEntry
 from bleepstore.metadata.version_ids import NULL_VERSION, version_seq
-from bleepstore.sqlite.key_listing import (
+from bleepstore.sqlite.listings.key_listing import (
     common_prefix,
     roll_up,
     rolled_query,

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from bleepstore.metadata.commands import Command
-from bleepstore.sqlite.damaged_values import any_text
-from bleepstore.sqlite.seal_tables import SEALED, key_order
+from bleepstore.sqlite.checksums.damaged_values import any_text
+from bleepstore.sqlite.ddl.seal_tables import SEALED, key_order
 
 ROWS = 300
 """Rows of one step."""

@@ -38,12 +38,12 @@ If the bytes of a version are one blob, its own row has the name; otherwise ``se
 UTF-8 bytes, so that SQLite sorts them as S3 does. Times are milliseconds since 1970.
 """
 
-from bleepstore.sqlite.annotation_tables import ANNOTATION_TABLES
-from bleepstore.sqlite.copy_tables import COPY_TABLES
-from bleepstore.sqlite.job_tables import JOB_TABLES
-from bleepstore.sqlite.replication_tables import REPLICATION_TABLES
-from bleepstore.sqlite.restore_table import RESTORE_TABLE
-from bleepstore.sqlite.watch_tables import WATCH_TABLES
+from bleepstore.sqlite.ddl.annotation_tables import ANNOTATION_TABLES
+from bleepstore.sqlite.ddl.copy_tables import COPY_TABLES
+from bleepstore.sqlite.ddl.job_tables import JOB_TABLES
+from bleepstore.sqlite.ddl.replication_tables import REPLICATION_TABLES
+from bleepstore.sqlite.ddl.restore_table import RESTORE_TABLE
+from bleepstore.sqlite.ddl.watch_tables import WATCH_TABLES
 
 _VERSION_COLUMNS = """
     seq         INTEGER NOT NULL,

@@ -12,8 +12,8 @@ from bleepstore.metadata import ChangedKey
 from bleepstore.metadata.bucket_copies import Difference, Differences
 from bleepstore.sqlite.apply.kept_objects import IS_SAME, ITS_ANNOTATIONS, is_ready
 from bleepstore.sqlite.apply.overhead import ENTRY, OF_ANNOTATION
-from bleepstore.sqlite.key_listing import successor
-from bleepstore.sqlite.past_versions import MARKER
+from bleepstore.sqlite.feature_reads.past_versions import MARKER
+from bleepstore.sqlite.listings.key_listing import successor
 
 RANGE = 2000
 """Rows of objects, and of annotations, that a page reads of each bucket. It always ends with a whole key."""

@@ -34,8 +34,8 @@ from bleepstore.metadata.replication import (
     TargetState,
 )
 from bleepstore.metadata.replication_rules import read_rules
-from bleepstore.sqlite import replication_lookups
-from bleepstore.sqlite.intact_pages import intact_rows
+from bleepstore.sqlite.feature_reads import replication_lookups
+from bleepstore.sqlite.feature_reads.intact_pages import intact_rows
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.rows import DELETED_VERSION
 from bleepstore.sqlite.scan import Scan

@@ -12,11 +12,11 @@ from time import monotonic
 from typing import Any
 
 from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable
+from bleepstore.sqlite.checksums.seal_filling import UNFINISHED, FillSeals
+from bleepstore.sqlite.ddl.seal_tables import SEALED
 from bleepstore.sqlite.integrity import record_hidden_damage
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.schema import connect
-from bleepstore.sqlite.seal_filling import UNFINISHED, FillSeals
-from bleepstore.sqlite.seal_tables import SEALED
 from bleepstore.sqlite.statement_threads import in_thread
 
 PAUSE = 0.01

@@ -10,7 +10,7 @@ import re
 from typing import TYPE_CHECKING, Any
 
 from bleepstore.metadata.search import FoundObject, FoundObjects, Search, letter_cases, spellings
-from bleepstore.sqlite.key_listing import successor
+from bleepstore.sqlite.listings.key_listing import successor
 
 if TYPE_CHECKING:
     import aiosqlite

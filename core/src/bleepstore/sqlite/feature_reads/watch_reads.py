@@ -7,11 +7,11 @@ from collections.abc import Sequence
 from bleepstore.events import Event
 from bleepstore.metadata.commands.store_commands import WATCH_LEVEL
 from bleepstore.metadata.watch_commands import WatchReads
-from bleepstore.sqlite.read_horizon import ReadHorizon
+from bleepstore.sqlite.concurrency.read_horizon import ReadHorizon
+from bleepstore.sqlite.ddl.watch_tables import LAST_NUMBER
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.restore_notes import RESTORE_BEFORE_SEQ
 from bleepstore.sqlite.rows import event_record
-from bleepstore.sqlite.watch_tables import LAST_NUMBER
 
 _EVENTS = f"""
     SELECT number, seq, name, bucket, key, size, etag, at, version, origin, storage_class, replication, NULL,

@@ -17,10 +17,10 @@ from collections.abc import Iterator
 from functools import cache, lru_cache
 from typing import Any
 
-from bleepstore.sqlite.damaged_values import MISMATCH, DamagedRow
+from bleepstore.sqlite.checksums.damaged_values import MISMATCH, DamagedRow
+from bleepstore.sqlite.ddl.seal_tables import SEALED, seal, seal_statements
 from bleepstore.sqlite.restore_notes import LAST_RESTORE
 from bleepstore.sqlite.rows import HIDDEN_NULL
-from bleepstore.sqlite.seal_tables import SEALED, seal, seal_statements
 
 _FORM = f"seal({seal(repr(SEALED))}, NULL, -1, 0.5, x'00ff', 'é' || char(0) || 'a')"
 """Changes if another release seals other columns, or if Python gives another seal to the same row."""

@@ -18,7 +18,7 @@ from bleepstore.metadata.job_records import (
     JobTask,
     OpenJob,
 )
-from bleepstore.sqlite.intact_pages import intact_rows
+from bleepstore.sqlite.feature_reads.intact_pages import intact_rows
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.scan import Scan
 

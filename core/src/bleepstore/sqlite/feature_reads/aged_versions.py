@@ -9,8 +9,8 @@ from collections.abc import Iterable
 from typing import Any
 
 from bleepstore.metadata import AgedVersion, MetadataDamaged
-from bleepstore.sqlite.intact_pages import Page, intact_page
-from bleepstore.sqlite.key_ranges import KeyRange
+from bleepstore.sqlite.feature_reads.intact_pages import Page, intact_page
+from bleepstore.sqlite.listings.key_ranges import KeyRange
 from bleepstore.sqlite.reader import Reader
 
 _COLUMNS = "key, seq, version, size, modified, tags"

@@ -8,8 +8,8 @@ from collections.abc import Collection, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from bleepstore.sqlite.damaged_values import MISMATCH, any_text
-from bleepstore.sqlite.seal_tables import SEALED
+from bleepstore.sqlite.checksums.damaged_values import MISMATCH, any_text
+from bleepstore.sqlite.ddl.seal_tables import SEALED
 
 _BUCKET_COLUMNS = {"buckets": "id", "bucket_copies": "target", "copied_keys": "target"}
 """In other tables, the id of the bucket is ``bucket_id``."""

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from bleepstore.metadata.replication import COMPLETED, FAILED, PENDING, REFUSING, REPLICA, TRACKED
 from bleepstore.metadata.version_copy import CREATE, CREATE_STATUSES
-from bleepstore.sqlite.key_listing import successor
+from bleepstore.sqlite.listings.key_listing import successor
 from bleepstore.sqlite.rows import IMPORTED_VERSION
 
 if TYPE_CHECKING:

@@ -18,11 +18,11 @@ from bleepstore.metadata.bucket_copies import (
     Differences,
 )
 from bleepstore.metadata.commands import COPY_LEVEL
-from bleepstore.sqlite.copy_differences import differences
-from bleepstore.sqlite.copy_quota import check_quota
-from bleepstore.sqlite.copy_tables import IS_SNAPSHOT_OF
-from bleepstore.sqlite.intact_pages import checked_page
-from bleepstore.sqlite.key_ranges import KeyRange
+from bleepstore.sqlite.ddl.copy_tables import IS_SNAPSHOT_OF
+from bleepstore.sqlite.feature_reads.copy_differences import differences
+from bleepstore.sqlite.feature_reads.copy_quota import check_quota
+from bleepstore.sqlite.feature_reads.intact_pages import checked_page
+from bleepstore.sqlite.listings.key_ranges import KeyRange
 from bleepstore.sqlite.reader import Reader
 from bleepstore.sqlite.rows import BUCKET_COLUMNS, bucket_record
 

@@ -15,8 +15,8 @@ from bleepstore.metadata import ChangedKey, ChangedKeys, PastListing, PastObject
 from bleepstore.metadata.write_times import UndatedChange, UndatedObject
 from bleepstore.sqlite.apply.key_versions import NO_ATTRIBUTES
 from bleepstore.sqlite.apply.overhead import ENTRY
-from bleepstore.sqlite.key_listing import common_prefix, start_after, successor
-from bleepstore.sqlite.write_evidence import LATER, UNDATED, WRITTEN
+from bleepstore.sqlite.feature_reads.write_evidence import LATER, UNDATED, WRITTEN
+from bleepstore.sqlite.listings.key_listing import common_prefix, start_after, successor
 
 RANGE = 5000
 """Rows of each table that one statement reads. It reads more only if a single key has more versions."""

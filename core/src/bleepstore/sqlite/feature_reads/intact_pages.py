@@ -14,8 +14,8 @@ from contextlib import suppress
 from typing import Any, Generic, TypeVar
 
 from bleepstore.metadata import MetadataDamaged
-from bleepstore.sqlite.damaged_values import any_text
-from bleepstore.sqlite.key_ranges import Key, KeyRange
+from bleepstore.sqlite.checksums.damaged_values import any_text
+from bleepstore.sqlite.listings.key_ranges import Key, KeyRange
 from bleepstore.sqlite.reader import Reader
 from bleepstore.turns import in_turns
 

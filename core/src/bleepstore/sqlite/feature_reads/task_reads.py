@@ -7,9 +7,9 @@ from contextlib import suppress
 from functools import partial
 
 from bleepstore.metadata import BucketRecord, Garbage, Intent, MetadataDamaged, UploadRecord
-from bleepstore.sqlite.intact_pages import Page, intact_page
-from bleepstore.sqlite.key_listing import states_page
-from bleepstore.sqlite.key_ranges import LAST_TEXT, KeyRange
+from bleepstore.sqlite.feature_reads.intact_pages import Page, intact_page
+from bleepstore.sqlite.listings.key_listing import states_page
+from bleepstore.sqlite.listings.key_ranges import LAST_TEXT, KeyRange
 from bleepstore.sqlite.reader import INTENTS, Reader
 from bleepstore.sqlite.rows import (
     BUCKET_COLUMNS,

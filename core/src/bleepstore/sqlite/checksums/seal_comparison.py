@@ -7,10 +7,10 @@ import sqlite3
 from collections.abc import Collection, Iterator
 from typing import Any
 
-from bleepstore.sqlite.damaged_values import MAX_FINDINGS
-from bleepstore.sqlite.row_descriptions import DamagedKey, describe_rows
-from bleepstore.sqlite.seal_tables import SEALED, fits
-from bleepstore.sqlite.seals import sealed_tables
+from bleepstore.sqlite.checksums.damaged_values import MAX_FINDINGS
+from bleepstore.sqlite.checksums.row_descriptions import DamagedKey, describe_rows
+from bleepstore.sqlite.checksums.seals import sealed_tables
+from bleepstore.sqlite.ddl.seal_tables import SEALED, fits
 from bleepstore.sqlite.statement_threads import in_thread
 
 ROWS = 300

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from bleepstore.metadata.rehearsal_commands import RehearsalReads
 from bleepstore.metadata.restore_records import Restore
 from bleepstore.sqlite.apply.rehearsal_mark import MARK_QUERY
+from bleepstore.sqlite.ddl.restore_table import IS_DUE, RESTORE_OF_VERSION
 from bleepstore.sqlite.reader import Reader
-from bleepstore.sqlite.restore_table import IS_DUE, RESTORE_OF_VERSION
 
 
 class SqliteRehearsalReads(RehearsalReads):

@@ -10,7 +10,7 @@ from bleepstore.metadata.bucket_copies import HIDDEN, BeginCopy
 from bleepstore.metadata.commands import COPY_LEVEL, QUOTA_LEVEL
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.sqlite.apply.copy_commands import LATEST, has_ample_room
-from bleepstore.sqlite.copy_tables import RESERVED
+from bleepstore.sqlite.ddl.copy_tables import RESERVED
 from bleepstore.sqlite.reader import LEVEL, Reader
 from bleepstore.sqlite.rows import OVERHEAD, USAGE, usage_record, usage_values
 

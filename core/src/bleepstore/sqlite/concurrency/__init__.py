@@ -1,0 +1,1 @@
+"""Lets several workers and their threads use one database."""

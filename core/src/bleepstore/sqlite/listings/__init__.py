@@ -1,0 +1,1 @@
+"""Lists and searches the keys and versions of a bucket."""

@@ -1,0 +1,1 @@
+"""Measures, completes and mends the database of a store."""
