@@ -19,7 +19,7 @@ from bleepstore.s3.router import OperationTable
 from bleepstore.xml import shapes
 from bleepstore_backend_local.plugin import plugin as local_plugin
 
-_NAMES = [name for _, name, _ in iter_modules(bleepstore_features.__path__)]
+_NAMES = [name for _, name, _ in iter_modules(bleepstore_features.__path__) if name != "shared"]
 FEATURES = sorted(
     (rehearsal, *(import_module(f"bleepstore_features.{name}.plugin").plugin for name in _NAMES)),
     key=lambda feature: feature.name,

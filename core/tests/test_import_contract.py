@@ -9,7 +9,7 @@ from tests.support.repository import ROOT
 
 pytestmark = pytest.mark.ci
 
-MAX_PRIVATE_MODULES = 94
+MAX_PRIVATE_MODULES = 89
 """Lower it when the list gets shorter. To import a further module, remove another import first."""
 
 

@@ -143,7 +143,7 @@ def test_stored_problem_ends_if_its_task_does_not_run(server, reason):
     configure(server.s3, "analytics")
     server.s3.delete_bucket(Bucket="reports")
     server.prelude = (
-        "from bleepstore.upkeep.reports import daily_schedule\n"
+        "from bleepstore_features.shared import daily_schedule\n"
         "daily_schedule.POLL_INTERVAL = daily_schedule.FAILING_POLL_INTERVAL = 3600\n"
     )
     wait_for_problem(server.restart(), "analytics-failing")
@@ -204,4 +204,4 @@ def test_unused_features_are_not_imported(tmp_path):
     log = process.log.read_text()
     assert "bleepstore.s3.entry" in log
     assert {"plugin"} <= set(re.findall(pattern, log)) <= {"plugin", "operations", "admin_calls"}
-    assert "bleepstore.upkeep.reports" not in log
+    assert "bleepstore_features.shared" not in log

@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.system, pytest.mark.full]
 
 DAY = 24 * 60 * 60
 POLL_OFTEN = """
-from bleepstore.upkeep.reports import daily_schedule
+from bleepstore_features.shared import daily_schedule
 daily_schedule.POLL_INTERVAL = 0.2
 """
 CONFIGURATION = {

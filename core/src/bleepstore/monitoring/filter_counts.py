@@ -50,7 +50,7 @@ class Filters:
         """The hash of their document."""
         self.ids = [*filters]
         self._index = FilterIndex(filters)
-        self._of_bucket = [id for id, filter in filters.items() if not str(filter)]
+        self._of_bucket = [id for id, filter in filters.items() if not (filter.prefix or filter.tags)]
 
     def matching(self, key: str | None, tags: str) -> Iterable[str]:
         """The ids for a request. As on AWS, filters match only requests for single objects."""

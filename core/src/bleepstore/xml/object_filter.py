@@ -7,7 +7,6 @@ from functools import lru_cache
 from itertools import islice
 from urllib.parse import parse_qsl
 
-from bleepstore.text.csv_cells import encoded_cell
 from bleepstore.xml.shapes import AnalyticsFilter, MetricsFilter
 
 MAX_TAGS = 10
@@ -35,12 +34,6 @@ class ObjectFilter:
     def has_tags(self, tags: str) -> bool:
         """``tags``: in the form of the header ``x-amz-tagging``, in which they are stored too."""
         return not self.tags or self.tags <= _pairs(tags)
-
-    def __str__(self) -> str:
-        """The text in reports: ``prefix=photos/&tag=team:a``, percent-encoded. Empty if all objects match."""
-        parts = [f"prefix={encoded_cell(self.prefix)}"] if self.prefix else []
-        tags = sorted(f"tag={encoded_cell(key)}:{encoded_cell(value)}" for key, value in self.tags)
-        return "&".join([*parts, *tags])
 
 
 class FilterIndex:

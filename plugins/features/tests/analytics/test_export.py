@@ -11,7 +11,6 @@ from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.metadata.lifecycle_rules import DAY
 from bleepstore.monitoring.failing_work import FailingWork
 from bleepstore.upkeep import used_documents
-from bleepstore.upkeep.reports import daily_schedule
 from bleepstore.xml.configuration_set import dump
 from bleepstore_features.analytics import ANALYTICS
 from bleepstore_features.analytics import plugin as analytics_plugin
@@ -24,6 +23,7 @@ from bleepstore_features.analytics.export import (
     write_exports,
 )
 from bleepstore_features.analytics.task import AnalyticsSchedule
+from bleepstore_features.shared import daily_schedule
 
 from tests.support.waiting import PATIENCE, async_wait_for
 

@@ -10,12 +10,12 @@ from bleepstore.auth.regions import region_of
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.objects.name_rules import check_key
-from bleepstore.s3.bucket.author_rights import Author
 from bleepstore.xml.shapes import BucketLoggingStatus
 
 from bleepstore_features.access_log import LOGGING
 from bleepstore_features.access_log.plugin import Observer
 from bleepstore_features.access_log.target import DATE_SOURCES, Target, acl_of_logs
+from bleepstore_features.shared.author_rights import Author
 
 GRANTS = ("FULL_CONTROL", "READ", "WRITE")
 

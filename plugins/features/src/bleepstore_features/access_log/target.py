@@ -18,8 +18,9 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.lifecycle_rules import DAY
-from bleepstore.upkeep.reports.report_writes import put_report
 from bleepstore.xml.shapes import AccessControlPolicy, Grant, Grantee, LoggingEnabled, Owner, TargetGrant
+
+from bleepstore_features.shared.report_writes import put_report
 
 EVENT_TIME, DELIVERY_TIME = DATE_SOURCES = ("EventTime", "DeliveryTime")
 

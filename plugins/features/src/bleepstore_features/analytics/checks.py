@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
-from bleepstore.s3.bucket.author_rights import Author
-from bleepstore.s3.bucket.configuration_checks import check_destination, check_filter
+from bleepstore.s3.bucket.configuration_checks import check_filter
 from bleepstore.xml.object_filter import ObjectFilter
 from bleepstore.xml.shapes import AnalyticsConfiguration
 
 from bleepstore_features.analytics.export import export_key
+from bleepstore_features.shared.author_rights import Author, check_destination
 
 
 async def check(x: Exchange, requested: AnalyticsConfiguration) -> None:

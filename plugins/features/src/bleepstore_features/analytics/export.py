@@ -27,15 +27,15 @@ from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.lifecycle_rules import DAY
 from bleepstore.objects.name_rules import stored_key
 from bleepstore.pacer import Pacer
-from bleepstore.s3.key_prefixes import common_prefix
-from bleepstore.text.csv_cells import encoded_cell
 from bleepstore.turns import in_turns
-from bleepstore.upkeep.reports.report_writes import FAULTS, authorize_report, problem_of, put_report
 from bleepstore.xml.configuration_set import configurations
 from bleepstore.xml.object_filter import FilterIndex, ObjectFilter
 from bleepstore.xml.shapes import AnalyticsConfiguration
 
 from bleepstore_features.analytics import ANALYTICS
+from bleepstore_features.shared.csv_cells import encoded_cell
+from bleepstore_features.shared.key_prefixes import common_prefix
+from bleepstore_features.shared.report_writes import FAULTS, authorize_report, problem_of, put_report
 
 COLUMNS = (
     *("Date", "ConfigId", "Filter", "StorageClass", "ObjectAge", "ObjectCount", "DataUploaded_MB"),
@@ -204,7 +204,7 @@ async def _write(
 def _rows(analysis: Analysis, sizes: Sizes, at: datetime) -> list[list[str]]:
     if not sizes.by_class:
         sizes.by_class["STANDARD"]  # so that an empty bucket has rows too
-    names = [f"{at:%m-%d-%Y}", encoded_cell(analysis.id), str(analysis.filter)]
+    names = [f"{at:%m-%d-%Y}", encoded_cell(analysis.id), _filter_cell(analysis.filter)]
     return [
         [*names, storage_class, group, str(count), "", _megabytes(size), *[""] * 5]
         for storage_class, groups in sizes.by_class.items()
@@ -237,3 +237,10 @@ def merge(before: bytes, today: list[list[str]]) -> bytes:
     text = io.StringIO()
     csv.writer(text, lineterminator="\n").writerows([COLUMNS, *rows])
     return text.getvalue().encode()
+
+
+def _filter_cell(filter: ObjectFilter) -> str:
+    """Return a text such as ``prefix=photos/&tag=team:a``. It is empty if all objects match."""
+    parts = [f"prefix={encoded_cell(filter.prefix)}"] if filter.prefix else []
+    tags = sorted(f"tag={encoded_cell(key)}:{encoded_cell(value)}" for key, value in filter.tags)
+    return "&".join([*parts, *tags])

@@ -14,10 +14,10 @@ from bleepstore.metadata.lifecycle_rules import DAY
 from bleepstore.monitoring.failing_work import lacks_nodes
 from bleepstore.terminal import counted
 from bleepstore.turns import in_turns
-from bleepstore.upkeep.reports.daily_schedule import DailySchedule, Failure
 
 from bleepstore_features.analytics import ANALYTICS, FAILING
 from bleepstore_features.analytics.export import Analysis, read_analyses, write_exports
+from bleepstore_features.shared.daily_schedule import DailySchedule, Failure
 
 
 async def run(services: Services) -> None:

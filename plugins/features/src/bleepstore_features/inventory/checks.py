@@ -9,8 +9,6 @@ from __future__ import annotations
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.objects.name_rules import check_key
-from bleepstore.s3.bucket.author_rights import Author, with_versions
-from bleepstore.s3.bucket.configuration_checks import check_destination
 from bleepstore.xml.shapes import InventoryConfiguration, InventoryEncryption
 
 from bleepstore_features.inventory.configuration import (
@@ -20,6 +18,7 @@ from bleepstore_features.inventory.configuration import (
     inventory_of,
     report_encryption,
 )
+from bleepstore_features.shared.author_rights import Author, check_destination, with_versions
 
 MAX_SUFFIX_BYTES = 94
 """Maximum length of the key of an object of a report, without its folder."""

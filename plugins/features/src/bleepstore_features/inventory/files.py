@@ -26,7 +26,7 @@ from itertools import islice
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from bleepstore.text.csv_cells import encoded_cell
+from bleepstore_features.shared.csv_cells import encoded_cell
 
 FILE_ROWS = 500_000
 """Maximum number of rows in a file."""

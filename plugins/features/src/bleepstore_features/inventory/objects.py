@@ -15,10 +15,10 @@ from bleepstore.auth.policy_terms import ARN
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.commands import DeleteObject
-from bleepstore.upkeep.reports.report_writes import FAULTS, authorize_report, put_report
 
 from bleepstore_features.inventory.configuration import Inventory
 from bleepstore_features.inventory.files import EXTENSIONS, DataFile, schema
+from bleepstore_features.shared.report_writes import FAULTS, authorize_report, put_report
 
 PIECE = 1024 * 1024
 """Bytes of a data file that are read at once."""

@@ -32,12 +32,12 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.lifecycle_rules import LIFECYCLE
 from bleepstore.storage.disk_files import lock_folder
-from bleepstore.upkeep.reports.report_writes import FAULTS, problem_of
 
 from bleepstore_features.inventory.configuration import NEEDS_PYARROW, Inventory, can_write
 from bleepstore_features.inventory.files import DataFile, ReportSpec, columns_of
 from bleepstore_features.inventory.objects import HOUR, MINUTE, ReportObjects
 from bleepstore_features.inventory.rows import copy_versions
+from bleepstore_features.shared.report_writes import FAULTS, problem_of
 
 PAGE = 1000
 FOLDER = "inventory-"

@@ -18,11 +18,11 @@ from bleepstore.metadata.lifecycle_rules import DAY
 from bleepstore.metadata.rehearsal_commands import INVENTORY_REPORTS
 from bleepstore.monitoring.failing_work import is_outage
 from bleepstore.terminal import counted, format_duration
-from bleepstore.upkeep.reports.daily_schedule import DailySchedule, Failure
 
 from bleepstore_features.inventory import FAILING, INVENTORY
 from bleepstore_features.inventory.configuration import Inventory, read_inventories
 from bleepstore_features.inventory.report import ReportFailed, write_report
+from bleepstore_features.shared.daily_schedule import DailySchedule, Failure
 
 SUNDAY = 3 * DAY
 """The first Sunday after the beginning of 1970."""

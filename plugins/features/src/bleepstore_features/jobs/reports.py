@@ -19,7 +19,6 @@ from typing import NamedTuple
 from bleepstore.auth.policy_terms import ARN
 from bleepstore.http.dates import iso_time
 from bleepstore.metadata.job_records import SUCCEEDED, JobTask
-from bleepstore.text.csv_cells import IN_SENTENCE, encoded_cell
 from bleepstore.xml.job_shapes import CreateJobRequest, JobReport, S3ManifestOutputLocation
 
 from bleepstore_features.jobs.creator_requests import S3Request
@@ -27,6 +26,7 @@ from bleepstore_features.jobs.errors import failing_job
 from bleepstore_features.jobs.state import BatchJob
 from bleepstore_features.jobs.task_requests import SSE
 from bleepstore_features.jobs.values import bucket_of, folder_of
+from bleepstore_features.shared.csv_cells import IN_SENTENCE, encoded_cell
 
 REPORT_FORMAT = "Report_CSV_20180820"
 REPORT_SCHEMA = "Bucket, Key, VersionId, TaskStatus, ErrorCode, HTTPStatusCode, ResultMessage"

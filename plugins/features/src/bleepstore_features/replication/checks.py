@@ -26,7 +26,6 @@ from bleepstore.metadata.replication_rules import ENABLED, ParsedReplicationRule
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.objects.name_rules import check_key
 from bleepstore.s3.authorization import authorize_again, may_have_changed
-from bleepstore.s3.bucket.author_rights import Author, with_versions
 from bleepstore.s3.replica_headers import stores_replicas
 from bleepstore.s3.tags import object_tags
 from bleepstore.turns import in_turns
@@ -36,6 +35,7 @@ from bleepstore_features.replication import UNUSABLE
 from bleepstore_features.replication.destination import open_destination
 from bleepstore_features.replication.failures import unusable
 from bleepstore_features.replication.settings import replication_settings
+from bleepstore_features.shared.author_rights import Author, with_versions
 
 PROBE_TIMEOUT = 5.0
 """Seconds to wait for a target. If it does not answer, the configuration is accepted."""

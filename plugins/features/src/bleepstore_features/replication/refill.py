@@ -15,7 +15,6 @@ from bleepstore.metadata.lifecycle_rules import Version, read_rules_in_turns
 from bleepstore.metadata.replication import DATA, PENDING, ReplicationReads, TargetState
 from bleepstore.metadata.replication_rules import Rules
 from bleepstore.metadata.version_ids import place_id
-from bleepstore.s3.key_prefixes import common_prefix
 from bleepstore.turns import in_turns
 
 from bleepstore_features.replication import failures
@@ -30,6 +29,7 @@ from bleepstore_features.replication.comparison.findings import (
 )
 from bleepstore_features.replication.comparison.merge import CheckRequest, Cursor, Merge
 from bleepstore_features.replication.problems import record_incomplete
+from bleepstore_features.shared.key_prefixes import common_prefix
 
 PAGE = 1000
 

@@ -9,14 +9,15 @@ from bleepstore.auth.policies.object_facts import upload_facts
 from bleepstore.auth.policies.policy_authorizer import PolicyAuthorizer
 from bleepstore.auth.policies.policy_language import Policy
 from bleepstore.auth.policies.required_actions import required_actions
-from bleepstore.auth.policies.service_writes import (
+from bleepstore.exchange import Access, Authenticator, Exchange, Services
+from bleepstore.metadata import BucketRecord
+
+from bleepstore_features.shared.service_writes import (
     DestinationPolicies,
     bucket_permission,
     service_access,
     with_owner,
 )
-from bleepstore.exchange import Access, Authenticator, Exchange, Services
-from bleepstore.metadata import BucketRecord
 
 _ALLOW, _DENY = Decision.ALLOW, Decision.DENY
 _REPLICATE, _BYPASS = "s3:ReplicateObject", "s3:BypassGovernanceRetention"

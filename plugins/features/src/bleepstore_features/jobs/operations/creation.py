@@ -22,7 +22,6 @@ from bleepstore.metadata.job_commands import CreateJob
 from bleepstore.metadata.job_records import MAX_UPLOAD_BYTES, MAX_UPLOAD_LINES, PREPARING, UPLOADED
 from bleepstore.objects.name_rules import check_key, stored_key
 from bleepstore.s3.authorization import may
-from bleepstore.s3.bucket.configuration_checks import PUT_REPORTS
 from bleepstore.s3.documents import in_time
 from bleepstore.s3.tags import MAX_BUCKET_TAGS, bucket_tags
 from bleepstore.turns import in_turns
@@ -40,6 +39,7 @@ from bleepstore_features.jobs.space import TaskSpace, make_room
 from bleepstore_features.jobs.state import PAGE, BatchJob
 from bleepstore_features.jobs.task_requests import tag_shapes, task_requests
 from bleepstore_features.jobs.values import CSV, INVENTORY, object_of
+from bleepstore_features.shared.author_rights import PUT_REPORTS
 
 MAX_PRIORITY = (1 << 31) - 1
 MAX_REQUEST_BYTES = 64 * 1024

@@ -1,5 +1,5 @@
 import pytest
-from bleepstore.s3.key_prefixes import common_prefix
+from bleepstore_features.shared.key_prefixes import common_prefix
 
 
 @pytest.mark.parametrize(

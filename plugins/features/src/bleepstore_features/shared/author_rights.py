@@ -11,13 +11,15 @@ from collections.abc import Iterable
 from bleepstore.access import AclRight, Decision, Permission, Scope, ServiceCaller
 from bleepstore.auth.policies.actions import OF_VERSIONS
 from bleepstore.auth.policies.decision import RefusedAccess, decide, implied_request, refusal
+from bleepstore.auth.policy_terms import ARN
 from bleepstore.auth.refusal_reasons import keep_evidence, refuse_session
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange
 from bleepstore.metadata import BucketRecord, Encryption
-from bleepstore.objects.name_rules import stored_key
+from bleepstore.objects.name_rules import check_key, stored_key
 from bleepstore.turns import in_turns
 
+PUT_REPORTS = Permission(action="s3:PutObject", right=AclRight.WRITE, on=Scope.BUCKET)
 _BY_ACL = {
     "s3:ListBucket": AclRight.READ,
     "s3:ListBucketVersions": AclRight.READ,
@@ -75,7 +77,7 @@ class Author:
         In a bucket of another account, the author needs no allow: its owner has invited the service.
         """
         # Imported here, because the policy language takes 1 MB.
-        from bleepstore.auth.policies.service_writes import decide_report, report_facts
+        from bleepstore_features.shared.service_writes import decide_report, report_facts
 
         services, has_acl = self._x.services, acl is not None
         key = stored_key(services.dialect, key)
@@ -113,3 +115,36 @@ class Author:
         error = S3Error(self._code, f"{what}: {rule}.")
         error.add_note(rule)
         return error
+
+
+async def check_destination(
+    x: Exchange,
+    arn: str,
+    key: str,
+    *,
+    owner: str | None = None,
+    suffix_bytes: int = 0,
+    encryption: Encryption | None = None,
+) -> None:
+    """Check the bucket of a report, and the rights to write ``key`` into it.
+
+    With ``suffix_bytes``, ``key`` is the prefix of keys that are up to this much longer. ``owner``: the
+    number of the account that must own the bucket. A number that no account has, as in AWS's examples, is
+    ignored.
+
+    Raises S3Error InvalidS3DestinationBucket, KeyTooLongError.
+    """
+    code, source = "InvalidS3DestinationBucket", x.loaded_bucket
+    if not arn.startswith(ARN):
+        raise S3Error(code, f"Bucket must be an ARN such as {ARN}reports, not {arn[:100]}.")
+    check_key(key + "-" * suffix_bytes)
+    destination = await x.services.metadata.bucket(arn.removeprefix(ARN))
+    if destination is None:
+        raise S3Error(code, "The destination bucket does not exist, or is on another server.")
+    expected = x.services.accounts.by_number(owner) if owner else None
+    if expected is not None and expected.id != destination.owner:
+        raise S3Error(code, f"The destination bucket does not belong to the account {owner}.")
+    caller = ServiceCaller(source.name, source.owner)
+    await Author(x, code).require_reports(
+        caller, destination, key, is_prefix=suffix_bytes > 0, encryption=encryption
+    )

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import AsyncIterable
 
 from bleepstore.access import Decision, ServiceCaller
-from bleepstore.auth.policies.service_writes import decide_report, report_facts
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.metadata import (
@@ -19,6 +18,8 @@ from bleepstore.metadata import (
 )
 from bleepstore.objects.name_rules import stored_key
 from bleepstore.storage import AccessRefused, StorageFault, Unsupported
+
+from bleepstore_features.shared.service_writes import decide_report, report_facts
 
 FAULTS = (MetadataBusy, MetadataFull, MetadataUnavailable, Refused, S3Error, StorageFault, OSError)
 """The errors that the writing of a report expects."""

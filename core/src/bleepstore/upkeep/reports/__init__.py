@@ -1,1 +1,0 @@
-"""The schedule and the writes of reports, which features put into buckets."""
