@@ -143,6 +143,26 @@ def test_public_policy_lets_anonymous_caller_read_file_without_row(server, folde
     assert row_keys(server, folder) == ["public/a b"]
 
 
+def test_anonymous_read_prefers_the_file_with_a_plus_while_it_exists(server, folder):
+    public = {**allow("s3:GetObject", f"{folder.name}/*"), "Principal": "*"}
+    server.s3.put_bucket_policy(Bucket=folder.name, Policy=policy(public))
+    for name in ("a b", "a+b"):
+        write(folder / name, name.encode())
+        assert Unsigned(server).ask("GET", f"/{folder.name}/a+b").body == name.encode()
+    (folder / "a+b").unlink()
+    assert Unsigned(server).ask("GET", f"/{folder.name}/a+b").body == b"a b"
+
+
+@pytest.mark.parametrize(("method", "query"), [("GET", ""), ("HEAD", ""), ("GET", "?tagging")])
+def test_removed_file_gives_404_only_to_caller_who_may_list(server, folder, method, query):
+    for rights, status in ((["s3:Get*"], 403), (["s3:Get*", "s3:ListBucket"], 404)):
+        wire = Wire(server, add_user(server, allow(rights))[1])
+        write(folder / "a")
+        assert wire.ask(method, f"/{folder.name}/a{query}").status == 200
+        (folder / "a").unlink()
+        assert wire.ask(method, f"/{folder.name}/a{query}").status == status
+
+
 def test_policy_that_forbids_overwrites_protects_file_without_row(server, folder):
     overwrites = {**deny("s3:PutObject"), "Condition": {"Null": {"s3:if-none-match": "true"}}}
     wire = Wire(server, add_user(server, allow("s3:PutObject"), overwrites)[1])

@@ -1,4 +1,4 @@
-"""The step "load" of the pipeline for a store that serves a folder. ``specs/folders.md`` has the rules.
+"""The step "refresh" of the pipeline, for a store that serves a folder. ``specs/folders.md`` has the rules.
 
 The rows of the request are compared with the folder, but only for a caller who has the right to the result.
 Other callers cannot find out whether a file exists, and cannot make the server hash files or create rows.
@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import cast
 
 from bleepstore.access import Permission
+from bleepstore.auth.policies.actions import CHANGING_ACTIONS
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Load
 from bleepstore.http.address import parse_copy_source
@@ -21,14 +22,6 @@ from bleepstore.s3.authorization import authorize, check_payer, denied, load, ma
 from bleepstore.storage import ReadOnly
 from bleepstore.upkeep.missing_buckets import find_bucket
 
-CHANGES = frozenset(
-    {
-        *("PutObject", "PostObject", "CopyObject", "RenameObject", "DeleteObject", "DeleteObjects"),
-        *("CreateMultipartUpload", "UploadPart", "UploadPartCopy", "CompleteMultipartUpload"),
-        *("AbortMultipartUpload", "DeleteBucket"),
-    }
-)
-"""The operations that change the folder. CreateBucket changes it only if the bucket is new."""
 ONLY_FIRST_ACCOUNT = (
     "This server serves a folder, whose files belong to its first account. Only that account and its users "
     "can create buckets."
@@ -36,41 +29,55 @@ ONLY_FIRST_ACCOUNT = (
 _OF_OBJECTS = (Load.OBJECT, Load.OBJECT_DATA)
 
 
-async def load_current(x: Exchange) -> None:
-    """As :func:`load`, with the state that the folder has now. Raises S3Error, StorageFault."""
-    operation = x.operation
+async def load_with_new_folder(x: Exchange) -> None:
+    """Call :func:`load`. A new folder becomes a bucket first. Raises S3Error, StorageFault."""
     try:
         await load(x)
     except S3Error as error:
         if error.code != "NoSuchBucket" or not await _discover_bucket(x, x.bucket_name or ""):
             raise
         await load(x)
-    if operation.loads in _OF_OBJECTS:
-        if x.object is not None and operation.name == "GetObject":
-            # It compares the token when it opens the file, but accepts a chmod there, which can hide an edit.
-            # A checksum finds that in time only if a small file is read as a whole.
-            is_whole = x.object.size <= AT_ONCE and "range" not in x.headers
-            if is_whole or not await x.services.objects.is_stale(x.object):
-                return
-        bucket, version = x.loaded_bucket, x.query.get("versionId")
-        if await _refresh(x, operation.permission, bucket, x.key or "", version, x.object):
-            await load(x)
-    elif operation.name == "CreateBucket":
+
+
+async def authorize_before_refresh(x: Exchange) -> None:
+    """Call :func:`authorize`, unless a missing row may still be created from its file. Raises S3Error."""
+    is_missing = x.object is None and x.operation.loads in _OF_OBJECTS
+    permission, version = x.operation.permission, x.query.get("versionId")
+    if not (is_missing and await _may_refresh(x, permission, x.loaded_bucket, x.key or "", version, None)):
         await authorize(x)
+
+
+async def refresh(x: Exchange) -> bool:
+    """Compare the rows of an authorized request with the folder. Raises S3Error, StorageFault.
+
+    Returns whether the row has changed or is missing. The request is then loaded and authorized again.
+    """
+    operation, objects, row = x.operation, _objects(x), x.object
+    if operation.loads in _OF_OBJECTS:
+        # A plain GET compares the token when it opens the file, but accepts a chmod there, which can hide an
+        # edit. A checksum finds that in time only if a small file is read as a whole.
+        is_plain_get = x.method == "GET" and not (operation.query or operation.headers)
+        if row is not None and is_plain_get and row.size <= AT_ONCE and "range" not in x.headers:
+            return False
+        return await objects.refresh(x.loaded_bucket, x.key or "", row) or row is None
+    if objects.is_read_only and operation.permission.action in CHANGING_ACTIONS:
+        raise ReadOnly(READ_ONLY)
+    if operation.source is not None:
+        await _refresh_source(x, operation.source)
+    elif x.key is None and x.bucket_name is not None:
+        await _refresh_bucket(x, x.bucket_name)
+    return False
+
+
+async def _refresh_bucket(x: Exchange, name: str) -> None:
+    """A request that creates a bucket finds its folder. A HEAD does not find an excluded one."""
+    folder = _objects(x).folder
+    if x.operation.permission.action == "s3:CreateBucket":
         if not _is_first_account(x):
             raise S3Error("AccessDenied", ONLY_FIRST_ACCOUNT)
-        await _discover_bucket(x, x.bucket_name or "")
-    elif operation.name == "HeadBucket":
-        await authorize(x)
-        folder, name = cast("FolderObjects", x.services.objects).folder, x.loaded_bucket.name
-        if not await folder.has_bucket(name) and folder.is_excluded(f"{name}/"):  # it can raise NotMounted
-            raise S3Error("NoSuchBucket", BucketName=name)
-    elif x.services.objects.is_read_only and operation.name in CHANGES:
-        await authorize(x)
-        raise ReadOnly(READ_ONLY)
-    elif operation.source is not None:
-        await authorize(x)
-        await _refresh_source(x, operation.source)
+        await _discover_bucket(x, name)
+    elif x.method == "HEAD" and not await folder.has_bucket(name) and folder.is_excluded(f"{name}/"):
+        raise S3Error("NoSuchBucket", BucketName=name)  # has_bucket comes first: it can raise NotMounted
 
 
 async def _refresh_source(x: Exchange, permission: Permission) -> None:
@@ -83,24 +90,26 @@ async def _refresh_source(x: Exchange, permission: Permission) -> None:
         bucket = bucket or await _discover_bucket(x, source.bucket)
         if bucket is None or not key:
             return
-        if await _refresh(x, permission, bucket, key, source.version, row):
+        may_refresh = await _may_refresh(x, permission, bucket, key, source.version, row)
+        if may_refresh and await _objects(x).refresh(bucket, key, row):
             _, row = await metadata.object(source.bucket, key)
         if row is not None:
             return
 
 
-async def current_row(x: Exchange, key: str, permission: Permission | None) -> ObjectRecord | None:
+async def current_row(
+    x: Exchange, key: str, permission: Permission | None, version: str | None = None
+) -> ObjectRecord | None:
     """The row of a key, compared with its file if the caller has ``permission`` or needs none."""
     bucket, metadata = x.loaded_bucket, x.services.metadata
-    _, row = await metadata.object(bucket.name, key)
-    if permission is None:
-        was_stale = await cast("FolderObjects", x.services.objects).refresh(bucket, key, row)
-    else:
-        was_stale = await _refresh(x, permission, bucket, key, None, row)
-    return (await metadata.object(bucket.name, key))[1] if was_stale else row
+    _, row = await metadata.object(bucket.name, key, version)
+    may_refresh = permission is None or await _may_refresh(x, permission, bucket, key, version, row)
+    if may_refresh and await _objects(x).refresh(bucket, key, row):
+        _, row = await metadata.object(bucket.name, key, version)
+    return row
 
 
-async def _refresh(
+async def _may_refresh(
     x: Exchange,
     permission: Permission,
     bucket: BucketRecord,
@@ -108,30 +117,32 @@ async def _refresh(
     version: str | None,
     row: ObjectRecord | None,
 ) -> bool:
-    """Update the row of a key if the caller has ``permission`` for it. Returns whether it was stale.
+    """Whether the caller has ``permission`` for a key. Raises S3Error AccessDenied in place of a wrong 404.
 
     A new row has the owner of the bucket, and no ACL or tags. So the rights are those for a missing row.
     """
     if version not in (None, NULL_VERSION):
         return False
     check_payer(x, bucket)
-    objects = cast("FolderObjects", x.services.objects)
     if await may(x, permission, key, row, version, bucket=bucket):
-        return await objects.refresh(bucket, key, row)
-    refusal = denied(x)
+        return True
+    refusal, folder = denied(x), _objects(x).folder
     # A caller who may list would get 404 for the missing row.
     may_know = row is None and await may_list(x, bucket, key)
-    if may_know and await objects.folder.stat(objects.folder.name_of(bucket.name, key)) is not None:
+    if may_know and await folder.stat(folder.name_of(bucket.name, key)) is not None:
         raise refusal
     return False
 
 
 async def _discover_bucket(x: Exchange, name: str) -> BucketRecord | None:
     """Create the bucket of a new folder. Only its owner, the first account, has rights to it."""
-    folder = cast("FolderObjects", x.services.objects).folder
-    if not (_is_first_account(x) and is_bucket_name(name) and await folder.has_bucket(name)):
+    if not (_is_first_account(x) and is_bucket_name(name) and await _objects(x).folder.has_bucket(name)):
         return None
     return await find_bucket(x.services, name, make=True, is_upstream=True)
+
+
+def _objects(x: Exchange) -> FolderObjects:
+    return cast("FolderObjects", x.services.objects)
 
 
 def _is_first_account(x: Exchange) -> bool:

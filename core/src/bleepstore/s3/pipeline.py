@@ -3,26 +3,31 @@
 1. Find bucket and key in the address, and the operation in the table.
 2. Authenticate the request by its headers.
 3. Load the bucket, object or upload that the row of the operation requires.
-4. Authorize the request, and load and authorize its copy source.
-5. Call the handler.
+4. Authorize the request.
+5. Refresh, only in a served folder: compare the rows with the files. A changed row is authorized again.
+6. Load and authorize the copy source, if there is one.
+7. Call the handler.
 
 The row of an operation contains its route and its permission. So no handler can forget to authorize, and a
 denied request is answered before its body is read. Errors of the metadata engine and of the storage backend
 become S3Errors here.
+
+A request with Tigris's headers for snapshots has no steps 3 to 6. The feature ``snapshots`` loads and
+authorizes it, and chooses its handler, through :class:`~bleepstore.s3.endpoints.SnapshotApi`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 
 from bleepstore.access import Scope
-from bleepstore.errors import S3Error, invalid_argument
+from bleepstore.auth.signatures.presigned_headers import NO_HEADER_PARAMETERS, with_query_headers
+from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, ExchangeWrapper, Handler, Load, Operation, Reply, Services
 from bleepstore.http.address import Addressing
 from bleepstore.http.cut_off import CUT_OFF, catch_up, is_doubtful
 from bleepstore.http.entrance import authenticate
-from bleepstore.http.headers import is_header
 from bleepstore.http.rehearsal_hooks import RehearsalHooks
 from bleepstore.s3.authorization import REQUESTER_PAYS, authorize, is_owner, load, load_source
 from bleepstore.s3.cors_headers import CORS_DOCUMENT, VARY, origin_headers, preflight
@@ -37,16 +42,16 @@ from bleepstore.s3.foreign_requests import (
     refuse_foreign_method,
     snapshot_handler,
 )
-from bleepstore.s3.replica_protocol import REPLICA
+from bleepstore.s3.key_spellings import read_plus_as_space, try_key_with_spaces, use_stored_key
 from bleepstore.s3.router import OperationTable
 from bleepstore.s3.unimplemented import not_implemented
 
 CONSISTENCY = "x-bleepstore-consistency"
-"""Header of a request to a cluster: with ``strong``, a read finds all writes acknowledged before it."""
+"""If this header is ``strong``, a read of a cluster finds all writes that were acknowledged before it."""
 
 # Python 3.11 needs 0.1 us to get a member of an enum, and a request needs a dozen.
 _SERVICE, _BUCKET, _OBJECT = Scope.SERVICE, Scope.BUCKET, Scope.OBJECT
-_LOAD_OBJECT, _LOAD_DATA = Load.OBJECT, Load.OBJECT_DATA
+_LOAD_DATA = Load.OBJECT_DATA
 _METHODS = ("HEAD", "DELETE", "POST", "GET", "PUT")
 
 
@@ -67,11 +72,12 @@ class Pipeline:
         self._has_default_cors = bool(services.settings.server.cors_origins)
         self._addressing = addressing
         self._wrappers = wrappers
-        self._load = load
+        self._load, self._authorize, self._refresh = load, authorize, None
         if services.objects is not None and services.objects.is_watched:
-            from bleepstore.s3.folder_requests import load_current
+            from bleepstore.s3.folder_requests import authorize_before_refresh, load_with_new_folder, refresh
 
-            self._load = load_current
+            self._load, self._authorize = load_with_new_folder, authorize_before_refresh
+            self._refresh = refresh
         self._run: Callable[[Exchange, Operation], Awaitable[Reply]] = self._run_operation
         if intercept := RehearsalHooks.of(services).intercept:
             self._run = lambda x, _: intercept(x, self._run_intercepted)
@@ -132,20 +138,20 @@ class Pipeline:
     async def _process_request(self, x: Exchange) -> Reply:
         scope = _OBJECT if x.key is not None else _BUCKET if x.bucket_name is not None else _SERVICE
         headers = x.headers
-        if x.query and not x.query.keys() <= _NO_HEADER_PARAMETERS:
-            headers = _with_query_headers(x)
+        if x.query and not x.query.keys() <= NO_HEADER_PARAMETERS:
+            headers = with_query_headers(x)
         operation = self._table.find(x.method, scope, x.query, headers)
         if operation is None:
             refuse_foreign_method(x)
             raise self._method_not_allowed(x, scope)
         x.operation = operation
         if x.services.dialect is not None:
-            _use_stored_key(x)
-        x.authentication = await authenticate(x)
-        x.body.authenticated(x.authentication)
-        if x.authentication.plus_is_space:
-            self._read_plus_as_space(x)
-        moved = x.authentication.query_headers
+            use_stored_key(x)
+        x.authentication = authentication = await authenticate(x)
+        x.body.authenticated(authentication)
+        if authentication.plus_is_space:
+            read_plus_as_space(x, self._addressing)
+        moved = authentication.query_headers
         x.headers = {**headers, **moved} if moved else headers
         try:
             if self._replicated and (
@@ -178,10 +184,13 @@ class Pipeline:
         if is_foreign and (handler := await snapshot_handler(x, has_wrappers=bool(self._wrappers))):
             return await wrapped(handler, self._wrappers)(x)
         await self._load(x)
-        if x.object is None and "+" in x.raw_path:
-            await self._try_key_with_spaces(x, operation)
+        if "+" in x.raw_path:
+            await try_key_with_spaces(x, self._addressing)
         try:
-            await authorize(x)
+            await self._authorize(x)
+            if self._refresh is not None and await self._refresh(x):
+                await load(x)
+                await authorize(x)
             if operation.source is not None:
                 await load_source(x)
         except S3Error as error:
@@ -198,98 +207,6 @@ class Pipeline:
         if not isinstance(reply, Reply):
             raise TypeError(f"the handler of {operation.name}, or a wrapper, returned {reply!r}, not a Reply")
         return reply
-
-    def _read_plus_as_space(self, x: Exchange) -> None:
-        address = self._addressing.resolve(x.host, x.raw_path.replace("+", "%20"))
-        x.bucket_name, x.key = address.bucket, address.key
-        _use_stored_key(x)
-
-    async def _try_key_with_spaces(self, x: Exchange, operation: Operation) -> None:
-        """If an anonymous read finds no object, load the key with a space for each ``+``.
-
-        Only reads try both keys: a write or a delete could change the wrong object.
-        """
-        if (
-            operation.loads not in (_LOAD_OBJECT, _LOAD_DATA)
-            or x.method not in ("GET", "HEAD")
-            or not x.identity.anonymous
-        ):
-            return
-        name, key = x.bucket_name, x.key
-        self._read_plus_as_space(x)
-        await self._load(x)
-        if x.object is None:
-            x.bucket_name, x.key = name, key
-
-
-def _use_stored_key(x: Exchange) -> None:
-    """Replace ``x.key`` by the key that it means in the dialect of the store. Raises S3Error."""
-    dialect, spelled, operation = x.services.dialect, x.key, x.operation
-    if dialect is None or spelled is None:
-        return
-    key = dialect.stored_key(spelled)
-    if not key:
-        raise invalid_argument(f"In the dialect {dialect.name}, this key names no object.", "key", spelled)
-    if key != spelled and REPLICA in x.headers:  # at the source, the two keys are different objects
-        message = f"The replica would be stored under another key, because of the dialect {dialect.name}."
-        raise invalid_argument(message, "key", spelled)
-    if operation.permission.action == "s3:PutObject" and operation.loads is not Load.UPLOAD:
-        dialect.check_new_key(key)
-    x.key = key
-
-
-def _with_query_headers(x: Exchange) -> Mapping[str, str]:
-    """The headers of a request, including those in the query of a presigned URL, which is completely signed.
-
-    A header of the request has precedence. A name in two spellings is refused, because an authenticator might
-    have read the other one. Checksums in the query are ignored: they describe the empty body that the SDK had
-    when it signed. Raises S3Error InvalidArgument for a value that is not allowed in a header.
-    """
-    if "X-Amz-Signature" not in x.query and "AWSAccessKeyId" not in x.query:
-        return x.headers
-    headers = dict(x.headers)
-    seen = set()
-    for name, value in x.query.items():
-        lower = name.lower()
-        if lower.startswith("x-amz-") and lower not in _SIGNATURE and not lower.startswith("x-amz-checksum-"):
-            if lower in seen or not is_header(lower, value):
-                message = "A query parameter that replaces a header must be valid as a header and occur once."
-                raise invalid_argument(message, name, value)
-            seen.add(lower)
-            headers.setdefault(lower, value.encode().decode("latin-1").strip(" \t"))
-    return headers
-
-
-_SIGNATURE = frozenset(
-    {
-        "x-amz-algorithm",
-        "x-amz-content-sha256",
-        "x-amz-credential",
-        "x-amz-date",
-        "x-amz-expires",
-        "x-amz-security-token",
-        "x-amz-sdk-checksum-algorithm",
-        "x-amz-signature",
-        "x-amz-signedheaders",
-    }
-)
-
-
-_NO_HEADER_PARAMETERS = frozenset(
-    {
-        "X-Amz-Algorithm",
-        "X-Amz-Credential",
-        "X-Amz-Date",
-        "X-Amz-Expires",
-        "X-Amz-Security-Token",
-        "X-Amz-Signature",
-        "X-Amz-SignedHeaders",
-        "list-type",
-        "prefix",
-        "x-id",
-    }
-)
-"""Query parameters that never replace a header. Most requests have no others."""
 
 
 def wrapped(handler: Handler, wrappers: Sequence[ExchangeWrapper]) -> Handler:

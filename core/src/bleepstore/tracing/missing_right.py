@@ -6,7 +6,7 @@ import re
 from dataclasses import astuple, replace
 
 from bleepstore.access import Identity
-from bleepstore.auth.policies.actions import OF_VERSIONS, OWN_SERVICE, POLICY_ACTIONS
+from bleepstore.auth.policies.actions import CHANGING_ACTIONS, OF_VERSIONS, OWN_SERVICE, POLICY_ACTIONS
 from bleepstore.auth.policies.condition_keys import value_of
 from bleepstore.auth.policies.decision import RefusedAccess
 from bleepstore.auth.policies.policy_conditions import Condition
@@ -24,8 +24,6 @@ _OBSTACLE = re.compile(r", but (?!nothing allows)")
 """In a rule: a statement allows the access, and something else prevents it."""
 _SECRET_KEYS = ("aws:referer", "aws:useragent")
 """Policies use these as passwords, so their values are never shown."""
-_CHANGES = ("s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:DeleteBucket")
-"""Actions that a read-only store refuses."""
 _EXPLAINED = frozenset({*OF_VERSIONS, *OF_VERSIONS.values(), *LISTINGS, "s3:PutObject"})
 """Actions that ``admin explain`` knows, besides those of operations."""
 
@@ -47,7 +45,7 @@ def missing_right(x: Exchange, refused: RefusedAccess, missing: str = "", start:
     nearest = f"{_caller(x.identity)} {'; it also '.join(rights)}." if rights else ""
     source, source_remedy = _refused_source(x) if refused.permission is x.operation.permission else ("", "")
     remedies = list(dict.fromkeys((change or remedy, source_remedy)))
-    if x.services.objects.is_read_only and x.operation.permission.action in _CHANGES:
+    if x.services.objects.is_read_only and x.operation.permission.action in CHANGING_ACTIONS:
         remedies = ["The store is read-only, so the request would fail with any right."]
     check = "" if with_values else _check(probes, actions[0])
     return Cause(

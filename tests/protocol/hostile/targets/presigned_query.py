@@ -7,10 +7,10 @@ for as long as it says and with this method alone. Headers in the query are as g
 from __future__ import annotations
 
 from bleepstore.auth.signatures.presign import presign
+from bleepstore.auth.signatures.presigned_headers import with_query_headers
 from bleepstore.auth.signatures.sigv4 import SignatureV4
 from bleepstore.errors import S3Error
 from bleepstore.http.headers import is_header
-from bleepstore.s3.pipeline import _with_query_headers
 
 from tests.protocol.hostile.exchanges import ACCOUNTS, KEYS, NOW, exchange, head, run
 
@@ -39,7 +39,7 @@ def check(data: bytes) -> None:
     method, target, fields = head(data.decode("latin-1"))
     x = exchange(method, target, fields)
     _presigned(method, x.query, x.raw_path)
-    for name, value in _with_query_headers(x).items():
+    for name, value in with_query_headers(x).items():
         assert is_header(name, value)
         value.encode("latin-1")
     found = run(authenticator.authenticate(x))

@@ -11,6 +11,8 @@ POLICY = "policy"
 """Name of a bucket's policy document."""
 POLICY_USERS = "policy-users."
 """Prefix of the documents with the users that a policy names (``policy_users``)."""
+CHANGING_ACTIONS = ("s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:DeleteBucket")
+"""Actions that a read-only store refuses."""
 POLICY_ACTIONS = frozenset({"s3:GetBucketPolicy", "s3:PutBucketPolicy", "s3:DeleteBucketPolicy"})
 """Actions of the bucket owner only. A policy can neither allow them to others nor deny them to the owner, who
 could otherwise not repair a wrong policy."""

@@ -1,4 +1,4 @@
-"""The headers of a presigned request that differ from those that its signer had.
+"""The headers of a presigned request that are in its query, or that its signer did not have.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/specifying-s3-c-encryption.html
 ("Presigned URLs and SSE-C")
@@ -6,12 +6,42 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/specifying-s3-c
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterator, Mapping
 
+from bleepstore.errors import invalid_argument
 from bleepstore.exchange import Exchange
 from bleepstore.http.headers import is_header
 
 _CUSTOMER = ("x-amz-server-side-encryption-customer", "x-amz-copy-source-server-side-encryption-customer")
+_SIGNATURE_PARAMETERS = frozenset(
+    f"X-Amz-{name}"
+    for name in ("Algorithm", "Credential", "Date", "Expires", "Security-Token", "Signature", "SignedHeaders")
+)
+NO_HEADER_PARAMETERS = _SIGNATURE_PARAMETERS | {"list-type", "prefix", "x-id"}
+"""Query parameters that never replace a header. Most requests have no others."""
+_SIGNATURE = {*map(str.lower, _SIGNATURE_PARAMETERS), "x-amz-content-sha256", "x-amz-sdk-checksum-algorithm"}
+
+
+def with_query_headers(x: Exchange) -> Mapping[str, str]:
+    """The headers of a request, including those in the query of a presigned URL, which is completely signed.
+
+    A header of the request has precedence. A name in two spellings is refused, because an authenticator might
+    have read the other one. Checksums in the query are ignored: they describe the empty body that the SDK had
+    when it signed. Raises S3Error InvalidArgument for a value that is not allowed in a header.
+    """
+    if "X-Amz-Signature" not in x.query and "AWSAccessKeyId" not in x.query:
+        return x.headers
+    headers = dict(x.headers)
+    seen = set()
+    for name, value in x.query.items():
+        lower = name.lower()
+        if lower.startswith("x-amz-") and lower not in _SIGNATURE and not lower.startswith("x-amz-checksum-"):
+            if lower in seen or not is_header(lower, value):
+                message = "A query parameter that replaces a header must be valid as a header and occur once."
+                raise invalid_argument(message, name, value)
+            seen.add(lower)
+            headers.setdefault(lower, value.encode().decode("latin-1").strip(" \t"))
+    return headers
 
 
 def _query_headers(x: Exchange) -> dict[str, str]:
