@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 from bleepstore.auth.signatures import signer_cache, sigv4
-from bleepstore.auth.signatures.sigv4 import SKEW
+from bleepstore.auth.signatures.signature_times import SKEW
 from bleepstore.errors import S3Error
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 from bleepstore.auth.signatures.canonical import sign, signing_key
-from bleepstore.auth.signatures.sigv4 import SKEW, WEEK
+from bleepstore.auth.signatures.signature_times import SKEW
+from bleepstore.auth.signatures.sigv4 import WEEK
 from bleepstore.errors import S3Error
 
 pytestmark = pytest.mark.anyio

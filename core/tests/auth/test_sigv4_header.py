@@ -6,7 +6,8 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/sigv4-auth-using-auth
 from typing import Any
 
 import pytest
-from bleepstore.auth.signatures.sigv4 import _USUAL_HEADER, SKEW, SignatureV4, _read_authorization
+from bleepstore.auth.signatures.signature_times import SKEW
+from bleepstore.auth.signatures.sigv4 import _USUAL_HEADER, SignatureV4, _read_authorization
 from bleepstore.errors import S3Error
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -252,6 +252,13 @@ def test_any_clock_is_accepted_for_a_session(
     assert keys_in(s3, bucket) == ["form", "url"]
 
 
+def test_admin_api_accepts_any_clock_but_not_through_a_proxy(server: Server, web: httpx.Client) -> None:
+    path, host = "/_bleepstore/v1/rehearsal/faults", {"host": web.base_url.netloc.decode()}
+    headers = Signer(*FIRST).sign("GET", path, host, at=datetime.now(UTC) - YEARS).headers
+    assert web.get(path, headers=headers).status_code == 200
+    assert "RequestTimeTooSkewed" in web.get(path, headers={**headers, "x-forwarded-for": "192.0.2.1"}).text
+
+
 @each_version
 def test_url_and_form_of_the_real_clock_expire(
     connect: Connect, web: httpx.Client, bucket: str, move_clock: Any, version: str

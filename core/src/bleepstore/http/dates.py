@@ -75,6 +75,21 @@ def parse_iso_time(text: str) -> int | None:
         return None
 
 
+@lru_cache(maxsize=64)
+def parse_amz_date(date: str) -> int | None:
+    """Parse ``YYYYMMDDTHHMMSSZ``. ``None`` if it is invalid. Many requests have the same date."""
+    if len(date) != 16 or date[8] != "T" or date[15] != "Z":
+        return None
+    digits = date[:8] + date[9:15]
+    if not (digits.isascii() and digits.isdecimal()):
+        return None
+    year, rest = int(digits[:4]), [int(digits[i : i + 2]) for i in range(4, 14, 2)]
+    try:
+        return int(datetime(year, *rest, tzinfo=UTC).timestamp()) * 1000  # type: ignore[misc,arg-type]
+    except ValueError:
+        return None
+
+
 def _parse(text: str) -> int | None:
     if text[-1:] == "Z" and text[4:5] == "-":
         moment = datetime.fromisoformat(text)

@@ -18,6 +18,8 @@ class LeniencyHook(Protocol):
 
     def applies_to(self, x: Exchange) -> bool: ...
 
+    def clock_offset(self, x: Exchange, at: int | None) -> int: ...
+
     def note_key(self, access_key: str) -> None:
         """Gets each access key that IAM creates, changes or deletes, and each that STS issues."""
 
@@ -55,12 +57,18 @@ def is_lenient(services: Services) -> bool:
     return leniency is not None and leniency.is_on
 
 
-def is_lenient_request(x: Exchange) -> bool:
-    """Whether a request may have any clock, and counts as HTTPS. It must come from this machine."""
+def clock_offset(x: Exchange, at: int | None = None) -> int:
+    """Milliseconds by which a test's frozen or moved clock is ahead. It is 0 unless the server is lenient.
+
+    ``at``: a time of the client, by default the ``X-Amz-Date`` of the request.
+    """
     leniency = RehearsalHooks.of(x.services).leniency
-    return leniency is not None and leniency.applies_to(x)
+    return 0 if leniency is None else leniency.clock_offset(x, at)
 
 
 def is_secure(x: Exchange) -> bool:
-    """Whether a request counts as sent over HTTPS."""
-    return x.scheme == "https" or is_lenient_request(x)
+    """Whether a request counts as sent over HTTPS. In a lenient server, one from this machine does."""
+    if x.scheme == "https":
+        return True
+    leniency = RehearsalHooks.of(x.services).leniency
+    return leniency is not None and leniency.applies_to(x)

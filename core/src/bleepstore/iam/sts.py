@@ -12,13 +12,12 @@ from bleepstore.access import Session
 from bleepstore.auth.policies.policy_language import read_root
 from bleepstore.auth.policies.user_policy import check_user_policy, read_user_policy
 from bleepstore.auth.refusal_reasons import caller_arn
-from bleepstore.auth.signatures.sigv4 import clock_offset
 from bleepstore.auth.users.attached_policies import BuiltInPolicy
 from bleepstore.auth.users.permanent_keys import find_permanent_key
 from bleepstore.auth.users.session_tokens import MAX_TOKEN_LENGTH, NAME, Claims, compact, issue, sealing_key
 from bleepstore.auth.users.sessions import FEDERATED, caller_id, describe_session
 from bleepstore.http.dates import iso_time
-from bleepstore.http.rehearsal_hooks import RehearsalHooks
+from bleepstore.http.rehearsal_hooks import RehearsalHooks, clock_offset
 from bleepstore.iam.call import Action, Call, Result
 from bleepstore.iam.catalog_policies import adapted
 from bleepstore.iam.iam_errors import IamError

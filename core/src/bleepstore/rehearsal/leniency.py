@@ -6,9 +6,11 @@ from collections import OrderedDict
 from dataclasses import dataclass, field
 
 from bleepstore.admin_calls import AdminError, Call, Json
+from bleepstore.auth.signatures.signature_times import SKEW
 from bleepstore.auth.users.session_tokens import read_token
 from bleepstore.exchange import Exchange
 from bleepstore.http.address import is_private_name
+from bleepstore.http.dates import parse_amz_date
 from bleepstore.http.forwarded import PROXY_HEADERS, read_address
 from bleepstore.monitoring.reply_batches import CONSOLE
 
@@ -36,6 +38,14 @@ class Leniency:
         peer, domains = read_address(x.client), x.services.settings.server.domains
         is_local = peer is not None and peer.is_loopback and is_private_name(x.host, domains)
         return is_local and x.headers.get("user-agent") != CONSOLE
+
+    def clock_offset(self, x: Exchange, at: int | None) -> int:
+        """A time that AWS would refuse as too skewed is taken for that of a frozen or moved clock."""
+        if at is None:
+            at = parse_amz_date(x.headers.get("x-amz-date") or x.query.get("X-Amz-Date", ""))
+        if at is None or abs(x.now - at) <= SKEW or not self.applies_to(x):
+            return 0
+        return at - x.now // 1000 * 1000
 
     def note_key(self, access_key: str) -> None:
         """Remember the key of a user or a session, so that it is still checked after its end."""

@@ -1,7 +1,7 @@
-"""Lets access keys that tests invent act as the first account. See ``specs/rehearsal.md``.
+"""Accepts the clocks and the access keys that tests invent. See ``specs/rehearsal.md``.
 
-Such a key is replaced by the key of the first account, whose wrong signatures are accepted. So requests are
-parsed as in other servers, and all other keys are checked as there.
+An invented key is replaced by the key of the first account, whose wrong signatures are accepted. So requests
+are parsed as in other servers, and all other keys are checked as there.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 
 from bleepstore.access import Authentication, Identity
+from bleepstore.auth.regions import configured_region
 from bleepstore.auth.signatures.canonical import ALGORITHM
 from bleepstore.auth.signatures.sigv2 import SCHEME, SignatureV2
 from bleepstore.auth.signatures.sigv4 import TOKEN, SignatureV4
@@ -18,17 +19,22 @@ from bleepstore.auth.users.default_keys import READS, DefaultKeyGuard
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Services
 from bleepstore.http.digests import UNCHECKED_CHUNKS
+from bleepstore.http.rehearsal_hooks import clock_offset
 from bleepstore.rehearsal.leniency import Leniency
 from bleepstore.s3.error_replies import CONTROL_PATH
 
 _KEY_IN_HEADER = re.compile(r"(?<=Credential=)[^/]*(?=/)")
 
 
-def accept_invented_keys(services: Services) -> None:
+def accept_invented_signatures(services: Services) -> None:
     """Call it at the start, when the :class:`Leniency` exists."""
     (guard,) = services.authenticators
     assert isinstance(guard, DefaultKeyGuard)
     guard.insert_before(SignatureV4, _LenientV4(services, guard))
+    legacy = services.settings.auth.legacy_sigv2
+    version_2 = None if legacy == "off" else _AnyClockV2(services.accounts, headers=legacy == "all")
+    region = configured_region(services.settings)
+    guard.insert_before(SignatureV4, _AnyClockV4(services.accounts, region, version_2))
 
 
 def _is_lenient(x: Exchange) -> bool:
@@ -52,7 +58,29 @@ def _is_mismatch(error: S3Error) -> bool:
     return error.code == "SignatureDoesNotMatch"
 
 
-class _LenientV4(SignatureV4):
+class _AnyClockV4(SignatureV4):
+    """It accepts the time of a frozen or moved clock in all APIs, but checks keys as other servers do."""
+
+    def check_clock(self, x: Exchange, at: int, date: str) -> None:
+        if not clock_offset(x, at):
+            super().check_clock(x, at, date)
+
+    def check_lifetime(self, x: Exchange, at: int, seconds: int, elements: Mapping[str, str]) -> None:
+        if not (seconds and clock_offset(x, at)):
+            super().check_lifetime(x, at, seconds, elements)
+
+
+class _AnyClockV2(SignatureV2):
+    def check_clock(self, x: Exchange, at: int, date: str) -> None:
+        if not clock_offset(x, at):
+            super().check_clock(x, at, date)
+
+    def check_expiry(self, x: Exchange, until: int) -> None:
+        if not clock_offset(x, until):
+            super().check_expiry(x, until)
+
+
+class _LenientV4(_AnyClockV4):
     """It has its own cache of signers, and leaves a request that is not lenient to the next authenticator."""
 
     def __init__(self, services: Services, guard: DefaultKeyGuard) -> None:
@@ -122,7 +150,7 @@ class _LenientV4(SignatureV4):
         )
 
 
-class _LenientV2(SignatureV2):
+class _LenientV2(_AnyClockV2):
     async def _signed(
         self, x: Exchange, access_key: str, token: str, texts: Sequence[str], signature: str, date: str | None
     ) -> tuple[Identity, str]:

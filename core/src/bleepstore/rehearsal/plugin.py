@@ -31,11 +31,11 @@ class RehearsalPlugin(Feature):
             hooks = hooks._replace(entry=LoggedEntry, intercept=inject)
             if services.settings.server.lenient:
                 from bleepstore.rehearsal.leniency import Leniency
-                from bleepstore.rehearsal.lenient_signatures import accept_invented_keys
+                from bleepstore.rehearsal.lenient_signatures import accept_invented_signatures
 
                 # With for_tests, the start has already refused a store without the mark.
                 services.shared[Leniency] = leniency = Leniency()
-                accept_invented_keys(services)
+                accept_invented_signatures(services)
                 if keyring := services.objects.keyring:
                     keyring.is_lenient = lambda: leniency.is_on
                 hooks = hooks._replace(leniency=leniency)

@@ -6,10 +6,10 @@ AWS requires ``Content-MD5`` or a checksum for a write with a lock. This server 
 
 from __future__ import annotations
 
-from bleepstore.auth.signatures.sigv4 import clock_offset
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Exchange
 from bleepstore.http.dates import iso_time, parse_iso_time
+from bleepstore.http.rehearsal_hooks import clock_offset
 from bleepstore.metadata import Lock, ObjectRecord
 from bleepstore.metadata.default_retention import MODES, OBJECT_LOCK
 from bleepstore.s3.authorization import (

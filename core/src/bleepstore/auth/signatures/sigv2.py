@@ -18,12 +18,12 @@ from urllib.parse import unquote_to_bytes
 from bleepstore.access import Accounts, Authentication, Identity
 from bleepstore.auth.refusal_reasons import keep_evidence
 from bleepstore.auth.signatures.presigned_headers import customer_key_headers
+from bleepstore.auth.signatures.signature_times import TimedAuthenticator
 from bleepstore.auth.signatures.signers import find_signer
-from bleepstore.auth.signatures.sigv4 import QUERY_TOKEN, TOKEN, check_clock, is_of_other_clock
+from bleepstore.auth.signatures.sigv4 import QUERY_TOKEN, TOKEN
 from bleepstore.auth.signatures.sigv4_verification import FormClaim
 from bleepstore.errors import S3Error, invalid_argument
-from bleepstore.exchange import Authenticator, Exchange
-from bleepstore.http.dates import iso_time
+from bleepstore.exchange import Exchange
 from bleepstore.http.headers import percent_decode
 from bleepstore.secret import Secret, without_secrets
 
@@ -57,7 +57,7 @@ class ClaimV2:
     date: str
 
 
-class SignatureV2(Authenticator):
+class SignatureV2(TimedAuthenticator):
     """The authenticator for Signature Version 2."""
 
     def __init__(self, accounts: Accounts, *, headers: bool) -> None:
@@ -77,11 +77,7 @@ class SignatureV2(Authenticator):
             digits = expires.removeprefix("-")
             if not (digits.isascii() and digits.isdecimal() and len(digits) <= 12):
                 raise S3Error("AccessDenied", f"Invalid date (should be seconds since epoch): {expires[:64]}")
-            until = max(int(expires), 0) * 1000
-            if x.now > until and not is_of_other_clock(x, until):
-                error = S3Error("AccessDenied", "Request has expired")
-                error.elements |= {"Expires": iso_time(until), "ServerTime": iso_time(x.now)}
-                raise error
+            self.check_expiry(x, max(int(expires), 0) * 1000)
             return await self._verified(x, query["AWSAccessKeyId"], query["Signature"], expires)
         if not self._headers or authorization is None or not authorization.startswith(SCHEME):
             return None
@@ -90,7 +86,7 @@ class SignatureV2(Authenticator):
             message = "AWS authorization header is invalid.  Expected AwsAccessKeyId:signature"
             raise invalid_argument(message, "Authorization", "")
         date = x.headers.get("x-amz-date") or x.headers.get("date") or ""
-        _check_clock(x, date)
+        self.check_clock(x, _header_time(date), date)
         return await self._verified(x, access_key, signature, "" if "x-amz-date" in x.headers else date)
 
     async def authenticate_form(self, x: Exchange, fields: Mapping[str, str]) -> Identity | None:
@@ -141,16 +137,15 @@ def is_signature(secret: Secret, text: str, signature: str) -> bool:
     return hmac.compare_digest(base64.b64encode(digest), signature.encode())
 
 
-def _check_clock(x: Exchange, date: str) -> None:
+def _header_time(date: str) -> int:
     try:
         read = parsedate_to_datetime(date)
         # RFC 5322's ``-0000`` is UTC too.
-        at = int((read if read.tzinfo is not None else read.replace(tzinfo=UTC)).timestamp() * 1000)
+        return int((read if read.tzinfo is not None else read.replace(tzinfo=UTC)).timestamp() * 1000)
     except (TypeError, ValueError, OverflowError):
         raise S3Error(
             "AccessDenied", "AWS authentication requires a valid Date or x-amz-date header"
         ) from None
-    check_clock(x, at, date)
 
 
 def path_readings(x: Exchange) -> Iterator[tuple[str, bool]]:

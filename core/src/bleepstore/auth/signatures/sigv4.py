@@ -11,7 +11,6 @@ import hmac
 import re
 import time
 from collections.abc import Callable, Mapping
-from datetime import UTC, datetime
 from functools import lru_cache
 
 from bleepstore.access import Accounts, Authentication, Identity
@@ -20,16 +19,14 @@ from bleepstore.auth.regions import CLASSIC_REGION
 from bleepstore.auth.signatures.canonical import ALGORITHM, EMPTY_SHA256, UNSIGNED, sign, signing_key
 from bleepstore.auth.signatures.chunks import RunningSignature
 from bleepstore.auth.signatures.presigned_headers import customer_key_headers
+from bleepstore.auth.signatures.signature_times import TimedAuthenticator
 from bleepstore.auth.signatures.signer_cache import SignerCache
 from bleepstore.auth.signatures.signers import find_signer, is_current, signing_access_key
 from bleepstore.auth.signatures.sigv4_verification import Claim, FormClaim, Signer, verify
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Authenticator, Exchange
-from bleepstore.http.dates import iso_time, parse_http_date
-from bleepstore.http.rehearsal_hooks import is_lenient_request
+from bleepstore.http.dates import parse_amz_date, parse_http_date
 
-SKEW = 15 * 60 * 1000
-"""Maximum difference between the clocks of client and server, in milliseconds."""
 WEEK = 604_800
 """Maximum lifetime of a presigned URL, in seconds."""
 TOKEN, QUERY_TOKEN = "x-amz-security-token", "X-Amz-Security-Token"
@@ -58,7 +55,7 @@ MAX_REPEATED_NAMES = 8
 _REQUIRED = {"X-Amz-Credential", "X-Amz-Date", "X-Amz-Expires", "X-Amz-SignedHeaders", "X-Amz-Signature"}
 
 
-class SignatureV4(Authenticator):
+class SignatureV4(TimedAuthenticator):
     """The authenticator for Signature Version 4."""
 
     def __init__(
@@ -113,7 +110,7 @@ class SignatureV4(Authenticator):
         )
 
     def _mismatched(self, x: Exchange, claim: Claim, error: S3Error) -> Authentication:
-        """Refuse a wrong signature. A lenient server for tests overrides this."""
+        """Refuse a wrong signature. A subclass can accept it."""
         raise error
 
     async def _ask_version_2(self, x: Exchange) -> Authentication:
@@ -145,7 +142,8 @@ class SignatureV4(Authenticator):
         signer = await self._signer(
             x, fields["x-amz-credential"], token, "", fields["x-amz-date"], _malformed
         )
-        _check_form_date(x, signer.day, fields["x-amz-date"])
+        # A signing key is good for seven days, whatever the expiration of the policy.
+        self.check_lifetime(x, _form_date(signer.day, fields["x-amz-date"]), WEEK, {})
         given = fields["x-amz-signature"].encode()
         if not hmac.compare_digest(sign(signer.key, fields["policy"]).encode(), given):
             keep_evidence(
@@ -169,7 +167,7 @@ class SignatureV4(Authenticator):
         date, at = _header_date(x)
         token = x.headers.get(TOKEN) or x.query.get(QUERY_TOKEN, "")
         signer = await self._signer(x, credential, token, signed, date, _malformed)
-        check_clock(x, at, date)
+        self.check_clock(x, at, date)
         payload = x.headers.get("x-amz-content-sha256")
         if payload is None:
             raise S3Error("InvalidRequest", "Missing required header for this request: x-amz-content-sha256")
@@ -189,7 +187,7 @@ class SignatureV4(Authenticator):
             )
         expires = _expires(query["X-Amz-Expires"])
         date = query["X-Amz-Date"]
-        at = _parse_date(date)
+        at = parse_amz_date(date)
         if at is None:
             raise _parameters("X-Amz-Date must be in the ISO8601 Long Format \"yyyyMMdd'T'HHmmss'Z'\"")
         token = query.get(QUERY_TOKEN) or x.headers.get(TOKEN, "")
@@ -197,7 +195,7 @@ class SignatureV4(Authenticator):
             x, query["X-Amz-Credential"], token, query["X-Amz-SignedHeaders"], date, _bad_credential
         )
         if not at <= x.now < at + expires * 1000:
-            _check_lifetime(x, at, expires, {"X-Amz-Expires": str(expires)})
+            self.check_lifetime(x, at, expires, {"X-Amz-Expires": str(expires)})
         payload = x.headers.get("x-amz-content-sha256") or query.get("X-Amz-Content-Sha256") or UNSIGNED
         _check_payload(payload)
         return Claim(signer, date, query["X-Amz-Signature"], payload, True)
@@ -252,10 +250,8 @@ def has_url_expired(x: Exchange) -> bool:
     """Whether an authenticated request is a presigned URL of Version 4 that has expired at ``x.now``."""
     if x.identity.signature != ALGORITHM or not x.query.keys() >= _REQUIRED:
         return False
-    signed = _parse_date(x.query["X-Amz-Date"])
-    if signed is None or is_of_other_clock(x, signed):
-        return False
-    return x.now >= signed + 1000 * _expires(x.query["X-Amz-Expires"])
+    signed = parse_amz_date(x.query["X-Amz-Date"])
+    return signed is not None and x.now >= signed + 1000 * _expires(x.query["X-Amz-Expires"])
 
 
 def _read_authorization(authorization: str) -> tuple[str, str, str]:
@@ -312,7 +308,7 @@ def _check_signed(x: Exchange, claim: Claim) -> None:
 
 def _header_date(x: Exchange) -> tuple[str, int]:
     date = x.headers.get("x-amz-date") or x.headers.get("date") or ""
-    at = _parse_date(date)
+    at = parse_amz_date(date)
     if at is None and not x.headers.get("x-amz-date"):
         # If an application sets the Date header, SDKs sign its time in the format of x-amz-date.
         at = parse_http_date(date)
@@ -323,71 +319,12 @@ def _header_date(x: Exchange) -> tuple[str, int]:
     return date, at
 
 
-def _check_form_date(x: Exchange, day: str, date: str) -> None:
-    """A signing key is good for seven days, whatever the expiration of the policy."""
+def _form_date(day: str, date: str) -> int:
     # The signature covers only the day, and some clients send the date without a time.
-    at = _parse_date(date) or _parse_date(f"{day}T000000Z")
+    at = parse_amz_date(date) or parse_amz_date(f"{day}T000000Z")
     if at is None:
         raise _malformed(f"invalid x-amz-date \"{date[:64]}\"; expecting YYYYMMDD'T'HHMMSS'Z'.")
-    _check_lifetime(x, at, WEEK, {})
-
-
-def _check_lifetime(x: Exchange, at: int, seconds: int, elements: Mapping[str, str]) -> None:
-    """Raises S3Error AccessDenied, with these ``elements``, before ``at`` and ``seconds`` after it."""
-    if seconds and is_of_other_clock(x, at):
-        return
-    if x.now < at - SKEW:
-        raise S3Error("AccessDenied", "Request is not yet valid")
-    until = at + seconds * 1000
-    if x.now > until or not seconds:
-        error = S3Error("AccessDenied", "Request has expired")
-        error.elements |= {**elements, "Expires": iso_time(until), "ServerTime": iso_time(x.now)}
-        raise error
-
-
-def check_clock(x: Exchange, at: int, date: str) -> None:
-    """Raises S3Error RequestTimeTooSkewed. ``date``: the text of ``at`` in the request."""
-    if abs(x.now - at) > SKEW and not is_of_other_clock(x, at):
-        raise S3Error(
-            "RequestTimeTooSkewed",
-            RequestTime=date,
-            ServerTime=iso_time(x.now),
-            MaxAllowedSkewMilliseconds=str(SKEW),
-        )
-
-
-def is_of_other_clock(x: Exchange, at: int) -> bool:
-    """Whether a lenient server takes a time of the request for that of a frozen or moved clock."""
-    return abs(x.now - at) > SKEW and is_lenient_request(x)
-
-
-def clock_offset(x: Exchange) -> int:
-    """Milliseconds, in whole seconds, by which such a clock is ahead of the server's. Otherwise 0."""
-    if not is_lenient_request(x):
-        return 0
-    signed = _parse_date(x.headers.get("x-amz-date") or x.query.get("X-Amz-Date", ""))
-    return signed - x.now // 1000 * 1000 if signed is not None and is_of_other_clock(x, signed) else 0
-
-
-def is_form_of_other_clock(x: Exchange, fields: Mapping[str, str], expiration: int) -> bool:
-    """Whether a form was signed with such a clock. Version 2 has only the expiration of the policy."""
-    signed = _parse_date(fields.get("x-amz-date", ""))
-    return is_of_other_clock(x, expiration if signed is None else signed)
-
-
-@lru_cache(maxsize=64)
-def _parse_date(date: str) -> int | None:
-    """Milliseconds since 1970, from ``YYYYMMDDTHHMMSSZ``. Cached: many requests have the same date."""
-    if len(date) != 16 or date[8] != "T" or date[15] != "Z":
-        return None
-    digits = date[:8] + date[9:15]
-    if not (digits.isascii() and digits.isdecimal()):
-        return None
-    year, rest = int(digits[:4]), [int(digits[i : i + 2]) for i in range(4, 14, 2)]
-    try:
-        return int(datetime(year, *rest, tzinfo=UTC).timestamp()) * 1000  # type: ignore[misc,arg-type]
-    except ValueError:
-        return None
+    return at
 
 
 def _expires(text: str) -> int:

@@ -13,14 +13,14 @@ from urllib.parse import SplitResult, parse_qsl, quote, urlencode, urlsplit, url
 from bleepstore import xml
 from bleepstore.access import ANONYMOUS, Authentication
 from bleepstore.auth.signatures.post_policy import PostPolicy, read_policy
-from bleepstore.auth.signatures.sigv4 import is_form_of_other_clock
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Body, Exchange, Reply
+from bleepstore.http.dates import parse_amz_date
 from bleepstore.http.entrance import enter_share
 from bleepstore.http.forms import FILENAME, MAX_FIELD_BYTES, Form, FormFile
 from bleepstore.http.headers import is_header
 from bleepstore.http.object_headers import SYSTEM_HEADERS
-from bleepstore.http.rehearsal_hooks import RehearsalHooks
+from bleepstore.http.rehearsal_hooks import RehearsalHooks, clock_offset
 from bleepstore.objects.name_rules import check_key, stored_key
 from bleepstore.s3.authorization import authorize, authorize_again
 from bleepstore.s3.documents import XML_TYPE, in_time
@@ -105,7 +105,8 @@ async def _authenticate(x: Exchange, fields: dict[str, str]) -> PostPolicy | Non
     if "policy" not in fields:
         return None
     policy = read_policy(fields["policy"])
-    now = policy.expiration if is_form_of_other_clock(x, fields, policy.expiration) else x.now
+    signed = parse_amz_date(fields.get("x-amz-date", ""))  # Version 2 has only the expiration of the policy
+    now = policy.expiration if clock_offset(x, policy.expiration if signed is None else signed) else x.now
     policy.check(fields, x.loaded_bucket.name, now)
     return policy
 
