@@ -42,7 +42,7 @@ class PolicyText(NamedTuple):
     """A policy document with its origin."""
 
     origin: str
-    """For explanations of a decision: ``policy rights of group writers``."""
+    """The policy's name in explanations of a decision, such as ``policy rights of group writers``."""
     document: str
 
 
@@ -97,7 +97,7 @@ class Identity:
     user: User | None = None
     """The user of the account; ``None`` if the account itself signed."""
     access_key: str = ""
-    """In a session: the permanent key that requested the session."""
+    """If the identity is a session, this is the permanent key that requested it."""
     signature: str = ""
     """The signature algorithm: ``AWS4-HMAC-SHA256``, or ``AWS`` for Version 2."""
     iam_seq: int | None = None
@@ -205,10 +205,10 @@ class Authentication:
 
     identity: Identity
     chunk_signer: ChunkSigner | None = None
-    """For ``STREAMING-AWS4-HMAC-SHA256-PAYLOAD`` and its ``-TRAILER`` form."""
+    """The signer of the chunks of ``STREAMING-AWS4-HMAC-SHA256-PAYLOAD`` and its ``-TRAILER`` form."""
     signed_headers: frozenset[str] = frozenset()
     query_checksums_signed: bool = False
-    """For presigned URLs: ``x-amz-checksum-*`` in the query is signed, but not compared with the body."""
+    """Whether ``x-amz-checksum-*`` in a presigned URL is signed, but not compared with the body."""
     payload: str = ""
     """The signed ``x-amz-content-sha256``. A presigned URL may have it only in its query."""
     plus_is_space: bool = False

@@ -115,10 +115,10 @@ class CallSpec:
     """One call of the API."""
 
     name: str
-    """Its action in policies is ``bleepstore:NAME``, unless it has a ``permission``."""
+    """The call's action in policies is ``bleepstore:NAME``, unless the call has a ``permission``."""
     method: str
     path: str
-    """Below ``/_bleepstore/v1``, with names in braces."""
+    """The path below ``/_bleepstore/v1``, with names in braces."""
     handler: Callable[[Call], Awaitable[Json]]
     """Returns the JSON object of the reply. Raises S3Error and the errors of the engines."""
     query: tuple[str, ...] = ()

@@ -24,7 +24,7 @@ class PolicyCondition(Protocol):
 
     @property
     def operator(self) -> str:
-        """Its name without ``IfExists`` and without a set operator, such as ``StringNotLike``."""
+        """The operator's name without ``IfExists`` and set operator, such as ``StringNotLike``."""
 
     @property
     def key(self) -> str:
@@ -90,7 +90,7 @@ class Dialect:
     def policy_statements(
         self, policy: dict[str, Any], *, of_bucket: bool
     ) -> list[list[dict[str, Any]]] | None:
-        """For each statement of a policy, the statements of IAM with the same meaning.
+        """Translate each statement of a policy into statements of IAM with the same meaning.
 
         It is called when a policy is compiled, and must accept each policy that is valid for IAM. Raise
         S3Error MalformedPolicy for an invalid one. With the result ``None``, the policy is read as at AWS.

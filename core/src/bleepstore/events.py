@@ -17,7 +17,7 @@ NOTIFICATION = "notification"
 SERVER = "s3.amazonaws.com"
 """Requester and address of the server itself, as on AWS."""
 CLIENT_SEPARATOR = "\n"
-"""In :meth:`Origin.dump`, before access key and user agent. Older releases must not get this part."""
+"""Precedes access key and user agent in :meth:`Origin.dump`. Older releases must not get that part."""
 CLIENT_LEVEL = 11
 """The feature level from which the nodes of a cluster know this part."""
 RESTORE_COMPLETED = "s3:ObjectRestore:Completed"
@@ -96,7 +96,7 @@ class RestoredCopy:
     """The temporary copy of an archived version. S3 calls it ``restoreEventData``. Since API 2.5."""
 
     storage_class: str
-    """That of the version."""
+    """The storage class of the version."""
     expiry: int
     """Milliseconds since 1970."""
 
@@ -139,13 +139,13 @@ class Event:
     storage_class: str | None = None
     """The new storage class, for ``s3:LifecycleTransition``."""
     replication: ReplicationFailure | None = None
-    """For ``s3:Replication:OperationFailedReplication`` in a followed bucket. ``None`` while a node of the
-    cluster has a release without it."""
+    """The failure of ``s3:Replication:OperationFailedReplication`` in a followed bucket. It is ``None`` while
+    a node of the cluster has a release without this field."""
     headers: tuple[tuple[str, str], ...] | None = None
     """Names in lower case and values of the object's stored headers, such as ``content-type`` and
     ``x-amz-meta-*``. Recorded if ``origin`` has an ``access_key``, unless the object was removed."""
     restored: RestoredCopy | None = None
-    """For ``s3:ObjectRestore:Completed``. Since API 2.5."""
+    """The copy that ``s3:ObjectRestore:Completed`` reports. Since API 2.5."""
     epoch: int = 0
     """When the store was last restored from a backup before this event, in milliseconds since 1970; 0: never.
     The pair of ``epoch`` and ``seq`` also orders the events that a restore has undone. Since API 2.6."""

@@ -296,7 +296,7 @@ class Services:
     """The recorded problems of this node, for ``bleepstore status``."""
     shared: SharedState = field(default_factory=SharedState)
     task: str = ""
-    """In a request of a batch job: the beginning of :meth:`change_id`, which names the task."""
+    """In a request of a batch job, :meth:`change_id` begins with this text, which names the task."""
     stopping: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when the process begins to wait for its last requests. End endless replies then. Since API 2.5."""
     disabled_features: frozenset[str] = frozenset()
@@ -454,7 +454,7 @@ class Load(enum.Enum):
     OBJECT = "object"
     """Bucket and object. If the object does not exist, the handler is not called."""
     OBJECT_DATA = "object-data"
-    """The same, with the data of objects that are stored in the metadata."""
+    """Bucket and object, and the object's data if it is stored in the metadata."""
     UPLOAD = "upload"
     """Bucket and the upload with the requested ``uploadId``. If it does not exist, the client gets
     NoSuchUpload."""

@@ -37,8 +37,8 @@ class SourceVersion:
     size: int = 0
     """Bytes."""
     etag: str = ""
-    """Without quotes: the MD5, or the ETag of an upload with ``parts``. It is compared with the bytes before
-    the version becomes visible. ``""``: the source has none."""
+    """The MD5, or the ETag of an upload with ``parts``, without quotes. It is compared with the bytes before
+    the version becomes visible. It is empty if the source has none."""
     is_editable: bool = False
     """Whether other programs could change the bytes without the ETag. If it does not match them, that is
     reported, and they are imported with their MD5. The ETag of an upload without ``parts`` is kept. Since
@@ -46,12 +46,12 @@ class SourceVersion:
     parts: Sequence[int] = ()
     """The sizes of the parts, if it was a multipart upload."""
     headers: Mapping[str, str] = field(default_factory=dict)
-    """As in a PutObject request, with lower-case names: ``content-type`` and the other stored headers,
-    ``x-amz-meta-*`` and ``x-amz-storage-class``. Others are ignored."""
+    """The headers of a PutObject request, with lower-case names: ``content-type`` and the other stored
+    headers, ``x-amz-meta-*`` and ``x-amz-storage-class``. Others are ignored."""
     tags: Mapping[str, str] = field(default_factory=dict)
     lock: Lock | None = None
     checksum: Checksum | None = None
-    """Of all bytes, if it has no ``parts``. It is compared, and kept."""
+    """The checksum of all bytes, if the version has no ``parts``. It is verified and stored."""
     read: Callable[[], Iterable[bytes]] = tuple
     """Returns the bytes in pieces of at most a few MiB. Raises :class:`Unreadable` or OSError."""
     problem: str = ""
@@ -120,7 +120,7 @@ class IdentityResult(NamedTuple):
     kind: str
     """The summary counts each kind, such as ``identities imported`` or ``disabled``."""
     name: str
-    """Such as ``user ann``."""
+    """The name to print, such as ``user ann``."""
     detail: str = ""
     """The cause and the remedy, without secrets. A result without it is only counted."""
     is_problem: bool = False
@@ -180,4 +180,4 @@ class ImportSpec:
     """Returns the source for a directory, or ``None`` if it has another format. Raises :class:`Unreadable` or
     OSError if it has this format and cannot be read: the exit code is then 1."""
     server_dialect: SourceDialect | None = None
-    """For imports with ``s3://`` from the program that writes this format. Since API 2.6."""
+    """The dialect for imports with ``s3://`` from the program that writes this format. Since API 2.6."""

@@ -18,7 +18,7 @@ class Notification:
     """One message."""
 
     id: str
-    """The same whenever the message is delivered again, so that consumers can drop repetitions. Messages of
+    """A message keeps its id when it is delivered again, so that consumers can drop repetitions. Messages of
     other servers have other ids."""
     event: str
     """Name of the event, such as ``s3:ObjectCreated:Put``."""

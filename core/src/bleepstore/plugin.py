@@ -42,16 +42,16 @@ class Context:
 
     settings: Settings
     section: Any
-    """In ``build``: an instance of the spec's ``section`` dataclass, or ``None`` if the spec has none. In
-    hooks always ``None``: a top-level section is in ``settings.sections[NAME]``."""
+    """``build`` gets an instance of the spec's ``section`` dataclass, or ``None`` if the spec has none. Hooks
+    always get ``None``, and find a top-level section in ``settings.sections[NAME]``."""
     log: logging.Logger
     clock: Callable[[], int]
     """Returns the time in milliseconds since 1970."""
     shared: SharedState = field(default_factory=SharedState)
-    """The same object as ``Services.shared``."""
+    """``Services.shared`` is this same object."""
     directory: Path | None = None
-    """In ``build`` of a storage backend: the directory of the metadata database, such as ``DIR`` of
-    ``bleepstore serve DIR``. ``None`` if the engine has no file. Since API 2.6."""
+    """A storage backend's ``build`` gets the directory of the metadata database, such as ``DIR`` of
+    ``bleepstore serve DIR``. It is ``None`` if the engine has no file. Since API 2.6."""
 
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)
@@ -165,7 +165,7 @@ class ObjectDetails:
     metadata: Mapping[str, str]
     """User metadata: lower-case names without ``x-amz-meta-``."""
     tags: str
-    """As in the header ``x-amz-tagging``."""
+    """The tags in the format of the header ``x-amz-tagging``."""
 
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)

@@ -36,7 +36,7 @@ MAX_RECORDS = 100
 MORE = "more"
 """The subject of a problem that stands for several others."""
 BACKED_UP = Path("status", "backed-up")
-"""In the directory of a gateway's database: a file with the time at which its last backup started."""
+"""This file, next to a gateway's database, has the time at which its last backup started."""
 _RETRY_SECONDS = 5.0
 
 log = logging.getLogger("bleepstore.problems")
@@ -96,7 +96,7 @@ class BackupRun:
     every: int = 0
     """The setting ``backup.every``, if the server has started the run."""
     number: int = 0
-    """Of the newest backup at a URL after the run. This and the following values are only for URLs."""
+    """The number of the newest backup at a URL after the run. This and later fields are only for URLs."""
     newest: int = 0
     """The time of that backup. It is before ``began`` if the store has not changed."""
     seq: int = 0
@@ -125,11 +125,11 @@ class BackupSchedule:
     command: str = ""
     """A command line that makes a backup now."""
     mark: str | None = None
-    """For a folder in a cluster: a text that is equal on the nodes that see the same folder."""
+    """A text that is equal on the nodes of a cluster that see the same backup folder."""
     confirmed: int = 0
     """When the server has last found the store unchanged since its newest backup, without a run."""
     sent_bytes: int = 0
-    """Of the run that is in progress."""
+    """The bytes that the run in progress has sent."""
     at: str = ""
     """The time of day of the runs in the server's time zone, if it is set. Since API 2.7."""
     next_run: int = 0
@@ -150,7 +150,7 @@ class NodeStatus:
     """If not, ``problems`` has the reason and the other values are unknown."""
     problems: Sequence[Problem] = ()
     disk_bytes: int | None = None
-    """Of the metadata's disk or of the objects' disks together, whichever has less free space."""
+    """The size of the metadata's disk or of all disks for objects, whichever has less free space."""
     disk_free_bytes: int | None = None
     last_backup: int | None = None
     last_scrub: int | None = None
@@ -160,7 +160,7 @@ class NodeStatus:
     ``None`` in a gateway, and on a node of an earlier release. Since API 2.5.
     """
     storage_free_bytes: int | None = None
-    """Since API 2.5."""
+    """The free space on the disks for objects. Since API 2.5."""
     disks: Sequence[DiskStatus] = ()
     """The result of ``StorageBackend.disks``: empty with one disk. Since API 2.5."""
     backups: Sequence[BackupRun] = ()
@@ -175,7 +175,7 @@ class NodeStatus:
     alerts: Sequence[str] = ()
     """The URLs of the section ``alerts`` that the node has: ``url``, ``heartbeat_url``. Since API 2.6."""
     backup_schedule: BackupSchedule | None = None
-    """Since API 2.6."""
+    """The node's schedule of backups. Since API 2.6."""
     last_alert: int = 0
     """When the node has last sent an alert or a test. 0: not since its start. Since API 2.7."""
     alert_failure: str = ""

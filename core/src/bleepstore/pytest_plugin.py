@@ -30,7 +30,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """With that option, let all tests use the server. Otherwise their order would decide which are safe."""
+    """If the option is set, all tests use the server. Otherwise their order would decide which are safe."""
     if config.getini(_REDIRECT):
         config.addinivalue_line("usefixtures", settings_fixtures.SERVER)
 

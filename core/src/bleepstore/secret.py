@@ -16,7 +16,7 @@ def without_customer_keys(text: str) -> str:
 
 
 def without_secrets(text: str) -> str:
-    """As :func:`without_customer_keys`, and also replace session tokens. Since API 2.5."""
+    """Replace session tokens and the keys that :func:`without_customer_keys` replaces. Since API 2.5."""
     return _TOKEN.sub(r"\1REDACTED", without_customer_keys(text))
 
 

@@ -104,7 +104,7 @@ def _holder_in(account: str) -> Holder:
 
 
 def even_part(items: Iterable[_T], account_of: Callable[[_T], str], limit: int) -> list[_T]:
-    """At most ``limit`` items, in their order. The accounts with the most items lose their last ones."""
+    """Keep at most ``limit`` items, in their order. The accounts with the most items lose their last ones."""
     counts, ranked = Counter[str](), list[tuple[int, int, _T]]()
     for item in items:
         account = account_of(item)

@@ -56,7 +56,7 @@ PROPERTY_CHANGES = tuple(
     )
     for action in actions
 )
-"""Of existing objects. Policies often allow them only for certain tags, ACLs or periods."""
+"""The rights to change existing objects. Policies often allow them only for some tags, ACLs or periods."""
 OF_FOLDERS = frozenset(
     f"s3:{action}"
     for action in ("CreateBucket", "DeleteBucket", "PutObject", "DeleteObject", "DeleteObjectVersion")
@@ -120,7 +120,7 @@ async def list_bucket_rights(call: Call) -> Json:
 
 
 async def _may_change(call: Call, change: Permission, bucket: BucketRecord, prefix: str) -> bool:
-    """Also if the policies of the user allow it only under a condition."""
+    """Whether the caller may make the change. A right that depends on a condition counts."""
     identity = call.identity
     access = Access(identity=identity, permission=change, bucket=bucket, key=prefix, exchange=call.exchange)
     decision = await decide(access)

@@ -31,7 +31,7 @@ def name_refusal(services: Services, name: str, *, is_first_account: bool) -> st
 
 
 def creation_refusal(x: Exchange, name: str) -> str | None:
-    """The same for the sender of a request."""
+    """Why the sender of a request may not create a bucket with this name, or ``None``."""
     identity = x.identity
     is_own_key = identity.user is None and identity.session is None and not identity.is_restricted
     is_first = identity.account is not None and identity.account.id == x.services.accounts.first.id

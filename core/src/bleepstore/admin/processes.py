@@ -72,7 +72,7 @@ class Process:
 
     @property
     def resident_bytes(self) -> int | None:
-        """Its memory, including shared pages. ``None`` if the system does not provide it."""
+        """The memory of the process, with shared pages. ``None`` if the system does not report it."""
         return system.resident_bytes(self.pid)
 
 

@@ -39,10 +39,10 @@ class Filter:
     bucket: str | None
     user: str | None
     errors: bool
-    """Only failed and aborted requests, and a DeleteObjects with a refused key. A reply with status 404 to
-    the console is not a failure."""
+    """Whether to select only failed and aborted requests, and DeleteObjects with a refused key. A reply with
+    status 404 to the console is not a failure."""
     console: bool
-    """Also requests of the console."""
+    """Whether to include the requests of the console."""
     id: str | None
 
     def __call__(self, request: Json) -> bool:

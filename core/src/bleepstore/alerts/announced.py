@@ -38,7 +38,7 @@ class Announced:
         self._path = None if services.directory is None else services.directory / FILE
         self._stored: dict[str, Entry] = {}
         self._seq: int | None = None
-        """That of the document, or 0 without one. ``None``: nothing was read yet."""
+        """The seq of the document, or 0 if it is missing. It is ``None`` before the first read."""
         self._unsaved: dict[str, Entry | None] = {}
 
     @property

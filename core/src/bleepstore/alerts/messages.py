@@ -24,7 +24,7 @@ MIN_BYTES, MAX_BYTES = 200, 1900
 MAX_ID, MAX_NODES, MAX_TEXT = 300, 200, 1000
 """Bytes of the parts of one change."""
 MAX_CHANGES = 10
-"""In one message. This keeps the body below the 32 KiB that ntfy reads for a template."""
+"""Maximum changes in a message. The body must stay below the 32 KiB that ntfy reads for a template."""
 
 
 class Message(NamedTuple):

@@ -80,7 +80,7 @@ ADDED: dict[Version, dict[str, str]] = {
         "operation": "GetBucketDefaultStorageClass GetPart PutBucketDefaultStorageClass",
     },
 }
-"""By version and kind, the names that came with it. The version of a name is that of its first release.
+"""The names that each version added, by kind. The version of a name is that of its first release.
 
 ``storage backend``, ``metadata engine`` and ``key provider`` include the core's keys in their sections, such
 as ``storage.sync``. A row without a handler takes no name. ``admin call`` includes the actions

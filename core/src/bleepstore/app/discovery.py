@@ -179,7 +179,7 @@ class _Registry:
     def __init__(self, lenient: bool) -> None:
         self.manager = Manager()
         self.inventory: dict[str, Installed] = {}
-        """By the name in the manager, which is ``DISTRIBUTION:NAME`` if another plugin has the same name."""
+        """The plugins by their name in the manager. It is ``DISTRIBUTION:NAME`` if two have the same name."""
         self._lenient = lenient
 
     def add(self, point: EntryPoint, name: str, *, enabled: bool) -> None:

@@ -53,7 +53,7 @@ class Feature:
 
     requires_api = API_VERSION
     name: str
-    """That of its folder, its entry point, and its row in :mod:`bleepstore.optional.parts`."""
+    """The name of the feature's folder, entry point and row in :mod:`bleepstore.optional.parts`."""
     commands: Sequence[CommandSpec] = ()
 
     @hookimpl

@@ -44,7 +44,7 @@ DOCUMENTS: Mapping[str, tuple[str, bytes]] = {
         )
     },
 }
-"""By operation or section: the bucket document of the feature, and a pattern of its first bytes.
+"""The bucket document of each operation or section, and a pattern for its first bytes.
 
 A plugin may have stored a document of its own under the same name, which does not count.
 """

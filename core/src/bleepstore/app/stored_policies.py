@@ -1,4 +1,4 @@
-"""At the start, binds bucket policies that were stored by an older release to the users that exist.
+"""Binds the bucket policies of an older release to the users that exist when the server starts.
 
 Without this, a new user with the name of a deleted one would get the access of the deleted user.
 """

@@ -56,10 +56,10 @@ class UserProvisioning:
             **{GroupRecord.document(n): partial(EntryChange.group, name=n) for n in settings.groups},
             **{UserRecord.document(u.user_name): partial(apply_user, entry=u) for u in settings.users},
         }
-        """By the names of their documents. An entry refers only to earlier ones."""
+        """The function that applies each entry, by document name. An entry refers only to earlier ones."""
         self._pending = list(self._entries)
         self._taken_keys: dict[str, dict[str, str]] = {}
-        """For each entry, the access keys that other users have, and the names of these users."""
+        """The access keys of each entry that other users have, with the names of these users."""
         self._fault = ""
         """Why the last attempt failed."""
         self._has_reported = False
@@ -101,7 +101,7 @@ class UserProvisioning:
         return not (self._fault or self._taken_keys)
 
     async def problems(self, services: Services) -> list[Problem]:
-        """For ``bleepstore status``."""
+        """The problems that ``bleepstore status`` shows."""
         problems = [
             Problem(
                 kind="user-key-taken",

@@ -1,1 +1,1 @@
-"""For storage backends with commands for backups: the parts of the work that need the core. Since API 2.5."""
+"""The work that the backup commands of storage backends need from the core. Since API 2.5."""

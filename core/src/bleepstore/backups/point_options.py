@@ -1,4 +1,4 @@
-"""For commands that read one of the backups at a URL, which ``--at`` and ``--number`` choose."""
+"""The options ``--at`` and ``--number``, with which a command chooses one of the backups at a URL."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def check_apart(url: str, place: Path) -> None:
 
 
 def open_backup(options: Namespace, url: str) -> AbstractAsyncContextManager[Services]:
-    """Like ``options.open_store``, for the backup that the options choose. Raises CommandFailed."""
+    """Open the backup that the options choose, like ``options.open_store``. Raises CommandFailed."""
     for spec in chain.from_iterable(options.plugins.manager.hook.bleepstore_sections()):
         if spec.open_backup is not None:
             store: AbstractAsyncContextManager[Services] = spec.open_backup(options, url)
@@ -69,5 +69,5 @@ def requested_time(options: Namespace) -> int | None:
 
 
 def local_time(milliseconds: int) -> str:
-    """The same as :func:`bleepstore.terminal.format_time`."""
+    """Format a time with :func:`bleepstore.terminal.format_time`."""
     return format_time(milliseconds)

@@ -20,7 +20,7 @@ OTHER_NAMES = {
     "plugins": {"list": "plugins"},
     "replication": {"list": "replication status"},
 }
-"""By built-in command and the first verb of a pair: the command that does this work under another name."""
+"""The commands that do a verb's work under another name, by built-in command and first verb of a pair."""
 
 
 def aliases_of(command: str, actions: Collection[str], *, is_built_in: bool) -> dict[str, str]:

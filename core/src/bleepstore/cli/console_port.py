@@ -24,7 +24,7 @@ log = logging.getLogger("bleepstore")
 class ConsolePort(NamedTuple):
     sockets: Sequence[socket.socket] = ()
     url: str = ""
-    """For browsers on this machine."""
+    """The URL for browsers on this machine."""
     problem: str = ""
     """Why there is no console."""
 

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from bleepstore.plugin import CommandSpec
 
 GROUPS = ("Server", "Objects", "Buckets", "Users and encryption", "Backup and repair", "Tools")
-"""In the order of the help. Other groups follow."""
+"""The groups of commands, in the order of the help. Other groups follow."""
 WITHOUT_GROUP = "Commands of plugins"
 MAX_ACTIONS = 4
 """The help of a command with actions has examples of this many."""

@@ -32,9 +32,9 @@ class Parser(argparse.ArgumentParser):
     """Adds examples to the help. Escapes errors, because they can repeat arguments such as object names."""
 
     commands: Sequence[CommandSpec] = ()
-    """Of the program's own parser."""
+    """Only the program's top-level parser has commands."""
     known_examples: Sequence[str] = ()
-    """Of the whole command, of which this parser may be an action."""
+    """The examples of the whole command. This parser may be only one of its actions."""
     is_on_store = False
     """Whether the first argument is an optional data directory."""
     spec: CommandSpec | None = None
@@ -127,7 +127,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _parsed(parser: Parser, given: list[str]) -> argparse.Namespace:
-    """After an optional DIR, argparse by default accepts no option between the arguments of a command."""
+    """By default, argparse accepts no option between a command's arguments after an optional DIR."""
     options, unknown = parser.parse_known_args(given)
     command = options.command_parser  # of a plugin, it may be any ArgumentParser
     if unknown and getattr(command, "is_on_store", False) and not any(word[:1] == "-" for word in unknown):

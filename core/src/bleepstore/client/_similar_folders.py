@@ -19,7 +19,7 @@ from bleepstore.metadata.word_search import fold
 MAX_SECONDS = 5.0
 MAX_LISTINGS = 50
 MAX_PAGES = 5
-"""Of one folder. In a larger one, only the usual spellings of a name are tried."""
+"""Maximum pages to list of one folder. In a larger one, only the usual spellings of a name are tried."""
 MAX_SIMILAR = 3
 
 

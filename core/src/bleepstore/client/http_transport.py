@@ -277,11 +277,11 @@ class _Reader(asyncio.StreamReader):
         return not (self._buffer or self.at_eof())  # type: ignore[attr-defined]
 
     def read_from(self, transport: asyncio.BaseTransport) -> None:
-        """After ``start_tls``: a full buffer must pause the new transport, which controls the old one."""
+        """Use the transport of ``start_tls``. A full buffer must pause it, as it controls the old one."""
         self._transport = transport
 
     def watch(self, connection: socket.socket) -> None:
-        """Before a body is sent: keep what the system has received until :meth:`release`."""
+        """Keep what the system receives until :meth:`release`. Call this before a body is sent."""
         self._socket = socket.fromfd(connection.fileno(), connection.family, connection.type)
 
     def release(self) -> None:
@@ -385,7 +385,7 @@ class _Connection:
         """Whether the request has a streamed body that cannot be sent again."""
 
     def begin(self, method: str, timeout: float) -> _ParsedReply:
-        """Before each request. ``timeout``: seconds for the server to send or take the next bytes."""
+        """Prepare for a request. ``timeout``: seconds for the server to send or take the next bytes."""
         self.timeout, self.reply = timeout, _ParsedReply(method, self._continue)
         self._continue.clear()
         self.has_consumed_body = False

@@ -86,7 +86,7 @@ def change_key(key: str) -> JobOperation:
 
 
 def delete() -> JobOperation:
-    """With versioning, the objects get delete markers."""
+    """Delete the objects. In a bucket with versioning, they get delete markers."""
     return JobOperation(s3_delete_object=shapes.S3DeleteObjectTaggingOperation())
 
 

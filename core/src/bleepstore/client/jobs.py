@@ -90,7 +90,7 @@ class JobCalls:
     async def page_of_tasks(
         self, job_id: str, token: str = "", limit: int = 0, *, failed: bool = False
     ) -> tuple[Sequence[Task], str]:
-        """The same for tasks. A pending task has a message if its line of the manifest is invalid."""
+        """One page of a job's tasks. A pending task has a message if its line of the manifest is invalid."""
         query = _paging(token, limit) | ({"failed": ""} if failed else {})
         page = await self._client.document("GET", f"/v20180820/jobs/{job_id}/tasks", query, headers=_HEADERS)
         tasks: list[Task] = [

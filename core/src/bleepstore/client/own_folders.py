@@ -44,7 +44,7 @@ class OwnFolders:
     """Some of ``s3:ListAllMyBuckets`` and ``s3:CreateBucket``."""
     folders: Sequence[OwnFolder] = ()
     patterns: Sequence[OwnFolder] = ()
-    """Their ``bucket`` has wildcards, such as ``team-*``."""
+    """The folders whose ``bucket`` has wildcards, such as ``team-*``."""
     parents: Sequence[str] = ()
     """The prefixes from the bucket down to the requested folder that the caller may list."""
     truncated: bool = False

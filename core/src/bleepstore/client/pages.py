@@ -1,4 +1,4 @@
-"""For a console, whose pages share the event loop with S3: turns, and a server with our limits and timeouts.
+"""Turns, and a server with our limits and timeouts, for a console that shares the event loop with S3.
 
 uvicorn's own protocol takes headers of any size, and waits for them without end.
 """

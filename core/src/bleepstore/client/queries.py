@@ -57,7 +57,7 @@ class ObjectFormat:
     skip_lines: int = 0
     """The number of lines above the header or first row of CSV. Only BleepStore skips lines."""
     assumed: tuple[str, ...] = ()
-    """Those of ``encoding``, ``delimiter`` and ``skip_lines`` that were guessed."""
+    """The names of the guessed fields, among ``encoding``, ``delimiter`` and ``skip_lines``."""
 
     def assumptions(self) -> str:
         """The guesses for people, such as ``the encoding is windows-1250``; empty if there are none."""

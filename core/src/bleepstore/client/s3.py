@@ -37,7 +37,7 @@ class Object:
     size: int = 0
     modified: datetime | None = None
     etag: str = ""
-    """Without quotes."""
+    """The ETag without quotes."""
     storage_class: str = "STANDARD"
     version: str | None = None
     """The version id. In lists only :meth:`~S3Calls.list_versions` sets it."""
@@ -77,10 +77,10 @@ class Part:
 
     number: int
     etag: str
-    """Without quotes."""
+    """The ETag without quotes."""
     size: int = 0
     crc64nvme: str = ""
-    """In Base64. :meth:`~S3Calls.list_parts` sets it if the upload has this algorithm. Since API 2.6."""
+    """The checksum in Base64. :meth:`~S3Calls.list_parts` sets it if the upload uses it. Since API 2.6."""
 
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)

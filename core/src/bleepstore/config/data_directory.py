@@ -32,12 +32,12 @@ ROOT_DIR = "storage.local.root_dir"
 STORE_ID = "store-id"
 """A file that ``storage.local`` creates in its ``root_dir`` at the first start."""
 CONFIGURED_FILES = Path("status", "configured-files.json")
-"""In the directory of the database: the :func:`configured_files` of the last server, for ``backup``."""
+"""This file, next to the database, has the last server's :func:`configured_files` for ``backup``."""
 VARIABLES = "environment variables"
 FILES = "files"
 """The storage backend that serves a folder."""
 FOLDER_RECORD = "served-folders.json"
-"""In the directory of the database: the file by which that backend remembers its folder."""
+"""The backend of a served folder records the folder in this file, next to the database."""
 
 
 def in_directory(directory: Path | str) -> dict[str, Path]:

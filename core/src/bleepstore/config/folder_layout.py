@@ -67,7 +67,7 @@ def _check_only_bucket(settings: Settings, name: str) -> None:
 
 
 def _check_same_layout(settings: Settings, database: Path, folder: ServedFolder) -> None:
-    """In another layout each key would change and lose its tags, and policies would cover other files."""
+    """Another layout would change each key and lose its tags, and policies would cover other files."""
     if (recorded := recorded_folder(database.parent)) is not None:
         earlier = recorded.as_bucket
     elif mark := first_bytes(folder.path / MARK / "store", 200).strip():  # the record was lost

@@ -19,7 +19,7 @@ SYSTEM_FOLDERS = (".minio.sys", ".rustfs.sys")
 """RustFS has the same layout."""
 OBJECT_FILE = "xl.meta"
 MAX_FOLDERS = 200
-"""So many folders are searched for an object, if the system folder is missing."""
+"""Maximum folders to search for an object if the system folder is missing."""
 
 
 def first_bytes(path: Path, count: int) -> bytes:

@@ -47,7 +47,7 @@ class Place:
     """The source of a value, for messages."""
 
     at: KeyPath
-    """Its path in the configuration; ``[1]`` is the second item of a list."""
+    """The value's path in the configuration; ``[1]`` is the second item of a list."""
     source: Callable[[KeyPath], str]
     """``FILE:LINE`` of a path, or the name of a variable."""
     folder: Path | None = None

@@ -46,7 +46,7 @@ class SettingsTree:
         self.absent = frozenset(optional) - self._plugins.keys()
         """The sections of plugins that are not installed. They are ignored."""
         self.ignored: list[Place] = []
-        """Those of them that the file has."""
+        """The ignored sections that the file has."""
         self._complete = complete
         self.old_names = {old: new for old, new in OLD_NAMES.items() if old[:1] not in self._plugins}
         self._walk(Settings, ())

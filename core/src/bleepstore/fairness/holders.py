@@ -29,7 +29,7 @@ def current_holder() -> Holder:
 
 
 def largest_holder(amounts: Mapping[Holder, int]) -> Holder:
-    """In the account that holds the most, the user that holds the most. ``amounts`` must not be empty."""
+    """The user that holds the most in the account that holds the most. ``amounts`` must not be empty."""
     of_accounts = _of_accounts(amounts)
     return max(amounts, key=lambda holder: (of_accounts[holder[0]], amounts[holder]))
 
@@ -59,12 +59,12 @@ class HolderRota(Generic[_T]):
         self._spare = spare
         self._user_spare = user_spare
         self._used = 0
-        """Without the spare slots for users."""
+        """The slots in use, not counting the spare slots for users."""
         self._with_user_spare: set[Holder] = set()
         self._held: dict[str, dict[str, int]] = {}
-        """By account and user."""
+        """The number of held slots by account and user."""
         self._waiting: dict[str, dict[str, deque[_T]]] = {}
-        """By account and user. The one whose turn is longest ago comes first."""
+        """The waiting items by account and user, ordered by their last turn, the earliest first."""
 
     def add(self, holder: Holder, item: _T) -> None:
         account, user = holder

@@ -14,7 +14,7 @@ class TurnState:
 
     def __init__(self) -> None:
         self.first_turn_end: float | None = None
-        """For the current round of the loop."""
+        """The end of the first turn in the current round of the loop."""
         self.thread_calls = 0
         self.busy_since = 0.0
         """The end of the last pause, or the beginning of the thread's work."""

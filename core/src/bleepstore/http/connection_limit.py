@@ -19,11 +19,11 @@ from bleepstore.errors import S3Error
 from bleepstore.fairness.holders import Holder, yielding_holder
 
 MAX_GUESTS = 256
-"""With more guests, the oldest one is closed."""
+"""If there are more guests, the oldest is closed."""
 COUNT_INTERVAL = 10e-6
 """Seconds between two counts of the accounts' connections, for each connection."""
 ADMISSION: ContextVar[Callable[[Holder], None] | None] = ContextVar("admission", default=None)
-"""In the request of a guest: call it with its account and user. It raises S3Error ServiceUnavailable."""
+"""A guest's request calls this with its account and user. It raises S3Error ServiceUnavailable."""
 
 
 class Counted(Protocol):
@@ -47,7 +47,7 @@ class ConnectionLimit:
         self._limit = limit
         self._admitted: dict[Counted, None] = {}
         self.guests: dict[Counted, None] = {}
-        """Like ``_admitted``, a set with the oldest first."""
+        """The guests, the oldest first. The dictionary serves as an ordered set."""
         self._by_holder: dict[Holder, list[Counted]] = {}
         """The last count. The connection to close next is the last in its list."""
         self._next_count = 0.0
@@ -105,16 +105,16 @@ class Timeouts:
     """Timeouts of a connection, in seconds. ``protocol`` checks them."""
 
     header: float = 30.0
-    """From the first byte of a request to the end of its headers."""
+    """The time from the first byte of a request to the end of its headers."""
     body: float = 60.0
-    """Between two received bytes of a body, while the application waits for it."""
+    """The time between two received bytes of a body, while the application waits for it."""
     reply: float = 300.0
-    """Between two reads of the client, while a reply waits to be read."""
+    """The time between two reads of the client, while a reply waits to be read."""
     linger: float = 30.0
-    """For the client to send the rest of a body that is discarded."""
+    """The time for the client to send the rest of a body that is discarded."""
     linger_idle: float = 5.0
-    """Between two received bytes of a body that is discarded."""
+    """The time between two received bytes of a body that is discarded."""
     close_notify: float = 1.0
-    """For an idle TLS client to answer the server's close_notify when the server stops."""
+    """The time for an idle TLS client to answer close_notify when the server stops."""
     poll_interval: float = 5.0
-    """Between two checks of these timeouts."""
+    """The time between two checks of these timeouts."""

@@ -31,7 +31,7 @@ class Declared(NamedTuple):
     sha256: str | None = None
     """Hex, from ``x-amz-content-sha256``."""
     md5: bytes | None = None
-    """From ``Content-MD5``."""
+    """The digest in ``Content-MD5``."""
     algorithm: str | None = None
     """The algorithm of the only ``x-amz-checksum-*`` header or trailer."""
     value: bytes | None = None

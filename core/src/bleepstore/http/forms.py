@@ -24,7 +24,7 @@ MAX_TYPE_LENGTH = 1024
 """The boundary must be in this part of the Content-Type. Parsing thousands of parameters takes long."""
 FILE = "file"
 FILENAME = "${filename}"
-"""In a field, it stands for the name of the file."""
+"""This text in a field stands for the name of the file."""
 PARSED_BYTES = 32 * 1024
 """Bytes that are parsed without a pause. That takes milliseconds if they look like boundaries."""
 
@@ -218,7 +218,7 @@ class FormFile(VerifiedBody):
         self._ended = True
 
     async def read(self, limit: int) -> bytes:
-        """Not available, because the file is streamed."""
+        """The file is streamed, so it cannot be read at once."""
         raise NotImplementedError
 
     def authenticated(self, authentication: Authentication) -> None:

@@ -41,7 +41,7 @@ MAX_PIPELINED = 32
 MAX_BUFFERED = 512 * 1024
 """Reading pauses while more bytes of a body than this wait for the application."""
 _UNSET: Any = None
-"""For attributes that are only read while they have a value."""
+"""The placeholder for attributes that are read only while they have a value."""
 
 
 class HttpProtocol(asyncio.Protocol):
@@ -327,7 +327,7 @@ class HttpProtocol(asyncio.Protocol):
         self.state.runner.start(cycle, work, context)
 
     def on_response_complete(self) -> None:
-        """After a reply: close the connection, linger, or start the next request in the queue."""
+        """Close the connection, linger, or start the next request in the queue."""
         cycle = self.running
         if cycle is None or self.transport.is_closing():
             return

@@ -34,7 +34,7 @@ class UnreadReplies:
         self.held = 0
         """Sum of the unread bytes in this process, as measured at the last check of each connection."""
         self._held: dict[Holder, int] = {}
-        """The same for each user."""
+        """The unread bytes of each user."""
         self._waiting: dict[Holder, OrderedDict[asyncio.Transport, tuple[int, int]]] = {}
         self._holders: dict[asyncio.Transport, Holder] = {}
 

@@ -172,7 +172,7 @@ class Call:
         return await self.get(UserRecord, self.user_name)
 
     async def change(self, kind: type[E], name: str | None = None) -> E:
-        """As :meth:`get`, to change the entity: :meth:`commit` writes it in its final state.
+        """Read an entity like :meth:`get`, to change it. :meth:`commit` writes its final state.
 
         Also raises IamError UnmodifiableEntity.
         """

@@ -23,7 +23,7 @@ HALF = 32
 """Bytes that each side sends."""
 PROOF_TIMEOUT = 10.0
 MAX_UNPROVEN = 64
-"""With more connections that have not sent their half, the oldest is closed."""
+"""If more connections have not sent their half of the secret, the oldest is closed."""
 ACCEPT_PAUSE = 0.002
 """Seconds between two connections. A flood, or an error that stays, must leave time for other work."""
 _HOST = "127.0.0.1"

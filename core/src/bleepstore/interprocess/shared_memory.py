@@ -39,7 +39,7 @@ VARIABLE = "BLEEPSTORE_SERVER_MEMORY"
 PAGE = 64 * 1024
 """Sizes of areas and slots are multiples of this, which is a multiple of the page size of all systems."""
 MFD_CLOEXEC = 1
-"""From sys/mman.h."""
+"""The value is from sys/mman.h."""
 _MAGIC = b"bleepstore memory"
 _HEAD = struct.Struct("II")
 
@@ -124,7 +124,7 @@ class Area:
     memory: SharedMemory
     offset: int
     size: int
-    """Of each slot, in bytes."""
+    """The size of each slot in bytes."""
     slots: int = 1
 
     @contextlib.contextmanager

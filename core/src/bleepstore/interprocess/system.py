@@ -39,7 +39,7 @@ HAS_USER_IDS = not _IS_WINDOWS
 OWN_GROUP: dict[str, Any] = {"creationflags": 0x200} if _IS_WINDOWS else {"start_new_session": True}
 """Arguments of ``Popen`` for a child that does not get Ctrl-C. The flag is CREATE_NEW_PROCESS_GROUP."""
 BACKGROUND: dict[str, Any] = {"creationflags": 0x4200} if _IS_WINDOWS else {"process_group": 0}
-"""The same for a child that stays in the session. Windows also gets BELOW_NORMAL_PRIORITY_CLASS."""
+"""``Popen`` arguments for such a child in the same session. Windows adds BELOW_NORMAL_PRIORITY_CLASS."""
 CHANNEL = "port" if _IS_WINDOWS else "socket"
 """The end of the name of the writer's channel. Windows may fail to replace the socket of a copied store."""
 HAS_EXTENDED_ATTRIBUTES = not _IS_WINDOWS

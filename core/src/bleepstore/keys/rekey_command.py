@@ -98,7 +98,7 @@ class Rekey:
     """One run."""
 
     def __init__(self, services: Services, line: Line | None, *, dry_run: bool = False) -> None:
-        """Without a ``line``, it prints nothing."""
+        """If ``line`` is ``None``, nothing is printed."""
         self._services = services
         self._line = line
         self._dry_run = dry_run

@@ -27,7 +27,7 @@ async def encrypting_bucket(metadata: MetadataEngine, bucket: BucketRecord) -> B
 
 
 class RekeyedCopies:
-    """Its methods raise the errors of the metadata engine."""
+    """The methods raise the errors of the metadata engine."""
 
     def __init__(self, services: Services, names: Collection[str], *, dry_run: bool) -> None:
         """``names``: the selected buckets, or empty for all. A bucket includes its snapshots."""

@@ -47,7 +47,7 @@ class _Answer(NamedTuple):
 
 class TokenState(NamedTuple):
     seconds: int | None
-    """Until the token expires; ``None``: never."""
+    """The time until the token expires; ``None``: never."""
     is_periodic: bool
     """Whether it can be renewed without end."""
     is_orphan: bool

@@ -69,7 +69,7 @@ class TokenWatch:
         return self._failures == 1
 
     def problems(self) -> Sequence[Problem]:
-        """Also notices a new token in the file."""
+        """The problem of the token, if it has one. The call also detects a new token in the file."""
         if (state := self._read_file_state()) != self._file_state:
             self._file_state = state
             self.replaced.set()

@@ -13,7 +13,7 @@ FILE_LEVEL = 22
 
 @dataclass(slots=True, kw_only=True)
 class AdoptFile(AdoptObject):
-    """As AdoptObject. If only the token is new, the row keeps its seq and parts, and there is no event."""
+    """An AdoptObject that keeps the row's seq and parts, and causes no event, if only the token is new."""
 
     level = FILE_LEVEL
     raises_level = False  # older releases can read the result

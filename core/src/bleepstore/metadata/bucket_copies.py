@@ -25,7 +25,7 @@ COPY_OF = "copy-of"
 """The document of a snapshot or a fork: the fields of :class:`CopyOf` as a JSON object."""
 SNAPSHOT, FORK = "snapshot", "fork"
 MAX_SNAPSHOTS = 100
-"""Of one bucket."""
+"""Maximum number of snapshots of one bucket."""
 MAX_RUNNING = 4
 """Running copies of one source. Each makes a write to the source copy one more row."""
 
@@ -107,7 +107,7 @@ class DropRows(Command):
 
     target: int
     rows: int
-    """As in :class:`CopyRows`."""
+    """See :attr:`CopyRows.rows`."""
 
 
 class CopyOf(NamedTuple):
@@ -129,7 +129,7 @@ class BucketCopy(NamedTuple):
     origin: CopyOf
     state: Literal["copying", "ready", "dropped"]
     remaining: int
-    """While it is copying: at most this many objects are left. Older versions of the source may count."""
+    """At most this many objects are left to copy. Older versions of the source may be counted."""
 
 
 class Difference(NamedTuple):

@@ -60,7 +60,7 @@ class DataKey:
     kms_key: str
     """ARN of the KMS key whose objects it encrypts; ``""`` for SSE-S3."""
     generation: int
-    """From 1 for each ``kms_key``. New objects get the highest one that the configured key wraps."""
+    """It counts from 1 for each ``kms_key``. New objects get the highest that the configured key wraps."""
     provider: str
     """Name of the key provider that wrapped it. ``""``: it is not wrapped."""
     provider_key: str
@@ -76,7 +76,7 @@ class KeyAnswer:
     result: Literal["yes", "no", "silent", "unknown"]
     """``silent``: it does not answer. ``unknown``: its release does not have this request."""
     reason: str = ""
-    """For ``no`` and ``silent``."""
+    """The reason for the answers ``no`` and ``silent``."""
 
 
 def blob_key(encryption: Encryption | None) -> tuple[int, str | None, str | None, str | None] | None:

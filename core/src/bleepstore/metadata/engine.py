@@ -201,11 +201,11 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
         return nullcontext()
 
     async def check(self) -> None:
-        """For health probes: raises MetadataUnavailable if no command can be applied, not even a deletion."""
+        """Raise MetadataUnavailable if not even a deletion can be applied. Health probes call this."""
         await self.bucket("")
 
     async def find_damage(self) -> Sequence[str]:
-        """For ``scrub``: check the structure of all metadata. Returns a line for each finding."""
+        """Check the structure of all metadata for ``scrub``. Returns a line for each finding."""
         return ()
 
     async def measures(self) -> Sequence[Measure]:
@@ -269,7 +269,7 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
     async def search_words(
         self, bucket: int, search: Search, words: str, *, after: str = "", seconds: float = 0.25
     ) -> FoundObjects:
-        """As :meth:`search`, for keys that also have all ``words``. Since API 2.5.
+        """Find the objects of :meth:`search` whose keys also have all ``words``. Since API 2.5.
 
         Case and accents are ignored, and ``*`` is a wildcard: see "Search for objects" in the specification
         of the admin API. This default implementation reads listings.

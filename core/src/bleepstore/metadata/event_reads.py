@@ -20,7 +20,7 @@ class EventReads(ABC):
         """Events after the sink's cursor (moved by ``MoveCursor``), oldest first."""
 
     async def later_events(self, sink: str, after: int, limit: int) -> Sequence[Event]:
-        """Like :meth:`events`, but only those after the seq ``after``.
+        """The result of :meth:`events`, limited to the events after the seq ``after``.
 
         This default implementation sees only twice ``limit`` events after the cursor. An account with more
         waiting events then delays the notifications of others.

@@ -31,9 +31,9 @@ RESTORED = "The store was restored to an earlier state. Confirm or cancel the jo
 UPLOADED = "BleepStore_Uploaded_CSV"
 """The format of a manifest that is not an object: the creator of the job sends its lines with AddJobTasks."""
 MAX_UPLOAD_BYTES, MAX_UPLOAD_LINES = 1024 * 1024, 20_000
-"""Of one AddJobTasks."""
+"""The limits of one AddJobTasks."""
 WAITING = "Waiting to retry: "
-"""In the ``StatusUpdateReason`` of a job, the cause of a temporary error follows these words."""
+"""These words precede the cause of a temporary error in the ``StatusUpdateReason`` of a job."""
 DRY_RUN = "dry run: "
 """The beginning of the description of a dry run, in all releases. A description cannot be changed."""
 
@@ -103,7 +103,7 @@ class JobRecord(NamedTuple):
     manifest_etag: str
     """The ETag of the manifest that the job has generated and stored."""
     tags: bytes
-    """In the stored form of ``s3.tags``."""
+    """The tags in the stored format of ``s3.tags``."""
     creator: str
     """JSON with the identity and the address for which its requests are authorized."""
     request: bytes
@@ -114,7 +114,7 @@ class JobTask(NamedTuple):
     """One object of a job."""
 
     number: int
-    """From 1, in the order of the manifest."""
+    """The position in the manifest, counted from 1."""
     bucket: str
     key: str
     version: str

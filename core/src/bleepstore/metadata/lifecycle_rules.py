@@ -38,13 +38,13 @@ class Version(NamedTuple):
     size: int = 0
     modified: int = 0
     tags: bytes | None = None
-    """In the stored format (``s3.tags``)."""
+    """The tags in the stored format of ``s3.tags``."""
     storage_class: str = "STANDARD"
     marker: bool = False
     since: int | None = None
     """When it stopped being the latest version. ``None``: it is the latest."""
     newer: int = 0
-    """For an older version: how many other older versions are newer."""
+    """The number of noncurrent versions that are newer than this noncurrent version."""
     alone: bool = False
     """Whether the key has no other version."""
 

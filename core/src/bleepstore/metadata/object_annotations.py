@@ -17,7 +17,7 @@ from bleepstore.metadata.records import Checksum, ObjectRecord
 ANNOTATED = "annotated"
 """Name of an empty document of each bucket that ever had an annotation."""
 MAX_ANNOTATIONS = 1000
-"""Per version."""
+"""Maximum number of annotations of one version."""
 
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)
@@ -50,7 +50,7 @@ class PutAnnotation(Command):
     seq: int
     annotation: Annotation
     data: bytes
-    """As they are stored."""
+    """The bytes in their stored form."""
     latest: bool = False
     """Refuse it as OBJECT_CHANGED unless the version is the latest one."""
     bypass: bool = False

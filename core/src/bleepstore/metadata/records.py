@@ -151,7 +151,7 @@ class Usage:
     bucket: int = 0
     """Id of the bucket; 0: all buckets of the account."""
     objects: int = 0
-    """With versioning each version counts, and delete markers do not."""
+    """With versioning, each version counts. Delete markers do not count."""
     bytes: int = 0
     """Total size of these objects."""
     parts: int = 0
@@ -310,7 +310,7 @@ class VersionEntry(NamedTuple):
 
     key: str
     seq: int
-    """Its position among the versions of the key: the newest has the highest."""
+    """The position among the versions of the key. The newest has the highest seq."""
     version: str | None
     """``None`` is the version ``null``."""
     is_latest: bool

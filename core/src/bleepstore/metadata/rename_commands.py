@@ -54,4 +54,4 @@ class RenameObject(Command):
     request: bytes = b""
     """A digest of the parameters of the request."""
     origin: str | None = None
-    """As in :class:`~bleepstore.metadata.commands.CommitObject`."""
+    """See :attr:`bleepstore.metadata.commands.CommitObject.origin`."""

@@ -146,7 +146,7 @@ class KeyHistory(NamedTuple):
     """All that a bucket knows about the versions of a key, at one moment."""
 
     versions: Mapping[int, KnownVersion]
-    """By seq."""
+    """The versions by seq."""
     copies: Mapping[str, int]
     """The version ids of the copies at all targets, each with the seq of its original. An object that got
     no id at its target is the version ``null`` there."""
@@ -239,7 +239,7 @@ class ReplicationReads(ABC):
     async def originals(
         self, bucket: int, target: str, copies: Sequence[tuple[str, str]]
     ) -> Mapping[tuple[str, str], int]:
-        """For at most 1,000 keys and version ids of a target, the seq of the same version in the bucket.
+        """Map at most 1,000 keys and version ids of a target to the seq of the same version in the bucket.
 
         That is the version whose entry in the ledger has this id, or else the version that has the id itself.
         """

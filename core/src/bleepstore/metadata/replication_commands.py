@@ -76,7 +76,7 @@ class RecordAttempt(Command):
     """FAILED or UNSUPPORTED, if the rest of the work has failed with ``error``."""
     error: str = ""
     reason: str = ""
-    """With it, the event of the failure has a :class:`~bleepstore.events.ReplicationFailure`."""
+    """If it is set, the event of the failure has a :class:`~bleepstore.events.ReplicationFailure`."""
 
     @property
     def level(self) -> int:  # type: ignore[override]  # see Command.level

@@ -39,7 +39,7 @@ class Search:
     """Which objects to search for."""
 
     text: str = ""
-    """Their keys contain this text. Upper and lower case are equal, and so are composed and decomposed
+    """The keys must contain this text. Upper and lower case are equal, and so are composed and decomposed
     characters."""
     prefix: str = ""
     order: SearchOrder = "key"

@@ -21,7 +21,7 @@ from bleepstore.metadata.commands.store_commands import WATCH_LEVEL
 WATCHED = "watched"
 """Name of an empty bucket document that exists while the bucket has a watch."""
 ALL_BUCKETS = 0
-"""In place of a bucket's id: the events of all buckets, with numbers of their own. It has no document."""
+"""The bucket id for the events of all buckets, which have their own numbers. It has no document."""
 BUCKET_CREATED, BUCKET_REMOVED = "s3:BucketCreated:*", "s3:BucketRemoved:*"
 """Names of the events without a key that are stored only for :data:`ALL_BUCKETS`."""
 MAX_WATCHED_EVENTS = 50_000

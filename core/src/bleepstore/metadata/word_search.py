@@ -16,7 +16,7 @@ from unicodedata import normalize
 
 PATTERN_STARTS = "/ "
 _ACCENTS = re.compile("[\u0300-\u036f\u05b0-\u05bd\u064b-\u0655\u1ab0-\u1aff\u1dc0-\u1dff\u3099\u309a]")
-"""Of the Latin, Greek, Cyrillic, Hebrew, Arabic and Japanese scripts. In others, marks are vowels."""
+"""The accents of Latin, Greek, Cyrillic, Hebrew, Arabic and Japanese. Other scripts' marks are vowels."""
 _LETTERS = str.maketrans(
     {
         "æ": "ae",

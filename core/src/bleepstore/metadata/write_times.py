@@ -34,7 +34,7 @@ class UndatedObject(PastObject):
 
 
 class UndatedChange(ChangedKey):
-    """The same is true of the version ``seq``. If it is the ``latest`` one, there is nothing to change."""
+    """A changed key whose version ``seq`` is undated. If that is the ``latest``, nothing must change."""
 
     __slots__ = ()
 

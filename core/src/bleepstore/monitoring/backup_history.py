@@ -89,7 +89,7 @@ class BackupHistory:
             yield [run for run in runs if run.began > start and not self.has_ended(run)]
 
     def last_backups(self) -> list[BackupRun]:
-        """For each URL, the last run that has made or confirmed a backup, also one with damaged objects."""
+        """The last run for each URL that has made or confirmed a backup, even one with damaged objects."""
         last = {run.place: run for run in self.runs if run.number and not self.has_ended(run)}
         return sorted(last.values(), key=lambda run: run.began)
 

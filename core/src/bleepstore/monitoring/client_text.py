@@ -40,7 +40,7 @@ def inert(line: str) -> str:
 
 
 def inert_markdown(line: str) -> str:
-    """The same for chats. Their dialects of Markdown have no common escape, but all show code unchanged."""
+    """Make a line inert for chats. Their Markdown dialects share no escape, but all show code unchanged."""
     return f"`{inert(line)}`" if re.search(_MARKUP, line, re.IGNORECASE) else inert(line)
 
 

@@ -98,7 +98,7 @@ class RequestCounters:
         return self.totals_and_probes()[0]
 
     def totals_and_probes(self) -> tuple[Totals, int]:
-        """The same, and the sum of :meth:`count_probes`."""
+        """The totals, and the sum of :meth:`count_probes`."""
         totals: dict[tuple[str, int], list[int]] = {}
         for slot in range(SLOTS):
             data = self._area.read_bytes(0, SLOT_BYTES, slot)

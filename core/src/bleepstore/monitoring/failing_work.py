@@ -45,7 +45,7 @@ class _Failure:
         self.is_of_store = is_of_store
         self.shown_at, self.ends_at = inf, inf
         self.holds: float | None = None
-        """For a task: the seconds after its last failure at which it counts as mended."""
+        """A task counts as mended this many seconds after its last failure."""
         self.crashes = 0
 
 

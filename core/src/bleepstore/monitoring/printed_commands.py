@@ -51,7 +51,7 @@ class PrintedCommands:
     """``""`` if the configuration locates the store. ``None`` if it is unknown."""
     config: str = ""
     endpoint: str = ""
-    """Only if the configuration file does not have the address."""
+    """The server's address, if the configuration file does not have it."""
     backup: str = BACKUP
     """The folder of the last backup."""
     target: Sequence[str] = ()
@@ -59,7 +59,7 @@ class PrintedCommands:
     url: str = URL
     """The backups that the running command was given."""
     key_file: str = ""
-    """Their key, unless the configuration file has it."""
+    """The key file of these backups, unless the configuration file names it."""
     is_node: bool = False
     has_directory: bool = field(default=True, compare=False)
     """False if the data directory does not exist, as before a restore."""

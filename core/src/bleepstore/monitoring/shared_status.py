@@ -62,7 +62,7 @@ class SharedStatus:
 
 
 def shortened(problems: Sequence[Problem], maximum: int = MAX_OF_KIND) -> Sequence[Problem]:
-    """At most ``maximum`` problems of each kind, and one that stands for the others."""
+    """Keep at most ``maximum`` problems of each kind, and add one that stands for the others."""
     by_kind: dict[str, list[Problem]] = {}
     for problem in problems:
         by_kind.setdefault(problem.kind, []).append(problem)

@@ -17,9 +17,9 @@ class IncomingBody(ABC):
     """
 
     length: int | None
-    """In bytes. ``None`` if it is not known in advance."""
+    """The length in bytes, or ``None`` if it is not known in advance."""
     piece: int = 1024 * 1024
-    """About how many bytes a piece has. Up to three pieces of each body are in memory, so a storage backend
+    """The approximate size of a piece. Up to three pieces of each body are in memory, so a storage backend
     with its own buffers sets a smaller number before it reads the first piece."""
 
     @abstractmethod

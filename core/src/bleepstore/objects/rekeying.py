@@ -67,7 +67,7 @@ async def rekey_version(
 
 
 def _labelled(bucket: str, record: ObjectRecord, key: ObjectKey, blobs: list[tuple[str, int]]) -> Target:
-    """For the last one of ``blobs``."""
+    """The target for the last of ``blobs``."""
     from bleepstore.objects.labels import Part, labelled_target
 
     total = -(-record.size // MAX_BLOB_BYTES)

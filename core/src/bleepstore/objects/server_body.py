@@ -41,7 +41,7 @@ class RunningDigests:
 
     @property
     def md5(self) -> str:
-        """In hex."""
+        """The digest in hex."""
         return self._md5.hexdigest()
 
     @property

@@ -102,7 +102,7 @@ class Received(ABC):
 
     content: Content
     md5: str
-    """In hex."""
+    """The digest in hex."""
     checksum: Checksum | None
     default: str | None
     """The CRC64NVME in base64, if :meth:`ObjectStore.receive` was called with ``default``."""
@@ -357,7 +357,7 @@ class ObjectStore(ABC):
     async def create_upload_with_key(
         self, bucket: BucketRecord, command: CreateUpload, customer_key: CustomerKey
     ) -> UploadRecord:
-        """As :meth:`create_upload`, for SSE-C. Only a gateway needs the key before the first part."""
+        """Create an upload for SSE-C. Only a gateway needs the key before the first part."""
         return await self.create_upload(bucket, command)
 
     @abstractmethod
@@ -386,7 +386,7 @@ class ObjectStore(ABC):
     async def open_part(
         self, upload: UploadRecord, part: PartRecord, segments: Sequence[Segment], start: int, length: int
     ) -> bytes | BodyStream:
-        """As :meth:`open`, for a result of ``MetadataEngine.part_segments``, without SSE-C. Since API 2.7.
+        """Open a result of ``MetadataEngine.part_segments`` like :meth:`open`, without SSE-C. Since API 2.7.
 
         Raises NotImplementedError if the storage backend cannot read the parts of an unfinished upload.
         """

@@ -22,11 +22,11 @@ class Part(NamedTuple):
     extra: str = ""
     """The extra of ``bleepstore`` that installs it. Empty if ``bleepstore`` always does."""
     sections: tuple[str, ...] = ()
-    """Its sections of the configuration, by dotted path."""
+    """The plugin's sections of the configuration, by dotted path."""
     settings: tuple[str, ...] = ()
     """Settings of the core that ask for its work."""
     targets: tuple[str, ...] = ()
-    """Its kinds of notification targets."""
+    """The plugin's kinds of notification targets."""
     schemes: tuple[str, ...] = ()
     """The schemes of the URLs of its storage backend."""
     commands: tuple[str, ...] = ()
@@ -40,7 +40,7 @@ class Part(NamedTuple):
     failure_kinds: tuple[str, ...] = ()
     """The kinds of problems that its task reports to ``FailingWork``. They end if the task does not run."""
     when_off: str = ""
-    """For ``bleepstore status``: the effect on a store that uses it, if it is disabled or not installed."""
+    """What ``bleepstore status`` reports if a store uses the plugin while it is disabled or missing."""
     unix_only: str = ""
     """The name of its work, if it does not run on Windows."""
 

@@ -36,7 +36,7 @@ class LogEntry:
         """Whether a fault has refused the request. Then the client has made no mistake."""
         self.reply: Reply | None = None
         self.size = 0
-        """Its share of the capacity of the log."""
+        """The entry's share of the capacity of the log."""
         self._running: tuple[Exchange, ReplyWriter] | None = x, writer
         self._final: Json = {}
 

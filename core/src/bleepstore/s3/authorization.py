@@ -392,7 +392,7 @@ async def may_list(x: Exchange, bucket: BucketRecord, key: str) -> bool:
 
 
 async def may_list_all_buckets(x: Exchange) -> bool:
-    """For ListBuckets. In a dialect with ``lists_usable_buckets``, it runs without its permission."""
+    """Whether ListBuckets shows all buckets. With ``lists_usable_buckets``, it runs without permission."""
     return x.services.dialect is None or await _allowed(x, x.operation.permission, None)
 
 

@@ -28,7 +28,7 @@ EXPOSED = (
     "Accept-Ranges, Content-Disposition, Content-Encoding, Content-Range, Date, ETag, Location, Retry-After, "
     "x-amz-bucket-region, x-amz-delete-marker, x-amz-request-id, x-amz-version-id, *"
 )
-"""For ``server.cors_origins``. Browsers ignore the ``*`` if a request has credentials."""
+"""The headers exposed to ``server.cors_origins``. Browsers ignore ``*`` if a request has credentials."""
 
 
 class Patterns:

@@ -164,7 +164,7 @@ HEADERS: Mapping[str, Rule] = {
     STORAGE_CLASS: Rule(TIGRIS, _keeps_default_class, "Name the class in each upload."),
     "accept": Rule(TIGRIS, _takes_xml, "ListBuckets answers only in XML. Send it without this header."),
 }
-"""By lower-case name. A name that ends with ``-*`` is a family, and the longest matching one decides."""
+"""The rules by lower-case name. A name that ends with ``-*`` is a family; the longest match decides."""
 
 PARAMETERS: Mapping[str, Rule] = {
     # --- the parameters of S3's operations, and of Signature Version 2. Sub-resources are in the rows ---
@@ -196,7 +196,7 @@ PARAMETERS: Mapping[str, Rule] = {
     **_each(_BUCKET_DETAILS, "OnlyDeleted OnlyForked OwnedBy"),
     **_each(_BUCKET_DETAILS, "ForkInfo OwnerInfo RegionsInfo Stats TypeInfo Visibility", "Include"),
 }
-"""By query name. :data:`SUBRESOURCE` is the rule for the other names that have no value."""
+"""The rules by query name. :data:`SUBRESOURCE` is the rule for the other names that have no value."""
 
 KNOWN_HEADERS = frozenset(name for name, rule in HEADERS.items() if rule is KNOWN)
 KNOWN_PARAMETERS = frozenset(name for name, rule in PARAMETERS.items() if rule is KNOWN)

@@ -12,7 +12,7 @@ from bleepstore.s3.error_replies import FAULTS, s3_error
 from bleepstore.s3.foreign_names import FORCE_CREATE, FORCE_DELETE, HEADERS, refusal
 
 _FORCING = {"CreateBucket": FORCE_CREATE, "DeleteBucket": FORCE_DELETE, "DeleteObject": FORCE_DELETE}
-"""By operation, the header that often asks for no more than the operation does."""
+"""The header of each operation that often asks for no more than the operation does."""
 _NEEDS_FORCE = {
     "BucketAlreadyOwnedByYou": "The bucket exists already, and was not changed.",
     "BucketNotEmpty": "Delete the objects of the bucket first, as `mc rb --force` does.",

@@ -13,7 +13,7 @@ from bleepstore.metadata.replication import Replica
 from bleepstore.metadata.version_ids import version_id
 
 IDENTITY = "x-bleepstore-replication"
-"""In a request it asks whether the server stores replicas. In the reply it has :func:`identity`."""
+"""In a request, this header asks whether the server stores replicas. The reply has :func:`identity`."""
 SERVER = "x-bleepstore-replication-server"
 """``START DAY`` in the same reply. Earlier releases lack it. START changes when the server is started, so
  a server with the same value was not restored. DAY is ``lifecycle.day`` in milliseconds."""

@@ -22,7 +22,7 @@ MAX_BUCKET_TAGS = 50
 MAX_KEY_LENGTH = 128
 MAX_VALUE_LENGTH = 256
 ADD_TAGS_HEADER = "x-bleepstore-add-tags"
-"""With it, the PutObjectTagging of a batch job keeps the other tags. It is ignored in requests of clients."""
+"""This header makes PutObjectTagging keep the other tags. It is ignored except in a batch job."""
 
 _PUNCTUATION = frozenset("+-=._:/@ ")
 Pair = tuple[str, str]

@@ -30,7 +30,7 @@ MAX_FREE = 64 * 1024 * 1024
 LARGEST = 8 * 1024 * 1024
 """Bytes of the largest buffer that the heap keeps. glibc returns larger ones immediately."""
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD, M_ARENA_MAX = -1, -3, -8
-"""From malloc.h."""
+"""The values are from malloc.h."""
 
 
 class HeapTrimmer:

@@ -73,7 +73,7 @@ class Supervisor:
         self._settings = settings
         self._plugins = plugins
         self._digest = code_digest(plugins) if sys.platform == "darwin" else None
-        """For workers that are new processes. Computed now, because an upgrade can replace the files."""
+        """Spawned workers compare it with their code. It is computed now, as an upgrade can replace files."""
         self._sockets = sockets
         self._console = console
         self._ready = ready
@@ -84,7 +84,7 @@ class Supervisor:
         self._signals: list[int] = []
         """Signals that were received and not handled yet."""
         self._workers: dict[int, Worker] = {}
-        """By pid."""
+        """The workers by pid."""
         self._vacant = dict.fromkeys(range(count), 0.0)
         """Start times of missing workers, by slot."""
         self._pids = memoryview(mmap.mmap(-1, 4 * count)).cast("i")

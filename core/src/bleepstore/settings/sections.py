@@ -461,7 +461,7 @@ class Settings:
     """Secrets that the file took from variables, also for settings whose type is not :class:`Secret`."""
 
     def shown(self, value: Any) -> Any:
-        """Like :func:`plain`, with ``***`` for each text in ``expanded_secrets``. Since API 2.5."""
+        """The result of :func:`plain`, with ``***`` for each text in ``expanded_secrets``. Since API 2.5."""
         value = plain(value)
         if isinstance(value, list):
             return [self.shown(item) for item in value]

@@ -94,7 +94,7 @@ rename = replace
 
 
 def lock(file: int, *, shared: bool, wait: bool) -> bool:
-    """Like flock(2), it gives up the earlier lock of the descriptor first. Windows would keep both."""
+    """Release the descriptor's earlier lock first, as flock(2) does. Windows would keep both."""
     kernel, handle = library("kernel32"), _handle(file)
     kernel.UnlockFileEx(handle, 0, 1, 0, byref(_Position(offset=_LOCKED_BYTE)))
     flags = (0 if shared else _EXCLUSIVE) | (0 if wait else _FAIL_IMMEDIATELY)

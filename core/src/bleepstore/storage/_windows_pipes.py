@@ -23,7 +23,7 @@ def has_lost_reader(file: int) -> bool:
 
 
 def allow_escape_sequences(file: int) -> None:
-    """Otherwise a console prints the sequences of a progress line as text."""
+    """A console prints the sequences of a progress line as text unless they are allowed."""
     handle, mode = Handle(import_module("msvcrt").get_osfhandle(file)), c_uint32()
     if library("kernel32").GetConsoleMode(handle, byref(mode)):
         library("kernel32").SetConsoleMode(handle, mode.value | _PROCESSED_OUTPUT | _VIRTUAL_TERMINAL)

@@ -192,7 +192,7 @@ def sync_folder(folder: Path | str) -> None:
 
 
 def sync_open_folder(descriptor: int) -> None:
-    """Like :func:`sync_folder`, for a folder that is open."""
+    """Sync a folder that is open, like :func:`sync_folder`."""
     try:
         if not _flush_drive(descriptor):
             os.fsync(descriptor)

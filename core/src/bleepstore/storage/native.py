@@ -114,8 +114,8 @@ class NativeStaged(StagedBlob, ABC):
     """
 
     reported_encryption: UpstreamEncryption | None = None
-    """After ``publish`` of a body or a copy whose target has an encryption: the encryption that upstream
-    reported for the object. ``None``: the object is not encrypted."""
+    """The encryption that upstream reported for the object, or ``None`` if it is not encrypted. It is set by
+    ``publish`` of a body or a copy whose target has an encryption."""
 
     @abstractmethod
     async def seal(self) -> str:
@@ -155,7 +155,7 @@ class NativeBackend(StorageBackend, ABC):
     async def stage(
         self, name: str, *, size: int | None = None, target: Target | None = None
     ) -> NativeStaged:
-        """As in the base class, but ``target`` is required. Raises Unsupported."""
+        """Begin a write as in the base class. ``target`` is required. Raises Unsupported."""
 
     @abstractmethod
     async def stage_copy(self, name: str, source: Blob, target: Target) -> NativeStaged:
@@ -199,7 +199,7 @@ class NativeBackend(StorageBackend, ABC):
         """Begin a copy of ``source[start:start+length]`` to a part. Raises Unsupported as ``stage_copy``."""
 
     async def open_part(self, blob: Blob, start: int, length: int) -> BlobReader:
-        """As :meth:`open`, for the blob of a part whose upload is not completed. Since API 2.7.
+        """Open the blob of a part whose upload is not completed, like :meth:`open`. Since API 2.7.
 
         Without this method, GetPart of an unfinished upload is refused with 501.
         """
@@ -220,7 +220,7 @@ class NativeBackend(StorageBackend, ABC):
     # --- objects upstream -----------------------------------------------------------------------------
 
     async def open_with_key(self, blob: Blob, key: bytes, start: int, length: int) -> BlobReader:
-        """As :meth:`open`, for an object with SSE-C. Required if ``SSE-C`` is in the algorithms.
+        """Open an object with SSE-C, like :meth:`open`. Required if ``SSE-C`` is in the algorithms.
 
         Without the key, such a backend must be able to complete an upload, to delete the object, and to
         ``stat`` its token, its size and the algorithm ``SSE-C``. The core does not ask it to copy the object.

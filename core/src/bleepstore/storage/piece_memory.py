@@ -11,7 +11,7 @@ import io
 _allocate = ctypes.PYFUNCTYPE(ctypes.py_object, ctypes.c_char_p, ctypes.c_ssize_t)(
     ("PyBytes_FromStringAndSize", ctypes.pythonapi)
 )
-"""With ``None``, it returns bytes that are not initialized: https://docs.python.org/3/c-api/bytes.html"""
+"""The function returns uninitialized bytes for ``None``: https://docs.python.org/3/c-api/bytes.html"""
 
 
 class PieceMemory:

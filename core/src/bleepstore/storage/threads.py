@@ -107,13 +107,13 @@ class Calls:
     def run_long(
         self, what: str, work: Callable[_P, _T], *args: _P.args, **kwargs: _P.kwargs
     ) -> asyncio.Future[_T]:
-        """As :meth:`run`, for calls that process a whole large object and would delay short calls."""
+        """Run a call that processes a whole large object, and would delay the short calls of :meth:`run`."""
         return self._submit(self._long, what, START_TIMEOUT, work, *args, **kwargs)
 
     def finish(
         self, what: str, work: Callable[_P, _T], *args: _P.args, **kwargs: _P.kwargs
     ) -> asyncio.Future[_T]:
-        """As :meth:`run`, without a timeout for the free thread: for calls that must be made."""
+        """Run a call that must be made. Unlike :meth:`run`, it waits for a free thread without a timeout."""
         return self._submit(self._short, what, float("inf"), work, *args, **kwargs)
 
     def _submit(
@@ -151,7 +151,7 @@ class Calls:
 
 Memory: TypeAlias = bytearray | mmap.mmap
 _LARGE = 1 << 20
-"""From this size in bytes, buffers are mapped memory: the heap would not return it to the system."""
+"""Buffers of at least this many bytes are mapped memory: the heap would not return them to the system."""
 
 
 class Block:

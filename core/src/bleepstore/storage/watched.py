@@ -38,7 +38,7 @@ class Skipped(NamedTuple):
     kind: Literal["unusable", "unreadable", "unmounted"]
     """``unusable``: it cannot be a bucket or an object. With the other kinds, objects may exist there."""
     path: str
-    """Its name below :attr:`WatchedBackend.place`, in valid Unicode. That of a folder ends in a slash."""
+    """The path below :attr:`WatchedBackend.place`, in valid Unicode. A folder's path ends in a slash."""
     cause: str
 
 

@@ -32,7 +32,7 @@ class Events:
         self._bucket_id = reply["bucket"]
 
     def of(self, bucket: str, arn: str | None = None) -> Events:
-        """Like ``Server.events``, but without the events from before this object began to collect."""
+        """The result of ``Server.events``, without the events from before this object began to collect."""
         return Events(self._server, bucket, arn, after=self._first)
 
     def _read(self, wait: float = 0) -> float:

@@ -30,7 +30,7 @@ class Fault:
     """
 
     id: str
-    """The same as ``fault`` of the requests that it has affected."""
+    """The affected requests have this id as their ``fault``."""
 
     def __init__(self, server: _Server, call: str, members: Mapping[str, Any], *, required: bool) -> None:
         """Create the fault in the server. ``call``: the text of the call, for messages."""
@@ -66,7 +66,7 @@ class Fault:
         raise self._removed_error()
 
     async def arrived(self, count: int = 1, timeout: float = 10) -> None:  # noqa: ASYNC109 - as in wait
-        """The same as :meth:`wait`, but the event loop of asyncio continues. It can be cancelled."""
+        """Wait like :meth:`wait`, without blocking the event loop of asyncio. It can be cancelled."""
         left = timeout  # the server measures the time, so a frozen clock does not matter
         while not self._is_removed:
             query: dict[str, str | int] = {"waiting": count, "wait": f"{max(0, min(left, MAX_WAIT)):.3f}"}
@@ -127,13 +127,13 @@ class Fault:
             raise AssertionError(complaint)
 
     async def __aenter__(self) -> Self:
-        """The same as ``with``."""
+        """Enter ``async with``, which has the effect of ``with``."""
         return self
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """The same as the end of ``with``."""
+        """Leave ``async with``, which has the effect of leaving ``with``."""
         __tracebackhide__ = True
         self.__exit__(kind, error, trace)
 

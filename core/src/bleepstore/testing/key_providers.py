@@ -148,7 +148,7 @@ class KeyProviderKit:
     async def test_new_provider_unwraps_data_key(
         self, provider: KeyProvider, make_provider: ProviderFactory, keys: tuple[str, str]
     ) -> None:
-        """As after a restart, without a call of ``describe``."""
+        """The provider gets no call of ``describe`` first, as after a restart."""
         earlier = make_provider()
         arn, wrapped = await self.wrapped(earlier, keys[0])
         await earlier.close()

@@ -129,7 +129,7 @@ def _cover_unittest_steps(kind: Any) -> None:
 
 
 def _cover_pytest_steps(kind: Any, scope: str) -> None:
-    """The same for a class of pytest, which calls no teardown after a setup that has failed."""
+    """Wrap setup and teardown of a pytest class. pytest calls no teardown after a failed setup."""
     setup, teardown = (_Original(kind, f"{step}_{scope}") for step in ("setup", "teardown"))
 
     def set_up(owner: Any, method: Any = None) -> None:

@@ -40,7 +40,7 @@ class MockServer:
         self._lock = RLock()
         self._uses: list[Use] = []
         self._servers: dict[int, Server] = {}
-        """By process: a forked child must not reset or end the server of its parent."""
+        """The servers by pid. A forked child must not reset or end the server of its parent."""
         self._is_strict = False
         self._has_kept_data = False
 

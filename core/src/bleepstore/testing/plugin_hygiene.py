@@ -84,7 +84,7 @@ class PluginHygiene:
 
     @pytest.fixture
     def plugins(self, point: EntryPoint) -> Plugins:
-        """Only this plugin, as the server discovers it."""
+        """Discover only this plugin, as the server would."""
         return discover(found=[point])
 
     def test_discovery_accepts_the_plugin(self, plugins: Plugins) -> None:
@@ -96,7 +96,7 @@ class PluginHygiene:
         assert plugins.inventory[0].registers != ()
 
     def test_hook_methods_are_marked_with_hookimpl(self, plugins: Plugins) -> None:
-        """Without ``hookimpl``, a method with the name of a hook would never be called."""
+        """A method that has the name of a hook but lacks ``hookimpl`` would never be called."""
         plugin = plugins.manager.get_plugin(self.name)
         looks = {name.removeprefix(f"{PROJECT}_") for name in dir(plugin) if name.startswith(f"{PROJECT}_")}
         assert looks == set(plugins.inventory[0].registers)

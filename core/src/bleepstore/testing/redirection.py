@@ -35,7 +35,7 @@ class _Redirections:
         self._variable: str | None = None
         """The value before the first redirection."""
         self.endpoint = self.access_key = self.secret_key = ""
-        """Those of the newest target. The patches read them, so a change of the target leaves no gap."""
+        """The values of the newest target. The patches read them, so a change of target leaves no gap."""
 
     @contextmanager
     def to(self, target: Target) -> Iterator[None]:

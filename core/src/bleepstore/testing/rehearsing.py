@@ -271,7 +271,7 @@ class Rehearsing(ABC):
 
     @abstractmethod
     async def _await_admin(self, *path: str, **query: str | int) -> dict[str, Any]:
-        """The same for a GET that must not block the event loop."""
+        """Send a GET to the admin API without blocking the event loop."""
 
 
 def _check_json(members: Mapping[str, Any]) -> None:

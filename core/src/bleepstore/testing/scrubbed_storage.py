@@ -56,7 +56,7 @@ class ScrubbedStorageKit(OpaqueStorageKit):
     async def test_blob_that_was_set_aside_is_missing_and_kept(
         self, make_backend: StorageFactory, storage: StorageBackend, where: Aside
     ) -> None:
-        """Also after a restart, and if a blob with the same name was moved before."""
+        """The blob stays after a restart, and after another blob with the same name was set aside."""
         name, other = new_name(), await self.put(storage, b"other")
         places = []
         for data in (b"first", b"second"):

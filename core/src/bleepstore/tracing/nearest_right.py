@@ -24,7 +24,7 @@ from bleepstore.tracing.right_probes import MAX_PROBES, Probes, without_waiting
 from bleepstore.tracing.sentences import quoted
 
 MAX_STATEMENTS = MAX_PATTERNS = 500
-"""So many statements, and so many of their patterns, are searched for candidates."""
+"""Maximum statements, and maximum patterns of them, that are searched for candidates."""
 LISTINGS = ("s3:ListBucket", "s3:ListBucketVersions", "s3:ListBucketMultipartUploads")
 _USUAL = {
     "read": READ_OBJECT,
@@ -175,7 +175,7 @@ def _places(statement: Statement, action: str, bucket: str) -> Iterator[_Place]:
 
 
 def _moved(access: Access, place: _Place) -> Access | None:
-    """The same access to another place. ``None`` if its bucket is missing, or if it has the refused key."""
+    """Move the access to another place. ``None`` if that has no bucket, or includes the refused key."""
     bucket, is_listing = access.bucket, access.permission.action in LISTINGS
     if bucket is None or place.bucket != bucket.name:
         metadata = access.exchange.services.metadata

@@ -23,7 +23,7 @@ class Cause(NamedTuple):
 
     text: str
     without_metadata: str
-    """The same for readers who may not see details: it has no values of metadata and tags."""
+    """The text for readers who may not see details. It has no values of metadata and tags."""
 
     @staticmethod
     def of(text: str, without_metadata: str | None = None) -> Cause:

@@ -29,7 +29,7 @@ class DueWorkFailed(Exception):
 
 
 class DueWork:
-    """In ``Services.shared`` of a server for tests."""
+    """The work of all features. A server for tests has an instance in ``Services.shared``."""
 
     def __init__(self) -> None:
         self.changes: dict[str, Work] = {}
@@ -40,7 +40,7 @@ class DueWork:
         self.preparations: list[Preparation] = []
         """They run before the bucket is aged."""
         self.locks = WeakValueDictionary[int, asyncio.Lock]()
-        """By the id of the bucket."""
+        """The locks by bucket id."""
 
     @classmethod
     def of(cls, services: Services) -> DueWork:

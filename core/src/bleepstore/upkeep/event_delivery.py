@@ -61,7 +61,7 @@ class FollowingSink(EventSink):
         """Called after ``events`` were dropped, because they had waited too long."""
 
     async def deliver(self, events: Sequence[Event]) -> None:
-        """Not used: see :meth:`follow`."""
+        """This method is not used: see :meth:`follow`."""
         raise NotImplementedError
 
 

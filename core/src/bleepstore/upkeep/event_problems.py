@@ -9,7 +9,7 @@ from bleepstore.problems import Problem
 from bleepstore.upkeep.cleanup import BATCH
 
 SINK_PREFIX = "notifications."
-"""Before the name of a notification target in the name of its sink."""
+"""The name of a notification target's sink is this prefix and the target's name."""
 SINK_FAILING = "event-sink-failing"
 WAITED = "They had waited too long, or too many were waiting (events.keep_days, events.backlog)."
 REMOVED = "It was removed from the configuration while they were waiting."

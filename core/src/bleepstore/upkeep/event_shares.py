@@ -27,7 +27,7 @@ class EventOwners:
     def __init__(self, metadata: MetadataEngine) -> None:
         self._metadata = metadata
         self._known: dict[str, BucketRecord] = {}
-        """By name. For the last events of a deleted bucket, if the engine does not keep former buckets."""
+        """Buckets by name, for the last events of a deleted one if the engine keeps no former buckets."""
 
     async def only_owner(self, name: str) -> str | None:
         """The canonical id for all stored events with this bucket name. ``None``: they may have several."""
@@ -38,7 +38,7 @@ class EventOwners:
         """The events by canonical id, in their order."""
         last = {event.bucket: event.seq for event in events}
         owners: dict[str, str] = {}
-        """Of the names that meant the same bucket for all remaining events."""
+        """The owners of the bucket names that meant the same bucket for all remaining events."""
         grouped: dict[str, list[Event]] = {}
         async for event in in_turns(events):
             owner = owners.get(event.bucket)

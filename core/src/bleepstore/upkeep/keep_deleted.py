@@ -45,7 +45,7 @@ def read_setting(stored: bytes) -> KeepDeleted:
 
 
 async def kept_days(services: Services, bucket: int) -> int | None:
-    """For how many days a bucket keeps deleted objects. ``None``: the setting is off."""
+    """The number of days for which a bucket keeps deleted objects. ``None``: the setting is off."""
     stored = await services.metadata.bucket_document(bucket, KEEP_DELETED)
     setting = None if stored is None else read_setting(stored)
     return None if setting is None or setting.off else setting.days

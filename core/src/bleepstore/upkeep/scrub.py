@@ -103,7 +103,7 @@ class Totals:
     unchecked: int = 0
     """Number of blobs that may be on a missing disk."""
     missing_disks: set[str] = field(default_factory=set)
-    """Their paths."""
+    """The paths of the missing disks."""
     has_unchecked_rows: bool = False
     """Whether rows of the metadata have no checksums yet."""
 

@@ -30,7 +30,7 @@ class ScrubProgress:
     checked: list[int] = field(default_factory=list)
     """The slices that were checked in this round, with all disks."""
     damaged: list[int] = field(default_factory=list)
-    """Those of them that have damaged or missing data."""
+    """The checked slices that have damaged or missing data."""
 
     @classmethod
     def load(cls, directory: Path | None, now: int) -> ScrubProgress:
@@ -49,7 +49,7 @@ class ScrubProgress:
         return cls(began=now, scheduled=now, worked=now)
 
     def save(self, directory: Path | None) -> None:
-        """On a full disk this does nothing, so slices are checked again after a restart. It blocks."""
+        """The call blocks. On a full disk it does nothing, so slices are checked again after a restart."""
         if directory is not None:
             with contextlib.suppress(OSError):
                 (directory / RECORD).parent.mkdir(mode=0o700, exist_ok=True)

@@ -42,7 +42,7 @@ class StoredRules(NamedTuple):
         return Rules((*rules.all, _rule_of(self.keep_deleted)), rules.disabled, day=day)
 
     async def read_in_turns(self, day: int) -> Rules:
-        """Like :meth:`read`, but other tasks run while a long configuration is parsed."""
+        """Read the rules, and let other tasks run while a long configuration is parsed."""
         if self.configuration is not None:
             await read_rules_in_turns(self.configuration, day)  # `read` finds the result in the cache
         return self.read(day)

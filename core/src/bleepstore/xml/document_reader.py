@@ -49,7 +49,7 @@ def read(shape: type[T], data: bytes) -> T:
 async def read_in_turns(
     shape: type[T], data: bytes, skipped: Collection[str] | None = None, extensions: Extensions | None = None
 ) -> T:
-    """Like :func:`read`, but the server can answer other requests between the pieces of a long document.
+    """Parse like :func:`read`, and let the server answer other requests between the pieces of a document.
 
     ``skipped``: the unknown elements that are ignored, others are refused; ``None``: all are ignored.
     Raises S3Error NotImplemented for one of ``extensions`` that is turned on.

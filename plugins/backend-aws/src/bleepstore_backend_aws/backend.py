@@ -114,7 +114,7 @@ class AwsBackend(AwsBucket):
         return honoured
 
     async def check(self) -> None:
-        """Also check that the service accepts writes."""
+        """Check the connection, and that the service accepts writes."""
         await super().check()
         # AWS is never full. Other services check the free space before they check the precondition. This
         # precondition is false, so nothing is written.

@@ -49,16 +49,16 @@ class AwsBackupFile(AwsBody):
 
 
 class AwsBackupTarget(AwsBackend):
-    """Its marker is that of the other backends, so that a copy of the target in a folder is a target too."""
+    """The marker is the same as in other backends, so a copy of the target in a folder is also a target."""
 
     def __init__(self, section: AwsBackupSettings, *, is_cluster: bool) -> None:
-        """After a failover two nodes can write at once, so ``single_writer`` does not apply to a cluster."""
+        """``single_writer`` does not apply to a cluster: two nodes can write at once after a failover."""
         super().__init__(section)
         self._is_cluster = is_cluster
         self.honoured = NOT_TESTED
         self._test: asyncio.Future[None] | None = None
         self._marker_free_at = 0.0
-        """From this time of the monotonic clock, the service accepts another write of the marker."""
+        """The monotonic time from which the service accepts another write of the marker."""
 
     @contextlib.contextmanager
     def _faults(self, what: str) -> Iterator[None]:

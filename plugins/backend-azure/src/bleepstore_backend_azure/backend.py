@@ -87,7 +87,7 @@ class AzureBackend(AzureContainer):
         return await AzureReader(self, blob, start, length).begin()
 
     async def verify(self, blob: Blob) -> None:
-        """Also compare the bytes with Content-MD5, if the blob has one."""
+        """Read the blob, and compare its bytes with Content-MD5 if it has one."""
         reader = await self.open(blob)
         digest = hashlib.md5(usedforsecurity=False)
         try:

@@ -21,9 +21,9 @@ from bleepstore.storage import Target
 from bleepstore_backend_files.states import is_copy_of
 
 OBJECT = "user.bleepstore.object"
-"""On a file: a JSON object with ``headers``, ``metadata``, ``size`` and ``mtime`` in nanoseconds."""
+"""This attribute of a file is JSON with ``headers``, ``metadata``, ``size`` and ``mtime`` (nanoseconds)."""
 MADE = "user.bleepstore.made"
-"""On a folder: the server created it for a key, and may remove it when it is empty."""
+"""This attribute marks a folder that the server created for a key, and may remove when it is empty."""
 HEADERS = re.compile(
     r"content-(type|disposition|encoding|language)|cache-control|expires|x-amz-website-redirect-location"
 )
@@ -57,7 +57,7 @@ def read(descriptor: int, name: str) -> bytes | None:
 
 
 def read_at(folder: int, file: str, name: str) -> bytes | None:
-    """As :func:`read`, for a file in an open folder. Another program's lease on it causes no delay."""
+    """Read an attribute of a file in an open folder. Another program's lease on it causes no delay."""
     try:
         descriptor = os.open(file, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY, dir_fd=folder)
     except (BlockingIOError, PermissionError):

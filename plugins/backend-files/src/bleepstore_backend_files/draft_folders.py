@@ -54,7 +54,7 @@ class _Probe(NamedTuple):
 
 
 _probes: dict[tuple[object, ...], _Probe] = {}
-"""By the state of a folder of drafts, so that an idle server writes nothing."""
+"""The probes are cached by the state of a folder of drafts, so that an idle server writes nothing."""
 _warned: set[int] = set()
 """Devices."""
 

@@ -40,7 +40,7 @@ class Draft:
         self._root, self._place = root, place
         self._file: int | None = None
         self._inode: int | None = None
-        """That of a stray, whose name other users may be able to give to another file."""
+        """The inode of a stray. Other users may be able to give its name to another file."""
         for is_last in (False, True):
             # A draft gets its rights before it is in its folder, which may be private.
             with opened_drafts(root, place, create=True) as walk:

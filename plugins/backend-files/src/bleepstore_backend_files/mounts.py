@@ -38,7 +38,7 @@ class Mounts:
         self._root, self._read_only = root, read_only
         self._mark = root.path / RESERVED / "store"
         self._top = Root(root.path)
-        """In this layout, a walk reaches the mark."""
+        """A root with the layout in which a walk reaches the mark."""
         self._version = FOLDERS_AS_BUCKETS if root.bucket is None else ONE_BUCKET
         self._record = Record(directory)
         self.identity = FolderIdentity(root, self._record)
@@ -179,7 +179,7 @@ class Mounts:
         return False
 
     def require_inner(self, path: Segments) -> None:
-        """Like :meth:`require`, without the served folder."""
+        """Make the checks of :meth:`require`, except for the served folder itself."""
         self._require_in(self._record.folders(), path)
 
     def _require_in(self, folders: Mapping[str, Known], path: Segments) -> None:
@@ -230,7 +230,7 @@ class Mounts:
         return None
 
     def _is_served_folder(self, walk: Walk) -> bool:
-        """Its inode and mount are compared by :class:`FolderIdentity`, also if it is the bucket."""
+        """:class:`FolderIdentity` compares inode and mount of the served folder, even if it is the bucket."""
         return self._root.bucket is not None and len(walk.path) == 1
 
     # --- the record -----------------------------------------------------------------------------------------

@@ -12,7 +12,7 @@ from bleepstore.storage.file_names import ESCAPED, OURS, escape_reason, escaped,
 DRAFTS = f"{OURS}tmp"
 """The folder for files that are being written, and for the parts of uploads."""
 STRAY = f"{DRAFTS}-"
-"""With 32 hex digits, the name of a draft outside of the folder of drafts."""
+"""A draft outside of the folder of drafts is named with this prefix and 32 hex digits."""
 STRAY_NAME = re.compile(rf"{re.escape(STRAY)}[0-9a-f]{{32}}")
 PARKED = f"{OURS}renamed-"
 """The beginning of the name that a user's file or folder has for a moment during some renames."""

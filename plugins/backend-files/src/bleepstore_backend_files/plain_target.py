@@ -173,7 +173,7 @@ class PlainTarget(NativeBackend):
 
 
 class _Write(NativeStaged):
-    """Its draft stays locked until it has its name, or is removed."""
+    """The draft stays locked until it has its name, or is removed."""
 
     def __init__(self, target: PlainTarget, name: str, draft: IO[bytes]) -> None:
         self.name, self._target, self._draft = name, target, draft

@@ -15,7 +15,7 @@ from bleepstore_backend_files.states import fingerprint_in, has_same_bytes, toke
 
 PIECE = 1024 * 1024
 READING = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY
-"""Without O_NONBLOCK, a pipe that has taken the name of a file would block the thread."""
+"""O_NONBLOCK keeps a pipe that has taken the name of a file from blocking the thread."""
 LEASE_TIMEOUT = 50.0
 """Seconds. Linux ends a lease 45 seconds after another program has asked for the file: see fcntl(2)."""
 PAUSE = 0.005
@@ -106,7 +106,7 @@ class FileReader(BlobReader):
     """Gets the first piece from the call that opened the file, so a small object needs only that call."""
 
     def __init__(self, calls: Calls, name: str, file: OpenFile | None, first: bytes) -> None:
-        """Without ``file``, ``first`` is the whole span."""
+        """If ``file`` is ``None``, ``first`` is the whole span."""
         self._calls, self._name = calls, name
         self._file = file
         self._first = first

@@ -44,7 +44,7 @@ class Record:
         self._file = None if directory is None else directory / RECORD
         self.is_stored = directory is not None
         self.identity: Identity | None = None
-        """As the last call of a method has found it."""
+        """The identity that the last call of a method has found."""
         self._lock = threading.RLock()
         self._loaded: tuple[int, ...] | None = None
         self._fields: dict[str, Any] = {}
@@ -60,7 +60,7 @@ class Record:
         return self._folders
 
     def mounts(self) -> Mapping[str, Sequence[str]]:
-        """By bucket, the sorted paths of the known folders in it."""
+        """The sorted paths of the known folders in each bucket."""
         self._load()
         return self._mounts
 

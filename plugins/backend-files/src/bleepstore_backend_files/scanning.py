@@ -80,7 +80,7 @@ class _Level:
     begin: str
     """The beginning of the keys in it."""
     names: list[str]
-    """Those that are not visited yet, in reverse order. Those of folders end in a slash."""
+    """The names that are not visited yet, in reverse order. A folder's name ends in a slash."""
     mount: tuple[int, bytes]
     walk: Walk | None
 

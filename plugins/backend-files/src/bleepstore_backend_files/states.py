@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 
 ANY = "*"
-"""As an expected token, it stands for each state of a file."""
+"""This expected token matches each state of a file."""
 TICKS = (1, 100, 1_000, 1_000_000, 10_000_000, 1_000_000_000, 2_000_000_000)
 """The steps of the clocks of file systems in nanoseconds. FAT has the largest."""
 FLOAT_ERROR = 1_000

@@ -83,7 +83,7 @@ class GcpBucket(CloudBackend):
                 raise
 
     def drop(self, private: str) -> None:
-        """As :meth:`remove`, but if the call fails, only log it: upkeep deletes the object later."""
+        """Call :meth:`remove`, and only log a failure: upkeep deletes the object later."""
         try:
             self.remove(private)
         except ERRORS as error:

@@ -21,7 +21,7 @@ from bleepstore.client.pages import MAX_TURN
 
 T = TypeVar("T")
 MAX_REQUESTS = 64
-"""At a time. A browser sends six, and several people can have the same key."""
+"""Maximum requests at a time. A browser sends six, and several people can have the same key."""
 MAX_MEMORY = 256 * 1024 * 1024
 """Bytes for forms, parts of files and the names in archives."""
 NO_ALLOWANCE = "TooManyRequests"

@@ -12,7 +12,7 @@ from bleepstore.secret import Secret
 from starlette.requests import Request
 
 USER_AGENT = "BleepStore-Console"
-"""By this name the admin API knows the requests of consoles."""
+"""The admin API recognizes the requests of consoles by this name."""
 
 NEED_VERSIONS = frozenset(("versioning", "object_lock", "replication", "snapshots", "undo"))
 """The features that a gateway does not have."""
@@ -31,8 +31,8 @@ class ConsoleServer(ABC):
     has_select = False
     """Whether the server can run queries with SelectObjectContent."""
     disabled_features: frozenset[str] = frozenset()
-    """Also those that this kind of server does not have. BleepStore that is called by HTTP reports them when
-    the first administrator opens a page."""
+    """The features that are disabled, or that this kind of server lacks. A BleepStore that is called by HTTP
+    reports them when the first administrator opens a page."""
 
     def has_feature(self, name: str) -> bool:
         """Whether a feature of BleepStore is enabled, by its name in ``plugins.disabled``: ``jobs``."""

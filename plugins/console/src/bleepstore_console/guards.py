@@ -44,7 +44,7 @@ HEADERS = {
     "cross-origin-resource-policy": "same-origin",
     "cache-control": "no-store",
 }
-"""For replies that do not set them."""
+"""Each reply gets these headers, unless it sets them."""
 CACHED = "max-age=31536000, immutable"
 MAX_PARAMETERS = 50
 READS = ("GET", "HEAD")

@@ -79,7 +79,7 @@ class OtherServer(ConsoleServer):
         self.name = "BleepStore" if is_bleepstore else transport.host
 
     def transport(self, request: VisitorRequest) -> Transport:
-        """The same connections for all visitors."""
+        """All visitors share the same connections."""
         return self._transport
 
     def endpoint(self, request: VisitorRequest) -> str:

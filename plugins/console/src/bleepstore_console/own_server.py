@@ -21,7 +21,7 @@ from bleepstore_console.console_server import NEED_VERSIONS, ConsoleServer
 FORWARDED = ("forwarded", "via", "x-forwarded-for", "x-forwarded-proto", "x-real-ip")
 """Headers of proxies. The server decides whether it trusts them."""
 FORWARDED_HOST = "x-forwarded-host"
-"""Not passed on: the requests are signed for another host."""
+"""This header is not passed on, because the requests are signed for another host."""
 
 
 class OwnServer(ConsoleServer):

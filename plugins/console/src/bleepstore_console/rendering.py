@@ -18,7 +18,6 @@ from bleepstore_console.rights import may_configure
 from bleepstore_console.static_files import STATIC, STYLE_SHEETS
 
 DAY = 86_400
-"""In seconds."""
 PIECE = 1024 * 1024
 """Bytes of a page that are sent together. Most pages are smaller."""
 
@@ -46,7 +45,7 @@ def ago(time: datetime | None, now: datetime | None = None) -> str:
 
 
 def day(time: datetime | None, now: datetime | None = None) -> str:
-    """The same for a time of which only the day is known: ``today``, ``yesterday``, ``3 d ago``."""
+    """The age of a time of which only the day is known: ``today``, ``yesterday``, ``3 d ago``."""
     if time is None:
         return ""
     days = ((now or datetime.now(UTC)).date() - time.date()).days

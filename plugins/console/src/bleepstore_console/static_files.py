@@ -42,7 +42,7 @@ STATIC = f"/static/{digest(FOLDER)}"
 """The path of the files in URLs."""
 
 NAMES = frozenset(str(path.relative_to(FOLDER)) for path in FOLDER.rglob("*"))
-"""With the separator of this system, as ``StaticFiles`` passes them."""
+"""The names have the separator of this system, as ``StaticFiles`` passes them."""
 
 STYLE_SHEETS = sorted(path.name for path in FOLDER.glob("styles/*.css"))
 """Every page has these after ``console.css``. Each styles one part of the console."""

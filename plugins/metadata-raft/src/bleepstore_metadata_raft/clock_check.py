@@ -38,7 +38,7 @@ class ClockCheck:
 
     def __init__(self) -> None:
         self._differences: dict[str, tuple[int, int]] = {}
-        """For each node: by how much its clock is ahead, and when its last message came."""
+        """How far each node's clock is ahead, and when its last message arrived."""
         self._wrong_since: int | None = None
         """The time since which the clock of this node differs from most others."""
         self.fault = ""
@@ -49,7 +49,7 @@ class ClockCheck:
         self._differences[node] = difference, now
 
     def error(self, now: int) -> int:
-        """By how much this clock is behind most others. 0: it is correct, or that is unknown.
+        """How far this clock is behind most others. The result is 0 if it is correct, or if that is unknown.
 
         With two nodes it is unknown which of them is right.
         """

@@ -55,7 +55,7 @@ class NodeStatus:
     id: str
     address: str
     in_service: bool
-    """From the node itself, or from the others if it does not answer."""
+    """The node itself reports this. If it does not answer, the others do."""
     version: str = ""
     """Empty if the node does not answer."""
     applied: int = 0

@@ -104,11 +104,11 @@ class RaftEngine(SqliteEngine):
         self._polling: asyncio.Task[None] | None = None
         secret, tls = cluster.secret.reveal().encode(), client_context(cluster.tls)
         self.client = Client(self.membership, secret, tls)
-        """For requests to other nodes."""
+        """The client for requests to other nodes."""
         self._contact = Contact(self.client)
         self._start_check: StartCheck | None = None
         self.recovery: LogRecovery
-        """Only in the process with the writer role."""
+        """Only the process with the writer role has this attribute."""
         self._refusal = ""
         """The reason why the other nodes refuse this one, if it has no contact with them."""
         self._silent: dict[str, float] = {}

@@ -39,7 +39,7 @@ BEHIND = 1000
 OUT_TIMES = (1000, 300_000)
 """Minimum and maximum time for which a node stays out of service. It doubles each time."""
 BACKOFF_RESET = 600_000
-"""After this time in service the node stays out for the minimum again."""
+"""After this time in service, the node's next absence has the minimum length again."""
 
 COPIED_DISK_BEATS = 3
 """This many beats of an earlier run after the first beat of this one prove that the earlier run is alive."""
@@ -80,7 +80,7 @@ class Service:
         self._lease_start = now - LEASE
         """Time at which the last beat that was read from the log was proposed."""
         self.read_back = 0
-        """The same time, but 0 before the first beat."""
+        """The time at which the last beat that was read from the log was proposed, or 0 before the first."""
         self._beat_proposed_at = self._lease_start
         """Time at which the last beat was proposed."""
         self._missing_entry: tuple[int, int] | None = None

@@ -31,7 +31,7 @@ TRUST = 3000
 INTERVAL = 0.1
 """Seconds between two checks."""
 IDLE_INTERVAL = 1.0
-"""The same while no entry waits for the result."""
+"""Seconds between two checks while no entry waits for the result."""
 SHORT_ANSWERS = 50
 """Number of checks after which a short log counts as shortened. A leader that was just replaced also reports
 a short log, but only until it misses the heartbeats of the other servers."""

@@ -43,7 +43,7 @@ def quorum_problem(quorum: Quorum, members: int) -> Problem:
 
 
 class LogRescue:
-    """Only for the process with the writer role."""
+    """Only the process with the writer role may use this class."""
 
     def __init__(self, services: Services) -> None:
         assert isinstance(services.metadata, RaftEngine)

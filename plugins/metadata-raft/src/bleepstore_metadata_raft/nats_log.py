@@ -33,7 +33,7 @@ ALL = "bleepstore.*"
 SUBJECT = "bleepstore.log"
 MESSAGES = "bleepstore.messages"
 APPENDED = "bleepstore.appended"
-"""On this subject nodes publish the index and the name of each entry that they have appended."""
+"""Nodes publish the index and the name of each entry that they have appended on this subject."""
 NAME = "Nats-Msg-Id"
 """Header with the name of an entry. The log does not append a name twice."""
 TIMEOUT = 1.0

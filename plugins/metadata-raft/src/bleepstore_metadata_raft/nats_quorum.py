@@ -42,7 +42,7 @@ class Quorum:
     silent: Sequence[str] = ()
     """The names of the members' servers that do not answer."""
     is_lost: bool = False
-    """Even if all members run, their servers cannot elect a leader."""
+    """Whether the servers cannot elect a leader even if all members run."""
 
 
 def judge(views: Mapping[str, Mapping[str, Any]], members: Collection[str]) -> Quorum:

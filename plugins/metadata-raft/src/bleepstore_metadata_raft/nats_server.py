@@ -33,13 +33,13 @@ OUTPUT_BYTES = 8 * 1024 * 1024
 DISK_FAULT = re.compile(
     rb"no space left on device|disk quota exceeded|input/output error|read-only file system"
 )
-"""After one of these errors the server does not write the log until it is restarted."""
+"""After one of these errors, the server does not write the log until it is restarted."""
 FULL_BYTES, ROOM = 1024 * 1024, 64 * 1024 * 1024
-"""With fewer free bytes a disk counts as full; with more, the server is restarted."""
+"""A disk is full below ``FULL_BYTES`` free bytes. The server is restarted once ``ROOM`` is free."""
 PAYLOAD = 8 * 1024 * 1024
 """Maximum size of an entry in bytes."""
 USER, SYSTEM_USER = "bleepstore", "system"
-"""For entries and messages, and for the administration of the servers."""
+"""The users of NATS: one for entries and messages, and one for the administration of the servers."""
 PROCESSORS = {"GOMAXPROCS": "1"}
 """One processor is enough for one stream. With more, a fifth of the time is spent on waking threads."""
 PING_INTERVAL, PING_MAX = 1, 2

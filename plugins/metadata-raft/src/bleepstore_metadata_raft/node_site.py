@@ -29,7 +29,7 @@ class Site:
 
 DEFAULT_SITE = Site()
 Sites = Mapping[str, Site]
-"""By the id of the member. Members with the default site are left out."""
+"""The sites by member id. Members with the default site are left out."""
 
 
 def zone_of(member: str, sites: Sites) -> str:

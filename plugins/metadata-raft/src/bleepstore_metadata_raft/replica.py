@@ -131,7 +131,7 @@ class Replica:
         self._chain = b""
         self._hashes: dict[int, str] = {}
         self._equal_hashes: dict[str, bool] = {}
-        """For each node: whether its last hash was equal to that of this node."""
+        """Whether the last hash of each node was equal to the hash of this node."""
         self.generation = Generation()
         self.last_entry = 0, ""
         """Index and hash of the last entry that is committed. The hash is empty if it is unknown."""

@@ -9,7 +9,7 @@ from typing import Any
 from bleepstore_metadata_raft.node_site import DEFAULT_SITE, Site, Sites, dump_sites, load_sites
 
 WITNESS_BEATS = 3
-"""To take another node out of service, a node needs this many heartbeats since the last one of that node."""
+"""A node needs this many heartbeats since another node's last one to take it out of service."""
 
 
 @dataclass(slots=True)

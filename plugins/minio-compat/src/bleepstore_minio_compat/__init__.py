@@ -3,4 +3,4 @@
 SOURCE = "bleepstore server"
 """The source of the settings for which the command ``server`` has its own defaults."""
 FOLDERS = "buckets of folders"
-"""In ``Settings.sources``, the command ``server`` has its data directory under this name."""
+"""The command ``server`` records its data directory under this name in ``Settings.sources``."""

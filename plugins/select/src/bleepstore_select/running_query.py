@@ -32,7 +32,7 @@ CLIENT_CHECK_INTERVAL = 0.25
 MIN_UNREAD = 1.0
 """Seconds for which a client can always pause reading its result."""
 MAX_THREADS = 4
-"""For one query, unless ``threads`` is set."""
+"""Maximum threads of one query, unless ``threads`` is set."""
 SOCKET_BUFFER = 4 * 1024 * 1024
 INHERITED = ("LD_LIBRARY_PATH", "PYTHONHOME", "PYTHONPYCACHEPREFIX", "PYTHONDONTWRITEBYTECODE")
 """The only variables that the query process gets. Others can contain the secrets of the server."""

@@ -19,12 +19,12 @@ from bleepstore_transfer.s3_endpoint import Endpoint, Failed
 
 class Setting(NamedTuple):
     name: str
-    """For people."""
+    """The name in messages."""
     operation: str
     """The method of boto3 that reads it."""
     query: str
     is_portable: bool = True
-    """Otherwise it names accounts, buckets or targets of the other server."""
+    """A setting is not portable if it names accounts, buckets or targets of the other server."""
     is_early: bool = False
     """It is set before the objects are imported, because it applies to their writes."""
 
@@ -61,7 +61,7 @@ SETTINGS = (
         )
     ),
 )
-"""In the order in which they are set."""
+"""The settings are applied in this order."""
 _DEFAULTS = {
     ("Payer", "BucketOwner"),
     ("DefaultStorageClass", "STANDARD"),

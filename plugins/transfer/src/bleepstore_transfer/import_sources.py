@@ -37,7 +37,7 @@ class Item:
     modified: int
     """Milliseconds since 1970."""
     etag: str
-    """Without quotes. ``""`` if it is not known."""
+    """The ETag without quotes. ``""`` if it is not known."""
     place: str
     """Path or bucket, by which the source finds the item."""
     replaced: int = 0

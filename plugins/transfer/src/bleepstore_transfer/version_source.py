@@ -22,7 +22,7 @@ _ORDER = "BleepStoreOrder"
 
 
 class VersionSource(EndpointSource):
-    """Its items are versions. Those of a key follow each other, the oldest first."""
+    """A source whose items are versions. The versions of a key are adjacent, the oldest first."""
 
     async def histories(self, only: Collection[str], prefix: str) -> AsyncIterator[list[Item]]:
         """The items, in a list for each key. Raises CommandFailed."""
@@ -42,7 +42,7 @@ class VersionSource(EndpointSource):
         return next((value for name, value in metadata.items() if name.lower() == SOURCE_VERSION), None)
 
     async def _describe(self, item: Item, at: dict[str, str], answer: dict[str, Any]) -> Opened:
-        """Without the id of an original: the import makes a new version of it."""
+        """The id of an original is omitted, because the import makes a new version of it."""
         opened = await super()._describe(item, at, answer)
         metadata = {name: text for name, text in opened.attributes.metadata.items() if name != SOURCE_VERSION}
         return replace(opened, attributes=replace(opened.attributes, metadata=metadata))

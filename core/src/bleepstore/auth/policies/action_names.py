@@ -168,7 +168,7 @@ NAMES: Mapping[str, Mapping[str, str]] = {
         ("bleepstore", _OWN_ADMIN + _OWN_BACKUPS + _OWN_SNAPSHOTS),
     )
 }
-"""By service, the names of its actions by their lower case."""
+"""The actions of each service, by their name in lower case."""
 INCOMPLETE = frozenset({"admin", "bleepstore"})
 """Services with more actions: MinIO does not document all of them, and plugins add calls."""
 OF_OPERATIONS: Mapping[str, str] = {

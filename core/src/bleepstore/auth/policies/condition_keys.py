@@ -272,7 +272,7 @@ def _resource_account(access: Access, key: str) -> str:
 
 
 def _token_issue_time(access: Access, _: str) -> str | None:
-    """With milliseconds, so that a session that begins just after a revocation is not revoked."""
+    """The time has milliseconds, so that a session that begins just after a revocation stays valid."""
     session = access.identity.session
     if session is None:
         return None
@@ -421,7 +421,7 @@ KEYS: dict[str, Key] = {
     "s3:x-amz-storage-class": Key(_header("x-amz-storage-class"), _SET_CLASS),
     "s3:x-amz-website-redirect-location": Key(_header("x-amz-website-redirect-location"), _PUT),
 }
-"""By name in lower case."""
+"""The condition keys by their name in lower case."""
 OF_ENTRIES = frozenset({"s3:versionid", "s3:existingobjecttag", "s3:if-match"})
 """Condition keys whose values can differ between the objects that one request names."""
 OF_PROPERTIES = frozenset(
@@ -434,7 +434,7 @@ _OF_OBJECTS = OF_ENTRIES | OF_PROPERTIES | {OBJECT_TAG, _OBJECT_TAG_KEYS}
 """Condition keys that describe an object, and not the request."""
 _NOT_IN_FORKS = ("s3:x-amz-acl", "s3:x-amz-grant-", "s3:object-lock-")
 _OF_WORK = {"AddFork": frozenset(name for name in _OF_OBJECTS if not name.startswith(_NOT_IN_FORKS))}
-"""The same for work that is known to set fewer properties."""
+"""The condition keys of objects that an operation can set, if it is known to set fewer than all."""
 _OF_SERVICE: dict[str, Callable[[ServiceCaller], Value]] = {
     "aws:sourcearn": lambda service: ARN + service.bucket,
     "aws:sourceaccount": lambda service: account_number(service.owner),

@@ -131,4 +131,4 @@ OPERATORS: dict[str, Operator] = {
         for order, signs in _ORDERS.items()
     },
 }
-"""By name, without ``IfExists`` and set operators."""
+"""The operators by name, without ``IfExists`` and set operators."""

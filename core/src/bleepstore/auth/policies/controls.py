@@ -25,8 +25,8 @@ CONTROLS = frozenset({OWNERSHIP, PUBLIC_ACCESS})
 WRITER = "ObjectWriter"
 """An object belongs to the account that uploads it. This is the default."""
 PREFERRED = "BucketOwnerPreferred"
-"""As ``ObjectWriter``, but an object that is uploaded with the ACL ``bucket-owner-full-control`` belongs to
-the owner of the bucket."""
+"""An object belongs to the bucket's owner if it is uploaded with the ACL ``bucket-owner-full-control``, and
+otherwise to the account that uploads it."""
 ENFORCED = "BucketOwnerEnforced"
 """All objects belong to the owner of the bucket, and ACLs grant nothing. ``auth.acls: disabled`` sets this
 for all buckets, and so does a dialect without ACLs."""

@@ -103,7 +103,7 @@ async def decide(access: Access) -> Decision:
 
 
 async def decide_by_policies(access: Access, resource: str) -> Decision:
-    """As :func:`decide`, for the ARN of a resource outside of S3. Authorizers are not asked.
+    """Decide about the ARN of a resource outside of S3. Authorizers are not asked.
 
     An account has all rights, unless its session has a policy. The caller checks which account it is.
     """

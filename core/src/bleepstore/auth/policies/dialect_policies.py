@@ -95,7 +95,7 @@ def read_rewritten(
     origin: str,
     dialect: Dialect,
 ) -> Policy:
-    """As ``read_policy``, for the result of ``Dialect.policy_statements``. Raises S3Error MalformedPolicy."""
+    """Compile the result of ``Dialect.policy_statements``. Raises S3Error MalformedPolicy."""
     read = []
     for number, items in enumerate(rewritten, 1):
         try:

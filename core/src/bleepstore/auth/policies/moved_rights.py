@@ -54,7 +54,7 @@ class ChangedRights(NamedTuple):
 class _Place(NamedTuple):
     bucket: BucketRecord
     statements: Sequence[Statement]
-    """Those of the bucket policy."""
+    """The statements of the bucket policy."""
 
 
 async def changed_rights(
@@ -149,7 +149,7 @@ class _Rights:
     def __init__(self, x: Exchange, identity: Identity, source: _Place, target: _Place) -> None:
         self._x, self._identity, self._source, self._target = x, identity, source, target
         self._policies = [policy.statements for policy in required_policies(identity, x.services.dialect)]
-        """Those of the key and the boundary, and last those of the user. Each must allow a request."""
+        """The policies of the key, the boundary and last the user. Each must allow a request."""
 
     async def changes(self, folders: Sequence[tuple[str, str]]) -> tuple[bool, bool]:
         """Whether the principal loses a right, and whether it gains one that was denied."""
@@ -186,7 +186,7 @@ class _Rights:
         )
 
     def _decide(self, place: _Place, permission: Permission, key: str, *, with_public: bool) -> Decision:
-        """As ``decision.decide``. ``with_public``: rights of everyone count also for users and accounts."""
+        """Decide like ``decision.decide``. ``with_public`` gives public rights also to users and accounts."""
         identity, bucket = self._identity, place.bucket
         access = Access(
             identity=identity, permission=permission, bucket=bucket, exchange=self._x, facts={_PREFIX: key}

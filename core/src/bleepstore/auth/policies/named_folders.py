@@ -37,7 +37,7 @@ class NamedFolder(NamedTuple):
 
 
 def named_folders(identity: Identity, dialect: Dialect | None) -> Iterator[NamedFolder]:
-    """With repetitions. Those of the key and the session come first, because they are the narrowest."""
+    """Folders can repeat. The folders of the key and the session come first, as they are the narrowest."""
     for policy in required_policies(identity, dialect):
         for statement in policy.statements:
             if any(map(statement.actions.has, _ACTIONS)):

@@ -47,7 +47,7 @@ class Condition:
     """One operator with one condition key."""
 
     operator: str
-    """Its name, without ``IfExists`` and set operator."""
+    """The operator's name, without ``IfExists`` and set operator."""
     compare: Callable[[str, Any], bool]
     """Whether a value of the request matches a value of the policy."""
     negated: bool
@@ -56,7 +56,7 @@ class Condition:
     result_if_missing: bool
     """The result if the request does not have the key."""
     key: str
-    """In lower case, except the name of a tag after its slash."""
+    """The condition key in lower case. The name of a tag, after the slash, keeps its case."""
     values: tuple[Any, ...]
     """The policy's values, read as the operator needs them."""
     has_special_characters: bool = False
@@ -64,7 +64,7 @@ class Condition:
     needs_key_level: bool = False
     """Releases before feature level 12 reject the key, or the key with this operator."""
     allow: bool = True
-    """Its statement is an allow."""
+    """Whether the condition's statement is an allow."""
     if_exists: bool = False
     texts: tuple[str, ...] = ()
     """The policy's values as they were written."""

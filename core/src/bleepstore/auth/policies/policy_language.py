@@ -26,7 +26,7 @@ EVERYONE = "*"
 _ALLOW, _DENY, _ABSTAIN = Decision.ALLOW, Decision.DENY, Decision.ABSTAIN
 _STATEMENT = frozenset({"Sid", "Effect", "Condition", "Action", "NotAction", "Resource", "NotResource"})
 MAX_INDEXED_ACTIONS = 32
-"""Of one policy. A simulation can ask about any number of actions."""
+"""Maximum actions in the index of one policy. A simulation can ask about any number of actions."""
 _WIDEST = {4: 8, 6: 32}
 """Shortest prefix of a network, by IP version. A public network with a shorter prefix counts as everyone."""
 _MAX_ADDRESSES = 4 << 24

@@ -109,7 +109,7 @@ def _is_signed_as_sent(x: Exchange, claim: Claim) -> bool:
 
 
 def _with_sorted_token(query: str) -> str:
-    """The same parameters in another order: botocore sends the token last, but signs it in its place."""
+    """The query with the token in its sorted place: botocore signs it there, but sends it last."""
     rest, token_name, token = query.rpartition("&X-Amz-Security-Token=")
     start, headers_name, headers = rest.rpartition("&X-Amz-SignedHeaders=")
     return f"{start}{token_name}{token}{headers_name}{headers}" if headers_name else query

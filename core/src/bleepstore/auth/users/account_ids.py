@@ -28,7 +28,7 @@ class Holdings:
 
     buckets: int = 0
     names: list[str] = field(default_factory=list)
-    """At most :data:`MAX_NAMES`."""
+    """The names of at most :data:`MAX_NAMES` buckets."""
 
 
 async def fill_account_ids(

@@ -21,7 +21,7 @@ class BuiltInPolicy(PolicyRecord):
     """A policy of :data:`MANAGED`. It belongs to no account and cannot be changed."""
 
     def arn(self, account: str) -> str:
-        """The same for every account."""
+        """The ARN does not depend on the account."""
         return MANAGED_ARN + self.name
 
     def attachment(self, account: str) -> str:

@@ -47,7 +47,7 @@ _LISTINGS = ("s3:ListBucket", "s3:ListBucketVersions", "s3:ListBucketMultipartUp
 _MAX_KEY_BYTES = 1024
 _MAX_NAME = 128
 _SHORTENED = ","
-"""In the name of a policy, it stands before the hash that replaces the end of a long folder."""
+"""This character stands before the hash that replaces the end of a long folder in a policy's name."""
 
 
 def statement(rights: str, buckets: Iterable[str] = ()) -> dict[str, Any]:

@@ -111,7 +111,7 @@ class PolicyRecord(Named):
     description: str = ""
     tags: dict[str, str] = field(default_factory=dict)
     versions: list[VersionRecord]
-    """From the oldest to the newest; never empty."""
+    """The versions, the oldest first. There is at least one."""
     default: str = "v1"
     """The id of the version in effect."""
     last: int = 1

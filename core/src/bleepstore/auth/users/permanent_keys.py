@@ -16,7 +16,7 @@ class PermanentKey(NamedTuple):
     identity: Identity
     secret: Secret
     seq: int = 0
-    """As in :class:`bleepstore.access.UserKey`."""
+    """See :attr:`bleepstore.access.UserKey.seq`."""
 
 
 class RefusedKey(NamedTuple):

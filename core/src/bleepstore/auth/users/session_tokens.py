@@ -29,13 +29,13 @@ from typing import NamedTuple
 from bleepstore.secret import Secret
 
 PREFIX = "ASIA"
-"""Of temporary access keys, as on AWS."""
+"""Temporary access keys begin with this prefix, as on AWS."""
 MAX_TOKEN_LENGTH = 4096
-"""In characters. Proxies such as nginx accept request lines and headers of 8 KB by default."""
+"""Maximum characters. By default, proxies such as nginx accept request lines and headers of 8 KB."""
 MAX_CLAIMS_BYTES = 16 * 1024
-"""Without compression. The longest claims from STS are shorter."""
+"""Maximum size of the claims before compression. The longest claims from STS are shorter."""
 NAME = re.compile(r"[A-Za-z0-9_+=,.@-]{1,64}")
-"""Of a session."""
+"""A session's name must match this pattern."""
 FORMAT = 1
 _RAW = -zlib.MAX_WBITS
 """DEFLATE without header and checksum."""

@@ -166,7 +166,7 @@ class StoredUsers:
         return ". ".join(lines) or None
 
     async def problems(self) -> Sequence[Problem]:
-        """The same for ``bleepstore status``."""
+        """The problems of users without a usable secret, for ``bleepstore status``."""
         names, problems = await self._without_secret(), []
         if names.key_file:
             source = "from another node or " if self._metadata.replicated else ""
@@ -260,16 +260,16 @@ class StoredUsers:
             self._used.pop(access_key, None)  # the next request tries it again
 
     def new_secret(self, access_key: str, salt: str) -> tuple[Secret, str]:
-        """As :meth:`bleepstore.auth.users.key_file.KeyFile.new_secret`. Raises KeyFileUnusable."""
+        """See :meth:`bleepstore.auth.users.key_file.KeyFile.new_secret`. Raises KeyFileUnusable."""
         # In a cluster all nodes need the same file, so none of them may create one.
         return self._key_file.new_secret(access_key, salt, make=not self._metadata.replicated)
 
     def seal(self, access_key: str, secret: Secret) -> tuple[str, str]:
-        """As :meth:`bleepstore.auth.users.key_file.KeyFile.seal`. Raises KeyFileUnusable."""
+        """See :meth:`bleepstore.auth.users.key_file.KeyFile.seal`. Raises KeyFileUnusable."""
         return self._key_file.seal(access_key, secret, make=not self._metadata.replicated)
 
     async def seal_configured(self, access_key: str, secret: Secret) -> tuple[str, str]:
-        """As :meth:`seal`, but it creates no key file in the place of a lost one that other users need."""
+        """Seal like :meth:`seal`, but do not replace a lost key file that other users need."""
         if not self._key_file.names() and (await self._without_secret()).key_file:
             return self._key_file.seal(access_key, secret, make=False)
         return self.seal(access_key, secret)

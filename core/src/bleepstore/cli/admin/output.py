@@ -60,7 +60,7 @@ def answer_list(
     ask: Callable[[BlockingClient], Iterable[Json]],
     show: Callable[[Sequence[Json]], Iterable[Shown]],
 ) -> int:
-    """Like :func:`answer`, for lists that may be too long for the memory. Prints a table per GROUP items.
+    """Print a list that may be too long for the memory, like :func:`answer`. Prints a table per GROUP items.
 
     ``name``: name of the list in the JSON document. Raises CommandFailed.
     """

@@ -37,7 +37,7 @@ WITHOUT_DETAILS = {
     "AccessDenied": "--verbose needs the action bleepstore:TraceRequests: ask an administrator to allow it",
     "InvalidArgument": "--verbose needs a server that is newer than 0.5: upgrade the server",
 }
-"""By the code with which a server refuses only the details of requests, the error of the command."""
+"""The command's error for each code with which a server refuses only the details of requests."""
 NO_DETAILS = "not recorded: no trace was running, or there were too many requests"
 
 

@@ -77,6 +77,6 @@ def _settings(options: Namespace) -> Settings:
 
 
 def _is_served(database: Path) -> bool:
-    """Without working locks this is unknown, and the server is asked."""
+    """Whether a server may use the database. If locks do not work, this is true, and the server is asked."""
     role = database.with_name(f"{database.name}-writer")
     return has_writer(role) or (is_present(role) and not locks_exclude(role))

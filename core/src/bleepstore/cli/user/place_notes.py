@@ -75,7 +75,7 @@ def _given(options: Namespace, names: Sequence[str]) -> list[str]:
 
 
 def _quoted(word: str) -> str:
-    """For a shell. A terminal or a clipboard may join a separate accent to its letter, so it is escaped."""
+    """Quote for a shell. A separate accent is escaped: a terminal or clipboard may join it to its letter."""
     if is_normalized("NFC", word) and word.isprintable():
         return shlex.quote(word)
     octets = word.encode(errors="surrogateescape")

@@ -15,7 +15,7 @@ from bleepstore.terminal import format_time, print_error, print_json, print_resu
 
 class Keys(NamedTuple):
     name: str
-    """Of the user or the session."""
+    """The name of the user or the session."""
     access_key: str
     secret_key: Secret | None
     """``None`` if the caller chose it."""

@@ -109,7 +109,7 @@ class Content:
     size: int
     blob: str | None = None
     data: bytes | None = None
-    """As they are stored. ``size`` counts plain bytes, which are fewer if the object is encrypted."""
+    """The stored bytes. ``size`` counts plain bytes, which are fewer if the object is encrypted."""
     token: str | None = None
     """Native layout: the state of the blob upstream. Such a blob is never shared and never garbage."""
 

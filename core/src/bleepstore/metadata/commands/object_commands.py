@@ -70,9 +70,9 @@ class CopyObject(Command, WithProperties):
     properties: ObjectProperties
     condition: Condition = Condition()
     origin: str | None = None
-    """As in :class:`CommitObject`."""
+    """See :attr:`CommitObject.origin`."""
     annotations_of: Source | None = None
-    """As in :class:`CommitObject`."""
+    """See :attr:`CommitObject.annotations_of`."""
 
     level = property(_level_of_write)  # see Command.level
 
@@ -96,7 +96,7 @@ class RestoreVersion(Command):
     latest: int
     """The seq of the latest version or delete marker, as the caller read it."""
     origin: str | None = None
-    """As in :class:`CommitObject`."""
+    """See :attr:`CommitObject.origin`."""
     snapshot: int | None = None
     """The id of the bucket's snapshot that has the version. The bucket then needs no versioning."""
     kept_in: int | None = None
@@ -130,15 +130,15 @@ class DeleteObject(Command):
     match: Mapping[str, int] = field(default_factory=dict)
     reservation: str | None = None
     bypass: bool = False
-    """As in :class:`LockVersion`."""
+    """See :attr:`LockVersion.bypass`."""
     event: str = "s3:ObjectRemoved"
     """The beginning of its event's name; ``:Delete`` or ``:DeleteMarkerCreated`` is appended."""
     origin: str | None = None
-    """As in :class:`CommitObject`."""
+    """See :attr:`CommitObject.origin`."""
     replica: Replica | None = None
     """Adds the replica of a delete marker, without conditions. Refusals: as in :class:`CommitObject`."""
     kept_in: int | None = None
-    """As in :class:`RestoreVersion`. Since API 2.6."""
+    """See :attr:`RestoreVersion.kept_in`. Since API 2.6."""
 
     level = property(lambda command: COPY_LEVEL if command.kept_in else _level_of_origin(command))
 
@@ -160,7 +160,7 @@ class PutObjectDocument(Command):
     seq: int | None = None
     """The seq of the object that the caller is authorized to change; ``None``: any object."""
     origin: str | None = None
-    """As in :class:`CommitObject`."""
+    """See :attr:`CommitObject.origin`."""
     replica: bool = False
     """The change was copied from another bucket, and is not replicated further."""
     expected: bytes | None = None
@@ -198,8 +198,8 @@ class LockVersion(Command):
     bypass: bool = False
     """The client asked to bypass locks in mode GOVERNANCE, and is allowed to."""
     origin: str | None = None
-    """As in :class:`CommitObject`."""
+    """See :attr:`CommitObject.origin`."""
     replica: bool = False
-    """As in :class:`PutObjectDocument`."""
+    """See :attr:`PutObjectDocument.replica`."""
 
     level = property(lambda command: max(3, _level_of_origin(command)))  # see Command.level

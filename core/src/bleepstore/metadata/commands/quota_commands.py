@@ -26,7 +26,7 @@ class SetQuota(Command):
     """Canonical id of an account."""
     max_objects: int | None = None
     max_bytes: int | None = None
-    """Of objects, of the parts of unfinished uploads, and of their metadata (:attr:`Usage.overhead`)."""
+    """The limit counts objects, parts of unfinished uploads, and their metadata (:attr:`Usage.overhead`)."""
 
     def _level(self) -> int:
         """The first quota in bytes makes all of them count metadata."""

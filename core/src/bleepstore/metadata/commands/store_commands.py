@@ -100,7 +100,7 @@ class FollowEvents(Command):
 
     sinks: tuple[str, ...]
     followers: tuple[str, ...] = ()
-    """Those sinks that want only events of buckets with a document ``notification``."""
+    """The sinks that want only the events of buckets with a document ``notification``."""
 
     @property
     def level(self) -> int:  # type: ignore[override]  # see Command.level

@@ -96,9 +96,9 @@ class CompleteUpload(Command):
     content: Content | None = None
     reservation: str | None = None
     origin: str | None = None
-    """As in :class:`CommitObject`."""
+    """See :attr:`CommitObject.origin`."""
     replica: Replica | None = None
-    """As in :class:`CommitObject`."""
+    """See :attr:`CommitObject.replica`."""
 
     level = property(_level_of_origin)  # see Command.level
 

@@ -23,7 +23,7 @@ class EncryptingBlob(StagedBlob):
         self._blocks = 0
         """Number of encrypted blocks."""
         self._rest = b""
-        """Up to one block, which waits until it is known whether it is the last one."""
+        """At most one block, which is held back until it is known whether it is the last one."""
 
     @classmethod
     async def stage(

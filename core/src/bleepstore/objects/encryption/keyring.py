@@ -84,7 +84,7 @@ class Keyring:
         self._secrets = ProviderCache[bytes]()
         self._arns = ProviderCache[str]()
         self.probes = ProviderCache[str]()
-        """For calls that only test a provider. They end with the keyring."""
+        """The cache for calls that only test a provider. They end when the keyring is closed."""
         self._current = IamCache[str, str]()
         """Id of the data key for new objects, by KMS key."""
         self._logged: dict[str, float] = {}
@@ -176,7 +176,7 @@ class Keyring:
         return await self._wrapped(_new_key("", 1), await self._wrapper(""))
 
     async def protect(self) -> None:
-        """At the start: wrap the data keys that were stored while there was no root key."""
+        """Wrap the data keys that were stored while there was no root key. The server calls this at start."""
         with self._logging():
             await self.check()
             keys = await self._metadata.data_keys()

@@ -28,7 +28,7 @@ LOCAL = "local"
 MANAGED_KEY = "alias/aws/s3"
 """The KMS key of requests that name none, unless ``encryption.kms_key`` is set."""
 ANY_KEY = "*"
-"""In ``encryption.kms_keys``: all names."""
+"""This entry of ``encryption.kms_keys`` allows all names."""
 MAX_FILE_BYTES = 64 * 1024
 _KEY = re.compile(r"(?:[^:\s]+:)?(?:([0-9a-fA-F]{64})|([A-Za-z0-9+/]{43})=?)", re.ASCII)
 _NAME = re.compile(r"^\s*([^:\s#]+):", re.MULTILINE)
@@ -159,7 +159,7 @@ def fingerprint_in(wrapped: bytes) -> str:
 
 
 def fingerprint_of(root: bytes) -> str:
-    """That of :func:`fingerprint_in` for the data keys that a root key wraps."""
+    """The fingerprint that :func:`fingerprint_in` returns for the data keys that a root key wraps."""
     return _fingerprint(root).hex()
 
 

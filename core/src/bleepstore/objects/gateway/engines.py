@@ -18,7 +18,7 @@ from bleepstore.storage.native import NativeBackend
 from bleepstore.storage.watched import WatchedBackend
 
 LEASE = 120_000
-"""After this many milliseconds an intent is resolved even if its process still runs: the write has failed."""
+"""After this many milliseconds, a write has failed: its intent is resolved even if its process runs."""
 RETRY_TIMEOUT = 8.0
 """How many seconds a command is retried while another write holds its key, or the command queue is full."""
 

@@ -72,7 +72,7 @@ class FolderGateway(Gateway):
     async def _reserve(
         self, reservation: str, fingerprint: str, command: CommitObject | CompleteUpload | DeleteObject
     ) -> Reserved:
-        """Without a precondition, the state of the file does not matter."""
+        """If the command has no precondition, the state of the file does not matter."""
         expected = await super()._reserve(reservation, fingerprint, command)
         assert isinstance(self.storage, WatchedBackend)
         if self.storage.any_token is None or _has_precondition(command):

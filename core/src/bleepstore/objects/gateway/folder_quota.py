@@ -24,7 +24,7 @@ class FolderQuota:
         self._metadata = metadata
         self._area: Area = memory.area("folder counts", 16 * PAGE)
         self._created: dict[tuple[int, int], float] = {}
-        """By bucket and hash of a path, when the write of a new folder ended."""
+        """The time at which the write of each new folder ended, by bucket and hash of the path."""
 
     def record(self, folders: Mapping[int, int], began: float) -> None:
         """Publish the counts of a round by bucket. ``began``: by the monotonic clock."""

@@ -115,7 +115,7 @@ class Rename:
         return True
 
     async def _resolve(self, reservation: str) -> None:
-        """After an error, let the rows follow the files."""
+        """Update the rows to match the files after an error."""
         try:
             if intents := await rename_intents(self._engines, self._command, reservation):
                 await resolve_rename(self._engines, intents[0], self._command)

@@ -87,7 +87,7 @@ async def adopt_file(
     reading: Reading | None = None,
     is_distrusted: bool = False,
 ) -> bool:
-    """As ``adopt``. A row that is current stays as it is, and causes no event.
+    """Adopt a file like ``adopt``. A row that is current stays as it is, and causes no event.
 
     ``is_distrusted``: the bytes did not match the row, so its token proves nothing.
     """
@@ -133,7 +133,7 @@ async def adopt_file(
 
 
 async def _has_tags_or_acl(engines: Engines, name: str, key: str) -> bool:
-    """Only the row has them, so they are lost with it."""
+    """Tags and ACLs are stored only in the row, so they are lost with it."""
     _, row = await engines.metadata.object(name.partition("/")[0], key)
     return row is not None and (row.properties.tags is not None or row.properties.acl is not None)
 

@@ -62,7 +62,7 @@ OUTCOME_TIMEOUT = 3.0
 MIN_POLL_INTERVAL, MAX_POLL_INTERVAL = FIRST_POLL_INTERVAL, LONGEST_POLL_INTERVAL = 0.5, 30.0  # old names
 """Seconds between two attempts to find out the result of a write."""
 REFUSALS = (AccessRefused, NotMounted, OutOfSpace, Unsupported, UploadConflict)
-"""After one of these errors the cloud is certainly unchanged."""
+"""After one of these errors, the cloud is certainly unchanged."""
 FAULTS = (StorageFault, Refused, MetadataBusy, MetadataFull, MetadataUnavailable)
 
 log = logging.getLogger("bleepstore.objects")

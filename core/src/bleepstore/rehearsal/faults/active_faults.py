@@ -25,7 +25,7 @@ class ActiveFault:
         self.id = id
         self.fault = fault
         self.position = position
-        """Of the request log when the fault was created."""
+        """The position of the request log when the fault was created."""
         self.matched = self.hits = 0
         self.removed = asyncio.Event()
         self._bucket = Wildcard(fault.bucket or "*")
@@ -132,7 +132,7 @@ class Match:
 
 
 class ActiveFaults(dict[str, ActiveFault]):
-    """In ``Services.shared``: the faults by id, the oldest first."""
+    """The faults by id, the oldest first. ``Services.shared`` holds the instance."""
 
     @classmethod
     def of(cls, services: Services) -> ActiveFaults:

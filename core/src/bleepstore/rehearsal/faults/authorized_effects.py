@@ -12,7 +12,7 @@ _after_empty_page = lazy(f"{__package__}.short_pages.after_empty_page")
 
 
 class _Pending(dict[Exchange, list[ExchangeWrapper]]):
-    """In ``Services.shared``: the effects of the running requests, the outermost first."""
+    """The effects of the running requests, the outermost first. ``Services.shared`` holds the instance."""
 
 
 async def when_authorized(effect: ExchangeWrapper, handler: Handler, x: Exchange) -> Reply:

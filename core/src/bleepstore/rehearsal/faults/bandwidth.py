@@ -14,7 +14,7 @@ STEPS_PER_SECOND = 20
 
 
 class _Turns(WeakKeyDictionary[ActiveFault, tuple[asyncio.Lock, asyncio.Lock]]):
-    """In ``Services.shared``: the locks of each fault, for its uploads and for its downloads."""
+    """Each fault's locks for uploads and for downloads. ``Services.shared`` holds the instance."""
 
 
 async def limit_bandwidth(match: Match, handler: Handler, x: Exchange) -> Reply:

@@ -12,7 +12,7 @@ from bleepstore.rehearsal.faults.active_faults import Match
 from bleepstore.rehearsal.faults.message_bodies import body_length, filtered
 
 Damage = Callable[[int], Awaitable[int]]
-"""Is called after the bytes before its offset were sent. Gets the next byte, and returns the byte to send."""
+"""A function that maps the byte at an offset to the byte to send. It runs after earlier bytes were sent."""
 
 log = logging.getLogger("bleepstore.rehearsal")
 

@@ -114,7 +114,7 @@ class Configuration:
         return Reply(status=204)
 
     def without_put(self, refusal: Callable[[], S3Error]) -> Configuration:
-        """For a disabled feature. Without a Delete operation, a Put of the empty document still deletes."""
+        """Refuse Put for a disabled feature. If there is no Delete, an empty document still deletes."""
 
         async def check(x: Exchange, requested: Any) -> None:
             if self.deletes or xml.write(requested) != xml.write(self.absent):

@@ -143,7 +143,7 @@ class IdentifiedConfigurations:
         raise S3Error("OperationAborted")
 
     def without_put(self, refusal: Callable[[], S3Error]) -> IdentifiedConfigurations:
-        """For a disabled feature."""
+        """Refuse Put for a disabled feature."""
 
         async def check(x: Exchange, requested: Any) -> None:
             raise refusal()

@@ -42,7 +42,7 @@ class _BucketPolicy(Configuration):
         return reply
 
     async def delete(self, x: Exchange) -> Reply:
-        """Also deletes the list of users that the policy names."""
+        """Delete the policy and the list of users that it names."""
         reply = await super().delete(x)
         if any(name.startswith(POLICY_USERS) for name in x.loaded_bucket.documents):
             from bleepstore.auth.policies.policy_users import unbind_others

@@ -32,7 +32,7 @@ RELEASE_TIMEOUT = 1.0
 PAGE = 200
 """Events."""
 MAX_PAGES = 8
-"""For all feeds of a process. A page has up to 1.5 MB."""
+"""Maximum pages of all feeds in a process. A page has up to 1.5 MB."""
 Pages: TypeAlias = "dict[EventFeed, Sequence[tuple[int, Event]]]"
 """The last page of each feed, the least recently used first."""
 

@@ -15,7 +15,7 @@ from bleepstore.fairness.holders import Holder, largest_holder, yielding_holder
 
 MAX_LISTENERS = 500
 MAX_BATCH_BYTES = 256 * 1024
-"""For one listener. The last event of a batch may exceed it."""
+"""Maximum size of a listener's batch. The last event of a batch may exceed it."""
 MAX_USER_BYTES = 8 * 1024 * 1024
 MAX_BYTES = 16 * 1024 * 1024
 BATCH_SHARE = 16
@@ -27,11 +27,11 @@ class LimitedListener(Protocol):
         """End the stream, and call :meth:`ListenerLimit.remove`."""
 
     def abort(self, cause: str) -> None:
-        """As ``end``, and free the unread part of the reply at once."""
+        """End the listener, and free the unread part of the reply at once."""
 
 
 class ListenerLimit:
-    """At a limit, the user that has the most, in the account that has the most, loses a listener."""
+    """At a limit, the user with the most in the account with the most loses a listener."""
 
     def __init__(self) -> None:
         self._holders: dict[LimitedListener, Holder] = {}

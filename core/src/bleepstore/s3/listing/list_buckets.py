@@ -71,7 +71,7 @@ async def list_buckets(x: Exchange) -> Reply:
 async def _usable_page(
     x: Exchange, account: Account, prefix: str, after: str, limit: int
 ) -> tuple[list[BucketRecord], bool]:
-    """As :func:`_page`, for the buckets that the caller may use. Raises S3Error AccessDenied for none."""
+    """A page of the buckets that the caller may use. Raises S3Error AccessDenied if there are none."""
     refusal, is_first, truncated = denied(x), not (prefix or after), True
     usable: list[BucketRecord] = []
     while truncated and len(usable) <= limit:

@@ -59,7 +59,7 @@ class _Selection(NamedTuple):
 
 
 async def get_object(x: Exchange) -> Reply:
-    """Also for HeadObject: the reply is the same without a body."""
+    """Answer GetObject or HeadObject, whose reply is the same without a body."""
     try:
         reply = await get_loaded(x)
     except CHANGED:

@@ -17,7 +17,7 @@ from bleepstore.xml.shapes import Tagging
 
 
 async def get_object_tagging(x: Exchange) -> Reply:
-    """For an object without tags the status is 200 and the set is empty."""
+    """An object without tags gets status 200 and an empty set."""
     return _versioned(x, document(tagging(x.loaded_object.properties.tags)))
 
 

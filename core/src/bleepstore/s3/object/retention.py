@@ -22,7 +22,7 @@ from bleepstore.xml.shapes import Retention
 
 
 async def get_object_retention(x: Exchange) -> Reply:
-    """Also returns a retention that has ended."""
+    """A retention that has ended is still returned."""
     check_bucket(x)
     lock = await x.services.metadata.lock(x.loaded_object)
     if lock is None or lock.mode is None or lock.until is None:

@@ -77,7 +77,7 @@ def _check_source(x: Exchange, record: ObjectRecord) -> str | None:
 
 
 async def _check_lock(x: Exchange, record: ObjectRecord) -> None:
-    """Otherwise a client could destroy a locked version with a KMS key that it then deletes."""
+    """A client must not destroy a locked version by encrypting it with a KMS key that it then deletes."""
     lock = await x.services.metadata.lock(record)
     if lock is not None and (lock.hold or (lock.until or 0) > x.services.clock()):
         message = "The encryption type for the specified object can't be updated because that object is "

@@ -110,7 +110,7 @@ class AnnotationTests(KitBase):
             await _annotate(store, version, "a")
 
     async def test_annotations_count_towards_a_quota_in_bytes(self, store: Store) -> None:
-        """Also those of a copy. A replaced annotation frees its bytes."""
+        """The annotations of a copy also count. A replaced annotation frees its bytes."""
         bucket, version = await _new_object(store)
         await _annotate(store, version, "a", bytes(30_000))
         await store.apply(c.SetQuota, bucket=bucket.id, max_bytes=50_000)

@@ -54,7 +54,7 @@ class BucketTests(KitBase):
             await store.put(bucket, "/key")
 
     async def test_completed_upload_of_a_refused_key_can_be_forgotten(self, store: Store) -> None:
-        """Its record remains after the object was deleted, and does not prevent the dialect."""
+        """The upload's record remains after the object was deleted, and does not prevent the dialect."""
         if await store.engine.recorded_dialect() is None:
             return
         bucket = await store.make_bucket()
@@ -184,7 +184,7 @@ class BucketTests(KitBase):
         assert found.documents == {"tagging"}
 
     async def test_document_is_replaced_only_if_it_is_the_expected_one(self, store: Store) -> None:
-        """So that two callers that read the same document cannot lose a change."""
+        """Two callers that read the same document must not lose a change."""
         bucket = await store.make_bucket()
 
         async def put(body: bytes | None, replaces: bytes | None) -> None:
@@ -213,7 +213,7 @@ class BucketTests(KitBase):
                 assert await self._names(list_buckets, limit) == wanted, (prefix, limit)
 
     async def test_buckets_of_everybody_are_listed_by_page(self, store: Store) -> None:
-        """For engines with ``all_buckets``: returns the buckets of all owners, each once, in order."""
+        """``all_buckets``, if the engine has it, returns the buckets of all owners in order, each once."""
         names = ["a", "ab-of-another", "abc", "b"]
         for name in reversed(names):
             await store.make_bucket(name, owner="another" if "another" in name else OWNER)

@@ -10,7 +10,7 @@ class CopyTests(KitBase):
     """CopyObject and CopyPart."""
 
     async def test_copy_shares_the_blob(self, store: Store) -> None:
-        """And has its own name, time and owner."""
+        """The copy has its own name, time and owner."""
         bucket, other = await store.make_bucket("one"), await store.make_bucket("two")
         source = await store.new_object(bucket, "k", size=9, blob="shared", etag="e")
         properties = ObjectProperties(owner="o", acl=b"acl", tags=b"tags")
@@ -20,7 +20,7 @@ class CopyTests(KitBase):
         assert (found.seq, found.properties) == (made.seq, properties)
 
     async def test_blob_is_garbage_only_when_its_last_row_goes(self, store: Store) -> None:
-        """In whatever order the rows are deleted; the blob is garbage once."""
+        """The blob becomes garbage once, in whatever order the rows are deleted."""
         bucket = await store.make_bucket()
         await store.put(bucket, "1", blob="shared")
         for key in ("2", "3", "4"):

@@ -55,7 +55,7 @@ class EncryptionTests(KitBase):
         return store
 
     async def test_data_keys_are_read_in_the_order_of_their_creation(self, encrypting: Store) -> None:
-        """Also after one was wrapped again, which changes only its wrapping."""
+        """A key that is wrapped again keeps its position. Only its wrapping changes."""
         store = encrypting
         keys = [_KEY, replace(_KEY, id="a", kms_key="arn"), replace(_KEY, id="m", generation=2)]
         assert list(await store.engine.data_keys()) == []
@@ -74,7 +74,7 @@ class EncryptionTests(KitBase):
         assert list(await encrypting.engine.data_keys()) == [_KEY]
 
     async def test_objects_and_uploads_keep_their_encryption(self, encrypting: Store) -> None:
-        """With all its fields, also after a restart."""
+        """All fields of the encryption are kept, even after a restart."""
         store, bucket = encrypting, await encrypting.make_bucket()
         for encryption in (_OLD, _KMS, _CUSTOMER):
             await store.put(bucket, "put", properties=_encrypted(encryption))
@@ -112,7 +112,7 @@ class EncryptionTests(KitBase):
         assert (await store.garbage(), await store.engine.events("kit", 100)) == (["old"], events)
 
     async def test_rekey_of_a_changed_version_is_refused(self, encrypting: Store) -> None:
-        """After another rekey, an overwrite or a deletion, and with blobs of another size."""
+        """Another rekey, an overwrite or a deletion causes the refusal, and so do blobs of another size."""
         store, bucket = encrypting, await encrypting.make_bucket()
         keys = ("rekeyed", "replaced", "deleted", "k")
         stale = [await store.new_object(bucket, key, properties=_encrypted(_OLD)) for key in keys]
@@ -172,7 +172,7 @@ class EncryptionTests(KitBase):
             assert await store.engine.inline_data("old") == left
 
     async def test_rekey_keeps_the_parts(self, encrypting: Store) -> None:
-        """Although the blobs end elsewhere. A reader with the old record must not find the new blobs."""
+        """The new blobs end at other offsets. A reader with the old record must not find them."""
         store, bucket = encrypting, await encrypting.make_bucket()
         before = await _multipart(store, bucket)
         assert before.segments is not None

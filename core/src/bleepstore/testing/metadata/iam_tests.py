@@ -50,7 +50,7 @@ class IamTests(KitBase):
         assert ([found[0] for found in page.entries], page.truncated) == (["user/c"], False)
 
     async def test_seq_of_iam_document_changes_only_when_it_is_written(self, store: Store) -> None:
-        """Also if the body stays the same. The sessions of an access key are valid for one seq."""
+        """A write of the same body also changes it. The sessions of an access key are valid for one seq."""
         if store.engine.iam_seq is None:
             return
 

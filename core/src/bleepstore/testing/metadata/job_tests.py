@@ -56,7 +56,7 @@ class JobTests(KitBase):
         return job
 
     async def test_change_of_a_job_needs_one_of_the_expected_statuses(self, store: Store) -> None:
-        """Otherwise a runner could continue a job that a client has just cancelled."""
+        """A runner must not continue a job that a client has just cancelled."""
         job = await _create(store, "first")
         with refused(Reason.JOB_STATE):
             await store.apply(ChangeJob, job=job.seq, expected=(PREPARING,), status=COMPLETE, priority=7)
@@ -65,7 +65,7 @@ class JobTests(KitBase):
         assert (await _job(store, job.id)).status == PREPARING
 
     async def test_command_of_a_task_is_applied_once(self, store: Store, job: JobRecord) -> None:
-        """Also after a restart. A refused command leaves its task open."""
+        """A restart does not allow a repetition. A refused command leaves its task open."""
         bucket = await store.make_bucket()
 
         async def delete(number: int, **fields: Any) -> None:

@@ -116,7 +116,7 @@ class Store:
         return await self.commit(c.CommitObject, bucket=bucket.id, key=key, content=content, **values)
 
     async def new_object(self, bucket: BucketRecord, key: str, **values: Any) -> ObjectRecord:
-        """Like :meth:`put`, but returns the record of the object."""
+        """Call :meth:`put`, and return the record of the object."""
         await self.put(bucket, key, **values)
         return await self.object(bucket, key)
 
@@ -232,7 +232,7 @@ class Store:
     async def new_multipart(
         self, bucket: BucketRecord, key: str, parts: Mapping[str, int] | None = None, **values: Any
     ) -> ObjectRecord:
-        """Like :meth:`begin_with_parts`, but completes the upload and returns the record of the object."""
+        """Call :meth:`begin_with_parts`, complete the upload, and return the record of the object."""
         upload = await self.begin_with_parts(bucket, key, parts, **values)
         await self.complete(bucket, upload, (1, len(parts) if parts else 1))
         return await self.object(bucket, key)

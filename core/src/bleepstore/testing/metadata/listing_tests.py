@@ -81,13 +81,13 @@ class ListingTests(KitBase):
                 assert [name_of(entry) for entry in found] == wanted, (prefix, delimiter, limit)
 
     async def test_listing_says_of_an_object_what_its_record_says(self, store: Store) -> None:
-        """Without the inline bytes, because the cost of a page must not depend on the size of its objects."""
+        """Inline bytes are omitted: the cost of a page must not depend on the size of its objects."""
         bucket = await store.make_bucket()
         record = await store.new_object(bucket, "k", data=b"small" if self.inline else None)
         assert list((await store.listing(bucket)).entries) == [entry_of(record)]
 
     async def test_listing_shows_one_bucket_and_its_present_state(self, store: Store) -> None:
-        """Without deleted objects and objects of other buckets."""
+        """Deleted objects and objects of other buckets are not listed."""
         bucket, other = await store.make_bucket("one"), await store.make_bucket("two")
         await store.put(other, "of-another")
         await store.put(bucket, "gone")

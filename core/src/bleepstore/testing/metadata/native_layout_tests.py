@@ -286,7 +286,7 @@ class NativeTests(KitBase):
             await reserve(store, command)
 
     async def test_process_that_holds_intents_is_known_to_be_dead(self, store: Store) -> None:
-        """After each start the process has a new name."""
+        """The process has a new name after each start."""
         before = store.engine.holder
         assert before
         assert await store.engine.is_alive(before)
@@ -307,7 +307,7 @@ class NativeTests(KitBase):
         assert await store.garbage() == []
 
     async def test_empty_objects_name_their_blob(self, store: Store) -> None:
-        """Because they also exist upstream."""
+        """Empty objects also exist upstream."""
         bucket = await store.make_bucket()
         command = replace(a_put(store, bucket), content=c.Content(size=0))
         await reserve(store, command)
@@ -373,7 +373,7 @@ class NativeTests(KitBase):
         assert await store.engine.intents(10) == []
 
     async def test_key_without_a_row_is_adopted_for_its_owner(self, store: Store) -> None:
-        """Only if the key still has no row."""
+        """The adoption succeeds only if the key still has no row."""
         bucket = await store.make_bucket()
         assert await adopt(store, bucket, 0) is True
         found = await store.object(bucket, "k")
@@ -382,7 +382,7 @@ class NativeTests(KitBase):
         assert await adopt(store, bucket, 0) is False
 
     async def test_object_that_is_gone_upstream_is_removed(self, store: Store) -> None:
-        """Only if the key has not changed since then."""
+        """The row is removed only if the key has not changed since it was read."""
         bucket = await store.make_bucket()
         made = await put(store, bucket)
         assert await adopt(store, bucket, made.seq + 1, content=None) is False
@@ -462,7 +462,7 @@ class NativeTests(KitBase):
         await store.abort(upload)
 
     async def test_ended_uploads_are_reported_for_upstream(self, store: Store) -> None:
-        """After an abort, and after the deletion of the bucket, with the bucket's name."""
+        """An abort or the deletion of the bucket ends an upload. The report has the bucket's name."""
         bucket = await store.make_bucket()
         upload = await begin(store, bucket)
         await part(store, upload, 1)

@@ -44,7 +44,7 @@ class LockTests:
 
     @pytest.mark.parametrize("mode", ["GOVERNANCE", "COMPLIANCE"])
     async def test_retained_version_is_removed_after_its_end(self, store: Store, mode: str) -> None:
-        """Before that it is refused, except for a client that may bypass mode GOVERNANCE."""
+        """An earlier removal is refused, unless the client may bypass mode GOVERNANCE."""
         bucket = await locked_bucket(store)
         until = store.now + DAY
         version = await put_locked(store, bucket, mode=mode, until=until)
@@ -74,7 +74,7 @@ class LockTests:
         await remove(store, version)
 
     async def test_retention_in_force_is_made_longer_and_no_shorter(self, store: Store) -> None:
-        """In both modes. The mode cannot be changed either."""
+        """The rule applies to both modes. The mode cannot be changed either."""
         bucket = await locked_bucket(store)
         until = store.now + 10 * DAY
         for mode, other in (("GOVERNANCE", "COMPLIANCE"), ("COMPLIANCE", "GOVERNANCE")):
@@ -125,7 +125,7 @@ class LockTests:
         assert await store.engine.lock(first) == Lock(mode="GOVERNANCE", until=first.modified + 2 * DAY)
 
     async def test_lock_of_a_request_wins_over_the_default(self, store: Store) -> None:
-        """Also if it ends earlier. With only a legal hold in the request, the default retention applies."""
+        """It wins even if it ends earlier. If the request has only a legal hold, the default applies."""
         bucket = await locked_bucket(store, DefaultRetention("COMPLIANCE", 2, "Days"))
         until = store.now + DAY
         own = await put_locked(store, bucket, mode="GOVERNANCE", until=until)

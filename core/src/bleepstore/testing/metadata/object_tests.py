@@ -17,7 +17,7 @@ class ObjectTests(KitBase):
     """Commands and reads of objects."""
 
     async def test_object_is_read_as_it_was_committed(self, store: Store) -> None:
-        """With all headers and metadata of the client, at once and after a restart."""
+        """The object has all headers and metadata of the client, at once and after a restart."""
         bucket = await store.make_bucket()
         attributes = Attributes(
             headers={"content-type": "text/plain", "cache-control": "no-cache"},

@@ -118,7 +118,7 @@ class RenameTests(KitBase):
             await rename(store, source, "new", token=b"token", request=b"first")
 
     async def test_rename_in_full_bucket_is_refused_only_if_the_source_stays(self, store: Store) -> None:
-        """Without versioning the usage does not change."""
+        """A rename in a bucket without versioning does not change the usage."""
         bucket, source = await bucket_with_source(store)
         await store.apply(c.SetQuota, bucket=bucket.id, max_objects=1, max_bytes=1)
         before = await store.engine.quotas(bucket)

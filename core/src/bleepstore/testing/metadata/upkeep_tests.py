@@ -145,7 +145,7 @@ class UpkeepTests(KitBase):
         assert await store.garbage() == ["1", "2", "3", "4"]
 
     async def test_reading_ends_when_the_body_fails(self, store: Store) -> None:
-        """Otherwise the garbage would stay for ever."""
+        """A reading that never ends would keep the garbage for ever."""
         bucket = await store.make_bucket()
         await store.put(bucket, "k", blob="read")
         with suppress(ConnectionError), store.engine.reading():
@@ -169,7 +169,7 @@ class UpkeepTests(KitBase):
     # --- scrub ------------------------------------------------------------------------------------------
 
     async def test_blobs_are_all_that_rows_need(self, store: Store) -> None:
-        """With the size of the whole blob, and without garbage."""
+        """Each blob has its whole size, and garbage is omitted."""
         bucket = await store.make_bucket()
         await store.put(bucket, "k", blob="dropped")
         await store.put(bucket, "k", blob="current", size=11)

@@ -82,7 +82,7 @@ class UploadTests(KitBase):
         assert await store.garbage() == ["part-3", "replaced"]
 
     async def test_segments_cover_exactly_the_span_asked_for(self, store: Store) -> None:
-        """For any range, compared with the bytes counted one by one."""
+        """The segments of each range are compared with its bytes, counted one by one."""
         bucket = await store.make_bucket()
         sizes = {"part-1": 3, "part-2": 1, "part-3": 4, "part-4": 1, "part-5": 5}
         found = await store.new_multipart(bucket, "k", sizes)
@@ -190,7 +190,7 @@ class UploadTests(KitBase):
         assert await store.engine.expired_uploads(old.created, 10) == []
 
     async def test_upload_with_a_recent_part_does_not_expire(self, store: Store) -> None:
-        """However long ago it began. It does not count towards the limit either."""
+        """It does not matter when the upload began. It does not count towards the limit either."""
         bucket = await store.make_bucket()
         await store.put(bucket, "source")
         active, copied, idle = [await store.begin(bucket, key) for key in "abc"]

@@ -93,7 +93,7 @@ class UsageTests(KitBase):
     """Usage counts and quotas."""
 
     async def test_counts_equal_a_full_listing_after_any_writes(self, store: Store) -> None:
-        """For each bucket and for the account that owns some of them, also after a restart."""
+        """The counts of each bucket, and of an account that owns some of them, also survive a restart."""
         chance = random.Random(15)  # noqa: S311 - the same writes every time
         buckets = [await store.make_bucket(f"bucket-{number}") for number in range(12)]
         buckets.append(await store.make_bucket("of-another", owner="another"))
@@ -118,7 +118,7 @@ class UsageTests(KitBase):
         assert await store.engine.usage(OWNER) == together
 
     async def test_deleted_bucket_counts_nothing(self, store: Store) -> None:
-        """Its unfinished uploads no longer count, even if upkeep has not removed them yet."""
+        """The bucket's unfinished uploads no longer count, even if upkeep has not removed them yet."""
         bucket = await store.make_bucket()
         await store.begin_with_parts(bucket, "k")
         await store.apply(c.DeleteBucket, bucket=bucket.id)
@@ -127,7 +127,7 @@ class UsageTests(KitBase):
         assert await store.engine.usage(OWNER, again.id) == Usage(owner=OWNER, bucket=again.id)
 
     async def test_write_beyond_a_quota_is_refused_and_changes_nothing(self, store: Store) -> None:
-        """For quotas of the bucket and of its owner, in bytes and objects, with every kind of write."""
+        """Each kind of write is tried with the quotas of the bucket and its owner, in bytes and objects."""
         for name in ("bytes", "objects", "account-bytes", "account-objects"):
             bucket = await store.make_bucket(name, owner=name)
             of_account = name.startswith("account")
@@ -150,7 +150,7 @@ class UsageTests(KitBase):
             await store.put(bucket, "other", size=41)
 
     async def test_parts_count_from_their_upload_on(self, store: Store) -> None:
-        """So an upload is refused at the first part that exceeds the quota, not at its completion."""
+        """An upload is refused at the first part that exceeds the quota, not at its completion."""
         bucket = await store.make_bucket()
         upload = await store.begin(bucket, "k")
         await store.part(upload, 1, size=60)
@@ -211,7 +211,7 @@ class UsageTests(KitBase):
         assert await listed(store, bucket) == Usage(owner=OWNER, bucket=bucket.id, objects=3, bytes=9)
 
     async def test_quota_counts_what_is_known_of_objects(self, store: Store) -> None:
-        """Otherwise empty versions, uploads and tags could fill the disk. Deletions still work."""
+        """Empty versions, uploads and tags must not be able to fill the disk. Deletions still work."""
         bucket = await store.make_bucket()
         await store.put(bucket, "k", size=0)
         await limit_bytes(store, bucket, 0)
@@ -241,7 +241,7 @@ class UsageTests(KitBase):
         assert (await store.engine.usage(bucket.owner, bucket.id)).overhead == 0
 
     async def test_limited_buckets_are_counted_right_after_any_writes(self, store: Store) -> None:
-        """Also if writes are refused, and if only some buckets have a quota."""
+        """Some writes are refused, and only some buckets have a quota."""
         chance = random.Random(16)  # noqa: S311 - the same writes every time
         buckets = [await store.make_bucket(f"bucket-{number}") for number in range(12)]
         await store.apply(c.PutBucketDocument, bucket=buckets[0].id, name="versioning", body=b"Enabled")

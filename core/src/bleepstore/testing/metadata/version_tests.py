@@ -85,7 +85,7 @@ class Model:
         self.keys[key] = [one for one in self.keys.get(key, []) if version not in (None, one.id)]
 
     def listed(self) -> list[tuple[str, str, bool, bool]]:
-        """As the function :func:`listed`."""
+        """The expected result of the function :func:`listed`."""
         return [
             (key, version.id, number == 0, version.blob is None)
             for key, kept in sorted(self.keys.items())
@@ -161,7 +161,7 @@ class VersionTests(KitBase):
 
     @pytest.mark.parametrize("seed", range(3))
     async def test_versions_are_those_of_a_list_per_key(self, store: Store, seed: int) -> None:
-        """After any writes in any order. Each blob becomes garbage once, with its last reference."""
+        """The writes and their order are random. Each blob becomes garbage once, with its last reference."""
         chance = random.Random(seed)  # noqa: S311 - the same writes every time
         model, blobs = Model(), set[str]()
         bucket = await store.make_bucket()
@@ -198,7 +198,7 @@ class VersionTests(KitBase):
         await store.apply(c.DeleteBucket, bucket=bucket.id)
 
     async def test_pages_of_versions_are_the_whole_listing(self, store: Store) -> None:
-        """Also if a page ends with a common prefix, or between two versions of a key."""
+        """A page may end with a common prefix, or between two versions of a key."""
         bucket = await store.make_bucket()
         await set_versioning(store, bucket)
         for key in ("a", "b/1", "b/2", "b/2", "c", "c", "c", "d/", "d/x", "é"):

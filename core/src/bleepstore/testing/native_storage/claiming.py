@@ -39,7 +39,7 @@ class ClaimTests(CloudKit):
     async def test_claimed_objects_are_as_they_were(
         self, make_backend: StorageFactory, native: NativeBackend, claims: int
     ) -> None:
-        """Also if the server stopped after the first claim, before the start."""
+        """The objects stay even if the server stopped between the first claim and the start."""
         blob = await self.left(native)
         if (heir := await self.heir(make_backend, claims=claims)) is None:
             return

@@ -138,7 +138,7 @@ def bucket(make_bucket: MakeBucket) -> str:
 
 @pytest.fixture
 def make_acl_bucket(s3: Client, make_bucket: MakeBucket) -> MakeBucket:
-    """Like ``make_bucket``, but the bucket accepts ACLs, including public ones. New buckets on AWS do not."""
+    """Create buckets that accept ACLs, including public ones. New buckets on AWS do not."""
 
     def make(client: Client = s3, **parameters: Any) -> str:
         acl = parameters.pop("ACL", None)

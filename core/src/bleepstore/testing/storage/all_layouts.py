@@ -237,7 +237,7 @@ class StorageKit(ReadingTests):
         await self.expect_nothing(storage, staged.name, before)
 
     async def test_leftovers_can_be_seen(self, storage: StorageBackend) -> None:
-        """Without :meth:`traces`, the other tests find only leftovers that can be read."""
+        """If :meth:`traces` is not overridden, the other tests find only leftovers that can be read."""
         await self.put(storage, b"stored")
         if not self.traces(storage):
             pytest.skip("failed writes and deletions may leave data behind: override traces()")

@@ -35,7 +35,7 @@ class _VanishedError(Exception):
 
 
 class _KeepingRows(Reading):
-    """With this, ``adopt_file`` deletes no row."""
+    """A reading with which ``adopt_file`` deletes no row."""
 
     async def stat(self, name: str) -> UpstreamObject | None:
         if (found := await super().stat(name)) is None:

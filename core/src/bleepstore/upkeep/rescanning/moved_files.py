@@ -48,7 +48,7 @@ class NewKeys:
         """The present walk has seen these, and has not adopted them."""
         self._adopted: dict[int, float] = {}
         self._awaited: dict[int, float] = {}
-        """Since when rows have waited for each trait, as of the last round."""
+        """The time since which rows have waited for each trait, as of the last round."""
         self._still_awaited: dict[int, float] = {}
         self.known_seq = 0
         """Rows above it may be new. It lags by a round, as a walk misses the rows that appear behind it."""

@@ -36,7 +36,7 @@ class Round:
     def __init__(self, previous: Round | None = None) -> None:
         self.files = self.adopted = self.failures = self._buckets = 0
         self.folders = Counter[int]()
-        """By the id of a bucket, the number of folders in it."""
+        """The number of folders in each bucket, by bucket id."""
         self.new_keys: NewKeys = NewKeys() if previous is None else previous.new_keys
         self.hiding: set[int] = set()
         """The ids of the buckets that may have rows below excluded names."""

@@ -34,7 +34,7 @@ class Scanned:
     unfinished: list[int] = field(default_factory=list)
     """The ids of older buckets that no round has scanned completely."""
     closed: dict[str, str] = field(default_factory=dict)
-    """By bucket, why it cannot be listed. The empty name stands for all buckets."""
+    """The reason why each bucket cannot be listed. The empty name stands for all buckets."""
     unserved: int = 0
     """How many names cannot be buckets or keys."""
     examples: list[str] = field(default_factory=list)

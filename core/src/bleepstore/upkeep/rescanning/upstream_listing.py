@@ -117,7 +117,7 @@ class WatchedUpstream(Upstream):
         self._hidden: tuple[str, ...] = ()
 
     async def buckets(self) -> AsyncIterator[str]:
-        """Also yields the buckets whose folders are missing."""
+        """The result includes the buckets whose folders are missing."""
         names = {bucket.name async for bucket in all_buckets(self.services)}
         for entry in await self._storage.scan_buckets():
             if isinstance(entry, str) and is_bucket_name(entry):

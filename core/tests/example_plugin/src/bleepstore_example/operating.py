@@ -1,4 +1,4 @@
-"""For operators: a call of the admin API, and a metric."""
+"""A call of the admin API and a metric, for operators."""
 
 from __future__ import annotations
 

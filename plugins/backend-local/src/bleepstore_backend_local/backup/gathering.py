@@ -76,7 +76,7 @@ class GatheringCopy(BlobCopy):
         self.missing_disks = [f"The disk {disk.path} {disk.fault}." for disk in missing]
 
     async def _take(self, pool: ThreadPoolExecutor, blobs: Sequence[Blob]) -> None:
-        """Also report the files that only the backup still has, and verify these last copies."""
+        """Take the blobs. Report the files that only the backup still has, and verify these last copies."""
         lost = await self._lost_in_store(blobs) if self._looks_for_losses else set()
         self._suspects.update(lost)
         await super()._take(pool, blobs)

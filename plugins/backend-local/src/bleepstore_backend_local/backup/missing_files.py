@@ -166,7 +166,7 @@ async def restore_missing_from_folder(options: Namespace, folder: Path, new: New
 
 
 async def restore_missing(options: Namespace, new: NewStore, backups: Backups) -> int:
-    """Like :func:`restore_missing_from_folder`, after the checks of the store and the backup."""
+    """Restore missing files like :func:`restore_missing_from_folder`, once store and backup are checked."""
     database, objects = new.database, new.objects
     assert objects is not None
     labels = options.settings.sections["storage.local"].labels

@@ -71,7 +71,7 @@ def _is_full(error: BaseException | None) -> bool:
 
 @contextlib.contextmanager
 def states_named_if_full(folder: Path) -> Iterator[None]:
-    """Like ``failures``. If the disk is full, the error also names the earlier states that take its space."""
+    """Convert errors like ``failures``. If the disk is full, name the earlier states that take its space."""
     try:
         with failures(folder):
             yield

@@ -16,7 +16,7 @@ DAY = Duration.UNITS["d"]
 _HOURLY = Duration(3_600_000)
 """The default of ``every``. A value from the configuration is another object."""
 ACTIONS = ("list", "find", "get", "check", "remove")
-"""Of ``bleepstore backups``."""
+"""The actions of ``bleepstore backups``."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

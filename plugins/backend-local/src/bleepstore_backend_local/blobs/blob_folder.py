@@ -68,7 +68,7 @@ class BlobFolder:
         self.remover = FileRemover()
         self._root = root
         self.root = root.as_posix() if "?" in root.drive else str(root)  # after \\?\, Windows accepts no /
-        """For each read and write: to join paths with pathlib takes longer than the system calls."""
+        """The root as a string: pathlib's joins take longer than the system calls of a read or write."""
         self._writers = SharedThreads(WRITERS, "bleepstore-write", spare=1)
         self._hashers = threading.Semaphore(HASHERS)
         self._hashing = 0
@@ -140,7 +140,7 @@ class BlobFolder:
         return await asyncio.get_running_loop().run_in_executor(None, partial(work, *args, **kwargs))
 
     async def change(self, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """As :meth:`call`, for work that changes the disk. If it hangs, a further disk still serves reads."""
+        """Run work that changes the disk. If the work hangs, a further disk still serves reads."""
         return await self.call(work, *args, **kwargs)
 
     async def delete_file(self, name: str) -> None:

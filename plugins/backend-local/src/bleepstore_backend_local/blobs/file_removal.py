@@ -29,7 +29,7 @@ LARGE = 16 * MIB
 STEP = 4 * MIB
 """Bytes that one step frees."""
 BACKLOG_BYTES, BACKLOG_FILES = 512 * MIB, 16
-"""From either number of waiting bytes or files on, steps are larger and have no pauses."""
+"""If this many bytes or files wait, steps are larger and have no pauses."""
 OVERDUE, LARGEST_STEP = 5.0, 128 * MIB
 """If there is a backlog after this many seconds of steps, a step is as large as an extent of ext4. This is as
 fast as an unlink. Each step waits for the writes before it, so small steps could fall behind the clients."""
@@ -45,7 +45,7 @@ FILE_SYSTEMS = frozenset({"ext4"})
 
 
 class FileRemover:
-    """Its methods are thread-safe. Its thread runs only while files wait."""
+    """The methods are thread-safe. The thread runs only while files wait."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()

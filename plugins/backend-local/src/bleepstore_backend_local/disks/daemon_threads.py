@@ -24,7 +24,7 @@ class _DaemonPool(ThreadPoolExecutor):
         self._name, self._limit, self._started = thread_name_prefix, max_workers, 0
         self._calls = queue.SimpleQueue[Callable[[], object] | None]()
         self._idle = deque[None]()
-        """Has an item for each thread that waits for a call. It is faster than a semaphore."""
+        """One item for each thread that waits for a call. A deque is faster than a semaphore."""
         self._ignored = Future[Any]()
 
     def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:

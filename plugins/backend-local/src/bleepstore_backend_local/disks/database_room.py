@@ -13,7 +13,7 @@ from bleepstore.sqlite.disk_reserve import full_below
 MARGIN = 4 * 1024 * 1024
 """Bytes by which the database and its log can grow before files have moved."""
 MAX_MARGIN_SHARE = 16
-"""On a small disk the margin is at most one part in this many."""
+"""On a small disk, the margin is at most the size of the disk divided by this number."""
 
 
 def needed_by_database(disk_bytes: int) -> int:

@@ -41,7 +41,7 @@ class SpaceKept(OutOfSpace):
 
 
 class DiskFile(LocalStaged):
-    """Its methods raise DiskRefused for the faults of the disk. Then :meth:`pieces` has the whole content."""
+    """The methods raise DiskRefused if the disk fails. :meth:`pieces` then has the whole content."""
 
     def __init__(self, choice: Choice, name: str, size: int | None, label: bytes | None) -> None:
         super().__init__(choice.space.disk, name, label, size)

@@ -17,7 +17,7 @@ from bleepstore_backend_local.disks.further_disk import HANGS, DiskMissing, Furt
 PATIENCE = 0.25
 """Seconds after the start of a measurement from which callers get the previous one."""
 FIRST_PATIENCE = 2.0
-"""The same if there is no previous one. Callers are then told that the disk does not answer."""
+"""Seconds to wait for the first measurement. Callers are then told that the disk does not answer."""
 
 
 class DiskProbe:

@@ -86,7 +86,7 @@ class DiskSet:
                 self._load(text)
 
     def refresh_if_replaced(self) -> None:
-        """As :meth:`refresh`, with one system call. It can miss two changes within one tick of the clock.
+        """Refresh the list after a check with one system call, which can miss two changes in one clock tick.
 
         That is enough for the choice of a disk, because a write reads the list after it has created its file.
         """

@@ -29,7 +29,7 @@ from bleepstore_backend_local.disks.rollback_problems import older_metadata, unc
 from bleepstore_backend_local.disks.stamps import Stamp, StampRecord, read_stamp, save_record, write_stamp
 
 ROOT = "root_dir"
-"""Its id in the record."""
+"""The id of the first disk in the record."""
 PATIENCE = 2.5
 """Seconds for which a check or a stop waits for the disks, and a check for a search that has just begun."""
 

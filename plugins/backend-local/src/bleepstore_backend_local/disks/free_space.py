@@ -112,7 +112,7 @@ class DiskSpace:
         return task
 
     def measure_if_old(self) -> asyncio.Task[None] | None:
-        """The same, unless a measurement is recent or running."""
+        """Start a measurement, unless one is recent or running."""
         usage = None if self.is_missing else self.usage
         last = max(self._asked, usage.time) if usage else self._asked
         return self.measure() if not self._measuring and monotonic() - last >= MAX_AGE else None

@@ -93,7 +93,7 @@ class FurtherDisk(BlobFolder):
 
     @property
     def write_fault(self) -> str:
-        """Not empty while writes hang. Reads may still work."""
+        """The fault while writes hang, and otherwise an empty text. Reads may still work."""
         return HANGS_FOR_WRITES if self._writes.hangs else ""
 
     def _log_change(self) -> None:
@@ -162,12 +162,12 @@ class FurtherDisk(BlobFolder):
         return await asyncio.wrap_future(self._start(self._reads, checked))
 
     async def change(self, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """As :meth:`call`, in a thread for writes."""
+        """Run work like :meth:`call`, in a thread for writes."""
         checked = partial(self._checked, partial(work, *args, **kwargs))
         return await asyncio.wrap_future(self._start(self._writes, checked))
 
     def probe(self, work: Callable[[], T]) -> Future[T]:
-        """As :meth:`call`, in a thread that waits for no request. Raises DiskMissing."""
+        """Run work like :meth:`call`, in a thread that waits for no request. Raises DiskMissing."""
         return self._start(self._probes, partial(self._checked, work))
 
     def _submit(self, work: Callable[[], T]) -> Future[T]:
@@ -216,7 +216,7 @@ class FurtherDisk(BlobFolder):
     def begin_open(
         self, blob: Blob, start: int, length: int | None, *, from_disk: bool
     ) -> Future[LocalReader]:
-        """As :meth:`open_file`. The caller must close the reader, or :func:`abandon` the future."""
+        """Start :meth:`open_file`. The caller must close the reader, or :func:`abandon` the future."""
 
         def open_reader() -> LocalReader:
             self.check_mark()
@@ -226,7 +226,7 @@ class FurtherDisk(BlobFolder):
         return self._start(self._reads, open_reader, LocalReader.release)
 
     def begin_quick_open(self, blob: Blob, start: int, length: int | None) -> Future[LocalReader]:
-        """As :meth:`begin_open`, but it relies on a recent check of the mark, so its faults prove nothing.
+        """Open like :meth:`begin_open`, but trust a recent check of the mark. Its faults thus prove nothing.
 
         A reader is right on any disk, because the trailer of the file has the name of the blob.
         """

@@ -28,7 +28,7 @@ def update_mark(root: Path, store: str, disk: ListedDisk) -> None:
 
 
 def update_marks_in_background(root: Path, store: str, disks: Iterable[ListedDisk]) -> None:
-    """For the start of a server, which must not wait for a disk that hangs."""
+    """The start of a server must not wait for a disk that hangs."""
     for disk in disks:
         threading.Thread(
             target=update_mark, args=(root, store, disk), name="bleepstore-mark", daemon=True

@@ -41,7 +41,7 @@ class _Call:
 
 
 class WatchedThreads:
-    """Its methods are thread-safe."""
+    """The methods are thread-safe."""
 
     def __init__(
         self,
@@ -81,7 +81,7 @@ class WatchedThreads:
             return self._enqueue(_Call(work, undo))
 
     def finish(self, work: Callable[[], None]) -> Future[None]:
-        """As :meth:`submit`, for work that releases something, and must run even if the caller gets an error.
+        """Submit work that releases something, and so must run even if the caller gets an error.
 
         If the disk hangs, it runs after all running calls have returned.
         """

@@ -42,11 +42,11 @@ class Examined(NamedTuple):
     file: FoundFile
     stored_size: int
     size: int
-    """Of the plain bytes."""
+    """The number of plain bytes."""
     etag: str
     encryption: Encryption | None = None
     is_locked: bool = False
-    """Its key is not available now, so ``etag`` is the MD5 of the encrypted bytes."""
+    """Whether the key is unavailable. ``etag`` is then the MD5 of the encrypted bytes."""
 
 
 class _Opened(NamedTuple):

@@ -24,7 +24,7 @@ NAME = "lost-and-found"
 
 
 class FoundBucket:
-    """Always a new bucket of the first account: an existing one may be public, or have another owner."""
+    """A new bucket of the first account. An existing one might be public, or have another owner."""
 
     def __init__(self, rows: Import, settings: Settings, accounts: Accounts) -> None:
         self._db, self._now = rows.database, time.time_ns() // 1_000_000

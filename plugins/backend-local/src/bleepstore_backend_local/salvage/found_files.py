@@ -27,7 +27,7 @@ class FoundFile(NamedTuple):
     name: str
     label: Label | None
     paths: Sequence[Path] = ()
-    """Its copies. A blob without any is inline."""
+    """The copies of the file. A blob without a copy is inline."""
     has_row: bool = False
     """The new store uses it. It is needed only as a part of an upload whose other parts have no rows."""
 

@@ -27,7 +27,7 @@ class FoundObject(NamedTuple):
 
     key: str
     files: Sequence[FoundFile]
-    """In the order of their bytes."""
+    """The files in the order of their bytes."""
 
 
 class _Joined(NamedTuple):

@@ -28,7 +28,7 @@ class OldStore(NamedTuple):
     id: str
     trees: PageTrees
     objects: Sequence[Path]
-    """Its folder of objects, those of other nodes, and the further disks of all of them."""
+    """The store's folder of objects, the folders of other nodes, and all their further disks."""
     missing_disks: Sequence[str]
     """See :attr:`OldDisks.missing`."""
     is_node: bool
@@ -37,9 +37,9 @@ class OldStore(NamedTuple):
     losses: Sequence[Problem]
     """Earlier losses that the operator has not acknowledged."""
     directory: Path
-    """That of its database."""
+    """The directory of the database."""
     download: Callable[[str, int], None] | None = None
-    """For a backup at a URL: puts a blob with this name and size into ``backup_objects``, if it has one."""
+    """Downloads a blob, by name and size, from a backup at a URL into ``backup_objects``, if it exists."""
     is_trial: bool = False
 
 

@@ -30,7 +30,7 @@ from bleepstore_backend_local.backup.target.files import TargetFailed
 from bleepstore_backend_local.salvage.old_store import OldStore
 
 FOLDER = "downloaded-backup"
-"""In the new directory, while the salvage runs. If the target fails, it stays for the next attempt."""
+"""A salvage keeps this folder in the new directory. If the target fails, it stays for the next attempt."""
 
 
 @contextlib.contextmanager

@@ -16,7 +16,7 @@ from bleepstore_console.server.server_page import backup_target
 from bleepstore_console.visitor import Visitor, screen
 
 STATUS_AGE = timedelta(seconds=30)
-"""For this long after a requested backup, the last round of checks may not know it."""
+"""The last round of checks may not include a requested backup that is younger than this."""
 OTHER_SERVER = "This page needs a BleepStore. Use the tools of this server for its backups."
 
 

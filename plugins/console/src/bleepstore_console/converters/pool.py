@@ -17,7 +17,7 @@ log = logging.getLogger("bleepstore.console")
 
 MAX_PROCESSES = 3
 MAX_OWN_PROCESSES = 2
-"""Of one person, so that one is left for others. People who wait take turns."""
+"""Maximum processes of one person, so that one is left for others. People who wait take turns."""
 IDLE_TIMEOUT = 30.0
 """Seconds after which a process without work ends."""
 TIMEOUT = 60.0
@@ -36,7 +36,7 @@ class ConverterPool:
         self._slots = asyncio.Semaphore(MAX_PROCESSES)
         self._own_slots: WeakValueDictionary[Hashable, asyncio.Semaphore] = WeakValueDictionary()
         self._idle: dict[ConverterProcess, float] = {}
-        """With the time at which each ends. The most recently used process is the last."""
+        """The time at which each idle process ends. The most recently used process is the last."""
         self._reaper: asyncio.Task[None] | None = None
         self._start_error = ""
         self._next_start = 0.0

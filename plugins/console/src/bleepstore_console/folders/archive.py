@@ -27,7 +27,7 @@ from bleepstore_console.folders.zip_directory import directory_end, directory_re
 from bleepstore_console.visitor import Visitor, screen
 
 MAX_KEYS = 100_000
-"""In one form. A folder can have more objects."""
+"""Maximum keys in one form. A folder can have more objects."""
 NOTES = "About this archive.txt"
 EARLIEST = datetime(1980, 1, 1, tzinfo=UTC)
 LATEST = datetime(2107, 12, 31, tzinfo=UTC)

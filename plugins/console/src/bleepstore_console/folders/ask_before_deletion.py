@@ -27,7 +27,7 @@ class Contents:
     objects: int = 0
     size: int = 0
     hidden: int = 0
-    """Those of the objects that pages hide."""
+    """The number of these objects that pages hide."""
 
     def __str__(self) -> str:
         hidden = f" ({self.hidden:,} hidden)" if self.hidden else ""
@@ -63,7 +63,7 @@ async def question(visitor: Visitor, selection: Selection) -> Response:
 
 
 async def _contents(client: Client, selection: Selection, *, hides: bool) -> dict[str, Contents]:
-    """By folder. Raises ClientError if there is more than can be deleted at once."""
+    """The contents of each folder. Raises ClientError if there is too much to delete at once."""
     contents, listed = {folder: Contents() for folder in selection.folders}, 0
     for folder, counts in contents.items():
         after = None

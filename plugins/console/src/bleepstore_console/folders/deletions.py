@@ -20,11 +20,11 @@ SAMPLED_VERSIONS = 100
 MAX_SMALL_DELETION = 200
 """Keys. In all sessions of a person, only one larger deletion is remembered."""
 MAX_DELETIONS = 4
-"""That a session remembers."""
+"""Maximum number of deletions that a session remembers."""
 DELETIONS = "deletions"
 """Name of the session's note with a list of :class:`Deletion`, the oldest first."""
 LATEST = "1"
-"""In place of an id: the last deletion in the bucket."""
+"""This id stands for the last deletion in the bucket."""
 
 
 class Deletion(NamedTuple):

@@ -71,12 +71,12 @@ class FolderPage:
     next_key: str | None = None
     """The objects before and after the open one."""
     system_files: int = 0
-    """Such entries of the folder; in an unsorted one, of this page."""
+    """The number of system files in the folder, or only on this page if the folder is unsorted."""
     hides_system_files: bool = False
 
 
 class Totals(NamedTuple):
-    """Of the direct entries of a folder."""
+    """The totals of the direct entries of a folder."""
 
     folders: int
     objects: int

@@ -15,7 +15,7 @@ from bleepstore.client import Client, ClientError, FailedDeletion, Object
 PAGE = 1000
 PAGE_OF_ONE_KEY = 20
 MAX_VERSIONS = 50_000
-"""Of one deleted object."""
+"""Maximum number of versions of one deleted object."""
 EXACT_TIMES = {"x-bleepstore-exact-times": "true"}
 """BleepStore then lists times with their milliseconds. Other servers ignore the header."""
 

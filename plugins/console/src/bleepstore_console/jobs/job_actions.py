@@ -14,7 +14,7 @@ from bleepstore.terminal import format_time
 
 Form = Mapping[str, str]
 MAX_TAGS = 10
-"""Of an object."""
+"""Maximum number of tags of an object."""
 
 
 class JobAction(NamedTuple):
@@ -22,7 +22,7 @@ class JobAction(NamedTuple):
     operation: Callable[[Form], JobOperation]
     """Raises ValueError."""
     right: str = ""
-    """Without this right in the folder, the action is not offered."""
+    """The action is offered only if the visitor has this right in the folder."""
     needs_lock: bool = False
 
 
@@ -30,7 +30,7 @@ class Effect(NamedTuple):
     """What an operation does."""
 
     sentence: str
-    """Without a final period, and with ``{objects}`` for their number."""
+    """The text has no final period. ``{objects}`` stands for the number of objects."""
     note: str = ""
     is_destructive: bool = False
 

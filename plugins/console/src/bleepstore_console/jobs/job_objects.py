@@ -16,7 +16,7 @@ from bleepstore_console.folders.search import parts
 from bleepstore_console.visitor import FIELD_MEMORY, Visitor
 
 MAX_KEYS = 200_000
-"""That the console lists for a job. The server lists folders itself, without this limit."""
+"""Maximum keys that the console lists for a job. The server lists folders itself, without this limit."""
 MAX_PREFIXES = 10
 """Folders that fit into the request for a job, also with the longest names."""
 

@@ -38,7 +38,7 @@ async def ask_for_search(visitor: Visitor) -> Response:
 
 
 async def ask_for_path(visitor: Visitor) -> Response:
-    """For a bucket or a folder that was typed on the page of jobs."""
+    """Ask which job to run on a bucket or folder that was typed on the page of jobs."""
     try:
         bucket, folder = bucket_and_folder_of(visitor.query.get("path", ""))
     except ValueError as error:

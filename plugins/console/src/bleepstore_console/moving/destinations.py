@@ -12,7 +12,7 @@ from bleepstore_console.visitor import Visitor, screen
 
 MAX_SHOWN = 1000
 MAX_PAGES = 10
-"""Of a listing, for one reply. S3 cannot list folders without the objects next to them."""
+"""Maximum pages to list for one reply. S3 cannot list folders without the objects next to them."""
 
 
 async def show(visitor: Visitor) -> Response:

@@ -117,7 +117,7 @@ async def show(visitor: Visitor) -> Response:
 
 
 async def _state(visitor: Visitor, operation: Operation) -> Response:
-    """For scripts. ``html``: the question, or the report of failures."""
+    """The state as JSON for scripts. ``html``: the question, or the report of failures."""
     fields = ("id", "state", "title", "handled", "total")
     state = {name: getattr(operation, name) for name in fields}
     needs_visitor = operation.state in ("asking", "ended") and not _is_settled(operation)

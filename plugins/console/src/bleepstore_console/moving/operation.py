@@ -48,7 +48,7 @@ class Operation(ABC):
         self.warnings: list[str] = []
         """Sentences about changed rights, while the visitor is asked whether to continue."""
         self.file_warnings: list[str] = []
-        """The same about the files of a served folder."""
+        """Warnings about the files of a served folder, for the same question."""
         self._has_warned = False
         self.folders: list[tuple[str, str]] = []
         """The old and new prefixes, if folders of a served folder are moved."""

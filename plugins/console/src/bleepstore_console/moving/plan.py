@@ -62,7 +62,7 @@ class Plan:
         return self.claims[target] > 1 or (self.is_in_bucket and target in self.keys)
 
     def is_in_selected_folder(self, target: str) -> bool:
-        """Such an object would be listed and moved again, or replace one that waits to be moved."""
+        """An object with such a target would be listed and moved again, or replace one that waits."""
         ends = (at + 1 for at, character in enumerate(target) if character == "/")
         return self.is_in_bucket and any(target[:end] in self.folders for end in ends)
 

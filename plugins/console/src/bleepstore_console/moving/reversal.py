@@ -23,7 +23,7 @@ CLOCK_TOLERANCE = timedelta(seconds=1)
 
 
 class Reversal(Operation):
-    """Its own journal has the changes that it has not taken back, for another attempt."""
+    """The reversal's journal has the changes that it has not taken back, for another attempt."""
 
     def __init__(self, original: Operation) -> None:
         super().__init__(original.action, original.bucket, original.target_bucket)

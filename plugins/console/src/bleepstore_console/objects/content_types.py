@@ -13,7 +13,7 @@ TEXT = "text/plain"
 IMAGES = frozenset(
     {"image/png", "image/jpeg", "image/gif", "image/webp", "image/avif", "image/bmp", "image/x-icon"}
 )
-"""Without SVG, which can have scripts."""
+"""SVG is omitted, because it can have scripts."""
 VIDEO = frozenset({"video/mp4", "video/webm", "video/ogg", "video/quicktime"})
 AUDIO = frozenset(
     {

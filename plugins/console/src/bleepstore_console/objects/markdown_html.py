@@ -20,7 +20,7 @@ from markdown_it.token import Token
 from bleepstore_console.converters.child import serve
 
 MAX_SECONDS = 3.0
-"""Of processor time for one document."""
+"""Maximum processor time for one document."""
 MAX_PICTURES = 50
 """Further pictures are links, because each is a request of the visitor."""
 PICTURE_TYPES = {
@@ -69,7 +69,7 @@ class Document:
         return str(html.replace("<pre>", '<pre tabindex="0">').replace("<table>", '<table tabindex="0">'))
 
     def _anchor(self, words: Sequence[Token]) -> str:
-        """As on GitHub, for which tables of contents are written."""
+        """The anchor that GitHub would make, because tables of contents are written for GitHub."""
         name = re.sub(r"[^\w -]", "", _plain(words).lower()).replace(" ", "-")
         earlier = self._anchors[name]
         self._anchors[name] += 1

@@ -40,7 +40,7 @@ class Source(NamedTuple):
     bucket: str
     object: Object
     version: str | None = None
-    """Only for a version that is not the latest, because it needs further rights."""
+    """The id is set only if the version is not the latest, because it needs further rights."""
 
     @property
     def location(self) -> Location:

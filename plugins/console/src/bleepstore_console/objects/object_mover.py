@@ -36,7 +36,7 @@ class Written(NamedTuple):
 
     etag: str
     modified: str = ""
-    """Of a copy, in ISO 8601, if the server has named it."""
+    """The date of a copy in ISO 8601, if the server has named it."""
 
 
 class NameTaken(ClientError):
@@ -155,7 +155,7 @@ class Mover:
             raise changed()
 
     async def _check_distinct(self, source: Location, target: Location) -> None:
-        """With MinIO's rules ``/a`` is ``a``. A move would copy the object onto itself, and delete it."""
+        """With MinIO's rules, ``/a`` is ``a``. A move would copy the object onto itself and delete it."""
         if Location(target.bucket, target.key.lstrip("/")) == source and await self.existing(target):
             listed = (await self.client.list_objects(*target, limit=1)).objects
             if not listed or listed[0].key != target.key:

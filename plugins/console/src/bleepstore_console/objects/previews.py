@@ -122,7 +122,7 @@ def _is_markdown(key: str, declared: str) -> bool:
 
 
 def _pixels(start: bytes) -> int:
-    """Of a PNG or GIF, in which a few bytes can unpack to gigabytes. 0 for other content."""
+    """The pixels of a PNG or GIF, in which a few bytes can unpack to gigabytes. Other content has 0."""
     width = height = 0
     if len(start) >= 24 and start.startswith(b"\x89PNG"):
         width, height = struct.unpack_from(">II", start, 16)

@@ -22,7 +22,7 @@ _DELETE = ["s3:DeleteObject", "s3:DeleteObjectVersion"]
 class Example(NamedTuple):
     title: str
     statements: Callable[[str], Statements]
-    """For a bucket or a folder."""
+    """Returns the statements for a bucket or a folder."""
 
 
 def _objects(place: str) -> str:

@@ -62,7 +62,7 @@ class Answer(NamedTuple):
     rule: str
     note: str = ""
     line: int = 0
-    """Of the deciding statement, if it is in the draft."""
+    """The line of the deciding statement, if it is in the draft."""
 
 
 async def may_ask(visitor: Visitor) -> bool:

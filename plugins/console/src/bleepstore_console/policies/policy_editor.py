@@ -55,7 +55,7 @@ class Editor:
 
     @property
     def named_place(self) -> PolicyPlace:
-        """With the typed name of a new policy."""
+        """The place, with the name that was typed if the policy is new."""
         return (
             self.place._replace(name=self.form.get("name", "").strip()) if self.place.is_new else self.place
         )

@@ -23,7 +23,7 @@ _SIMULATED = "PolicyInputList.1: "
 class Mistake(NamedTuple):
     message: str
     line: int = 0
-    """From 1; 0 if it is unknown."""
+    """The line, counted from 1. It is 0 if it is unknown."""
 
 
 def fingerprint(document: str) -> str:
@@ -50,7 +50,7 @@ def for_editing(document: str) -> str:
 
 
 def for_saving(text: str) -> str:
-    """Without indentation if the text would be too long with it."""
+    """Remove the indentation if the text is too long with it."""
     with suppress(InvalidJson):
         if len(text.encode()) > MAX_STORED:
             return json.dumps(read_value(text), separators=(",", ":"))

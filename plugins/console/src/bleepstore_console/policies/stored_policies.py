@@ -53,13 +53,13 @@ class PolicyPlace(NamedTuple):
 
     @property
     def origin(self) -> str:
-        """Its name in the server's explanations."""
+        """The policy's name in the server's explanations."""
         if self.kind == "bucket":
             return "the bucket policy"
         return f"policy {self.name}{f' of {self.kind} {self.holder}' if self.holder else ''}"
 
     def address(self, **query: str) -> str:
-        """Of its editor."""
+        """The address of the policy's editor."""
         if self.kind == "bucket":
             return address(f"/buckets/{self.holder}/policy", **query)
         own = {self.kind: self.holder, "name": self.name} if self.holder else {"arn": self.arn}

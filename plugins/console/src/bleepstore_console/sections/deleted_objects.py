@@ -19,7 +19,7 @@ class Versions(NamedTuple):
     versioning: str
     """``Enabled``, ``Suspended``, or ``""`` if it was never enabled."""
     days: int | None
-    """For how many days deleted objects are kept. ``None``: no limit is set here."""
+    """The number of days for which deleted objects are kept. ``None``: no limit is set here."""
     may_set_days: bool
     default_days: int = DEFAULT_DAYS
 

@@ -76,7 +76,7 @@ async def read_resource(client: Client, bucket: str, query: dict[str, str]) -> E
 
 
 async def read_if_allowed(client: Client, bucket: str, document: Document) -> Element | None:
-    """The same, but also ``None`` if the visitor may not read it, or the server does not know it."""
+    """The document, or ``None`` if it is missing, forbidden to the visitor or unknown to the server."""
     with suppress_error(403, 404, 405, 501):
         return await read_element(client, bucket, document)
     return None

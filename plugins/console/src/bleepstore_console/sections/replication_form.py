@@ -30,7 +30,7 @@ class Replication(NamedTuple):
 
     rules: list[ReplicationRule]
     statuses: dict[str, replication_rules.ShownReplicationRule]
-    """By the id of the rule. Other servers report none."""
+    """The status of each rule, by id. Other servers report none."""
     targets: list[str]
     """The configured targets that the bucket may use."""
     buckets: list[str] | None

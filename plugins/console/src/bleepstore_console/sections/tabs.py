@@ -31,10 +31,10 @@ class Section(NamedTuple):
     """A tab of the settings."""
 
     name: str
-    """Its template is ``sections/NAME.html``. Addresses of earlier releases have this name."""
+    """The template is ``sections/NAME.html``. Addresses of earlier releases have this name."""
     title: str
     noun: str
-    """For messages: "Saved the NOUN"."""
+    """The noun in messages such as "Saved the NOUN"."""
     module: ModuleType
     """It has ``read`` and ``change``, and ``stored`` if the setting is more than ``document``."""
     document: Document | None = None

@@ -22,7 +22,7 @@ WITHOUT_DETAILS = {
     "AccessDenied": "Query and headers need the action bleepstore:TraceRequests.",
     "InvalidArgument": "Query and headers need a server that is newer than 0.5.",
 }
-"""By the code with which a server refuses only the details of requests, the sentence in their place."""
+"""The sentence that replaces the details of requests, by the code with which a server refuses only them."""
 
 
 def filters(visitor: Visitor) -> dict[str, str]:

@@ -48,7 +48,7 @@ STATES = {"runs": "active", "done": "finished", "none in the last round": "no pr
 
 
 async def show(visitor: Visitor) -> Response:
-    """In a cluster, the tasks of the node that answers."""
+    """Show the tasks. In a cluster, they are the tasks of the node that answers."""
     tasks = [
         {
             "purpose": PURPOSES.get(task["name"], task["name"]),

@@ -15,12 +15,12 @@ from bleepstore.terminal import format_bytes, format_duration, format_time
 MIN_HEIGHT = 1.5
 """Percent. A single error stays visible next to thousands."""
 BAR_WIDTH = 0.76
-"""Of the width of a step."""
+"""The width of a bar, as a fraction of the width of a step."""
 
 
 class Series(NamedTuple):
     field: str
-    """Its name in GetRequestHistory, and its class in the style sheet."""
+    """The name of the series in GetRequestHistory, and its class in the style sheet."""
     name: str
 
     def name_after(self, amount: str) -> str:

@@ -30,7 +30,7 @@ class Count(NamedTuple):
 
 
 async def show(visitor: Visitor) -> Response:
-    """In a cluster, the keys as the node that answers has them."""
+    """Show the keys. In a cluster, they are the keys of the node that answers."""
     keys, notes = await visitor.client.admin("GET", "encryption", check=1), visitor.session.notes
     if not notes.pop(SHOW_COUNTED, False):
         notes.pop(COUNTED, None)

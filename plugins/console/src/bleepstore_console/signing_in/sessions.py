@@ -18,9 +18,9 @@ from bleepstore_console.allowance import Activity, Allowance
 IDLE_TIMEOUT = 12 * 3600.0
 """Seconds after the last request until a session ends."""
 MAX_OWN_SESSIONS = 100
-"""Of one person. A further sign-in ends the session that this person has not used for the longest time."""
+"""Maximum sessions of one person. A further sign-in ends this person's least recently used session."""
 MAX_SESSIONS = 10_000
-"""Of all. A further sign-in ends a session of the person who has the most."""
+"""Maximum sessions of all people. A further sign-in ends a session of the person who has the most."""
 MAX_FAILURES = 10
 """Wrong sign-ins with one access key from one address within FAILURE_WINDOW seconds, after which it waits."""
 FAILURE_WINDOW = 60.0
@@ -37,7 +37,7 @@ class Person:
     name: str
     allowance: Allowance
     sessions: OrderedDict[str, Session] = field(default_factory=OrderedDict, repr=False)
-    """By token. The session that was not used for the longest time is the first."""
+    """The sessions by token, the least recently used first."""
 
 
 @dataclass(eq=False)
@@ -63,7 +63,7 @@ class Sessions:
         self._sessions: OrderedDict[str, Session] = OrderedDict()
         """The session that was not used for the longest time is the first."""
         self._people: dict[str, Person] = {}
-        """Also those without a session: requests that still run must count after the next sign-in."""
+        """People without a session stay here: their running requests must count after the next sign-in."""
         self._activity = Activity()
 
     def open(self, name: str, access_key: str, secret_key: Secret, browser_secret: Secret) -> Session:
@@ -107,7 +107,7 @@ class FailedSignIns:
     def __init__(self, clock: Callable[[], float] = monotonic) -> None:
         self._clock = clock
         self._times: OrderedDict[int, deque[float]] = OrderedDict()
-        """By the hash of the attempt, because its texts can be long."""
+        """The times of failures. The key is the hash of the attempt, because its texts can be long."""
 
     def add(self, attempt: Attempt) -> None:
         """Count one."""

@@ -23,11 +23,11 @@ FORMATS = (
 SIDE = 400
 """Maximum width and height of a thumbnail, in pixels."""
 MAX_PIXELS = 52_000_000
-"""Of a picture that is decoded in full."""
+"""Maximum size of a picture that is decoded in full."""
 MAX_JPEG_PIXELS = 210_000_000
-"""Of a baseline JPEG, which is decoded at up to an eighth of its width."""
+"""Maximum size of a baseline JPEG, which is decoded at up to an eighth of its width."""
 MAX_SECONDS = 10.0
-"""Of processor time for one picture."""
+"""Maximum processor time for one picture."""
 MAX_PROFILE = 16 * 1024
 """Bytes of a colour profile that is kept. Phones store their photos in Display P3."""
 QUALITY = 82
@@ -40,7 +40,7 @@ TURNS = {
     7: Image.Transpose.TRANSVERSE,
     8: Image.Transpose.ROTATE_90,
 }
-"""By the orientation in EXIF. ``exif_transpose`` would also write the EXIF data, and fail if it is odd."""
+"""The turn for each EXIF orientation. ``exif_transpose`` also writes EXIF data, and fails if it is odd."""
 
 
 def thumbnail(content: bytes) -> bytes:
@@ -62,7 +62,7 @@ def thumbnail(content: bytes) -> bytes:
 
 
 def _scaled(picture: Image.Image, size: tuple[int, int]) -> Image.Image:
-    """In the mode RGB or RGBA."""
+    """The result has the mode RGB or RGBA."""
     if picture.mode.startswith("I"):  # grey with 16 bits, which ``convert`` would clip to white
         picture = picture.point(lambda value: value / 257).convert("L")
         picture.info.clear()
@@ -76,7 +76,7 @@ def _scaled(picture: Image.Image, size: tuple[int, int]) -> Image.Image:
 
 
 def _encoded(picture: Image.Image, profile: bytes | None) -> bytes:
-    """Without the metadata of the source, such as the place of a photo."""
+    """The result omits the metadata of the source, such as the place of a photo."""
     picture.info.clear()
     result = BytesIO()
     if picture.mode == "RGBA" and picture.getchannel("A").getextrema() != (255, 255):

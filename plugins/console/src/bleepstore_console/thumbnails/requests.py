@@ -19,7 +19,7 @@ MAX_SIZE = 64 * 1024 * 1024
 """Bytes of an object."""
 REVALIDATED = {"cache-control": "private, no-cache", "vary": "Cookie"}
 REMEMBERED = {"cache-control": "private, max-age=3600", "vary": "Cookie"}
-"""For a refusal: an unusable picture should not take its seconds again on each page of a session."""
+"""Browsers cache a refusal, so that an unusable picture is not decoded again for each page of a session."""
 
 
 def has_thumbnail(key: str, size: int) -> bool:

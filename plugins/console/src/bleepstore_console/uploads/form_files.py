@@ -32,7 +32,7 @@ class FormFile:
     """A file of a form. Its content is read before the next file."""
 
     name: str
-    """With the folders below the chosen one."""
+    """The name includes the folders below the chosen one."""
     content_type: str
     form: FormFiles
 

@@ -59,9 +59,9 @@ class Unfinished:
     begun: datetime | None
     size: int
     date: str
-    """As in the metadata."""
+    """The date in the format of the object's metadata."""
     parts: Mapping[int, Part]
-    """Those that are complete, by number."""
+    """The complete parts by number."""
 
     @property
     def sent(self) -> int:

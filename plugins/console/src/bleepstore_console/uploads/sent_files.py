@@ -77,7 +77,7 @@ async def exact_target(
 async def choose_target(
     visitor: Visitor, bucket: str, key: str, headers: dict[str, str] | None = None
 ) -> Target:
-    """Like :func:`exact_target`, but the key gets a number if a hidden object has it."""
+    """The result of :func:`exact_target`. The key gets a number if a hidden object has it."""
     target = await exact_target(visitor, bucket, key, headers)
     if target.is_hidden and visitor.server.is_bleepstore:
         for name in names_for(key):

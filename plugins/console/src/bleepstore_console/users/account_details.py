@@ -44,7 +44,7 @@ class AccountDetails:
     users: list[User] = field(default_factory=list)
     groups: list[Group] = field(default_factory=list)
     policies: list[ManagedPolicy] = field(default_factory=list)
-    """Without the built-in ones."""
+    """The managed policies, except the built-in ones."""
 
     def user(self, name: str | None) -> User | None:
         return next((user for user in self.users if user.name.lower() == (name or "").lower()), None)
@@ -61,7 +61,7 @@ class AccountDetails:
         return members
 
     def holders(self) -> dict[str, list[str]]:
-        """For the ARN of each managed policy that is in use: ``user alice``, ``group editors``."""
+        """The holders of each managed policy in use, by ARN: ``user alice``, ``group editors``."""
         holders: dict[str, list[str]] = {}
         rights = [(f"user {user.name}", user.rights) for user in self.users]
         for holder, given in [*rights, *((f"group {group.name}", group.rights) for group in self.groups)]:

@@ -90,7 +90,7 @@ def connection_lines(
 
 
 def next_commands(own: OwnFolders) -> dict[str, str]:
-    """By program: a command to try after the settings. ``FILE`` and ``BUCKET`` are placeholders."""
+    """A command for each program to try after its setup. ``FILE`` and ``BUCKET`` are placeholders."""
     commands = {}
     if (target := own.upload_path()) is not None:
         commands["AWS CLI"] = f"aws s3 cp FILE {shlex.quote(f's3://{target}')}"

@@ -24,7 +24,7 @@ class IamRights:
 
 
 async def iam_rights(visitor: Visitor, arn: str = "") -> IamRights:
-    """For the user, group or policy with this ARN, or else for any of them."""
+    """The visitor's rights for the user, group or policy with this ARN, or else for any of them."""
     try:
         reply = await visitor.client.admin("GET", "iam-rights", resource=arn or None)
     except ClientError:

@@ -29,7 +29,7 @@ from bleepstore_console.visitor import Visitor, screen
 NEW_KEY = "new access key"
 """The note of a session with a :class:`NewKey` that was not shown yet."""
 PLACEHOLDER = "YOUR_SECRET_KEY"
-"""In the settings of programs, instead of a chosen secret key."""
+"""The settings of programs show this text instead of a chosen secret key."""
 
 
 @dataclass(frozen=True)

@@ -70,7 +70,7 @@ class Key:
 
 
 class KeyUse(NamedTuple):
-    """Of all keys of a user."""
+    """The use of all keys of a user."""
 
     active: int = 0
     used: datetime | None = None
@@ -85,7 +85,7 @@ class User:
     is_disabled: bool = False
     rights: tuple[Right, ...] = ()
     boundary_arn: str = ""
-    """Of the policy that limits the rights."""
+    """The ARN of the policy that limits the rights."""
     active_keys: int = 0
     used: datetime | None = None
     """The day on which one of the keys was used last."""
@@ -168,7 +168,7 @@ def read_rights(detail: Element, kind: str) -> Iterator[Right]:
 
 
 async def _use_of_keys(client: Client) -> dict[str, KeyUse]:
-    """For each user the number of active keys, and the day of the last use."""
+    """Each user's number of active keys, and the day of their last use."""
     await client.iam("GenerateCredentialReport")
     report = base64.b64decode(_text(await client.iam("GetCredentialReport"), "Content")).decode()
     uses = {}

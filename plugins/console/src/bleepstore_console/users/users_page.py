@@ -22,7 +22,7 @@ class Refusal(NamedTuple):
     """Why a form changed nothing."""
 
     form: str = ""
-    """Such as ``user`` or ``key``. If the page does not have the form, the message is at its top."""
+    """The form, such as ``user`` or ``key``. If the page does not have it, the message is at the top."""
     message: str = ""
     status: int = 200
     typed: Mapping[str, str] = {}

@@ -44,7 +44,7 @@ class Collector:
         self._dropped = 0
         """Lines that were dropped since the last write."""
         self._targets: dict[int, tuple[int | None, str, Mapping[str, Any]]] = {}
-        """For each bucket ``iam_seq`` of the last check, digest and content of its target."""
+        """Each bucket's ``iam_seq`` at the last check, and the digest and content of its target."""
         self._writing: asyncio.Task[None] | None = None
         self._finding: asyncio.Task[None] | None = None
         self._is_in_thread = False

@@ -56,7 +56,7 @@ class LogFiles:
         self._file_bytes = file_bytes
         self._max_bytes = max_bytes
         self._thread_lock = threading.Lock()
-        """Without working file locks, one process runs, and its threads still must exclude each other."""
+        """If file locks do not work, only one process runs, but its threads must exclude each other."""
         self.max_refused_bytes = max_bytes // 2
 
     @classmethod

@@ -41,7 +41,7 @@ class AnalyticsSchedule(DailySchedule[Analysis]):
     def __init__(self, services: Services) -> None:
         super().__init__(services)
         self._aged: dict[tuple[int, str], int] = {}
-        """For buckets that were aged since an export, its time. By the ids of bucket and configuration."""
+        """The time of the last export of buckets that were aged since, by ids of bucket and configuration."""
 
     async def due(self, bucket: BucketRecord) -> Sequence[Analysis]:
         analyses, today = await read_analyses(self.services, bucket), self.services.clock() // DAY

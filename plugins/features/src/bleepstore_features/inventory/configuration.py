@@ -40,7 +40,7 @@ class Inventory:
     fields: tuple[str, ...] = ()
     """The optional fields."""
     encryption: Encryption | None = None
-    """Of the objects of the report."""
+    """The encryption of the report's objects."""
 
     def folder(self, bucket: str) -> str:
         """The beginning of the keys of all reports for this configuration."""

@@ -81,7 +81,7 @@ OPTIONAL = {
     ),
     "IntelligentTieringReferenceDate": Column("time"),
 }
-"""In the order in which reports have them."""
+"""The optional columns, in the order in which reports have them."""
 OF_MARKERS = frozenset({"LastModifiedDate", "ObjectOwner", "ReplicationStatus"})
 """The optional fields that delete markers have."""
 _CSV = {
@@ -121,7 +121,7 @@ class DataFile:
     name: str
     size: int
     md5: str
-    """In hex."""
+    """The digest in hex."""
     rows: int
 
 

@@ -97,9 +97,9 @@ class AccountWorker(ABC):
     """Does one kind of work for the jobs of one account."""
 
     name: ClassVar[str]
-    """Of the background task."""
+    """The name of the background task."""
     statuses: ClassVar[tuple[str, ...]]
-    """Of the jobs that need this work."""
+    """The statuses of the jobs that need this work."""
 
     def __init__(self, services: Services, owner: str) -> None:
         self.services = services
@@ -107,7 +107,7 @@ class AccountWorker(ABC):
         self.reads = job_reads(services)
         self.retries = Retries(self.reads, owner)
         self.state = ""
-        """For ``bleepstore admin``, like ``progress``."""
+        """``bleepstore admin`` shows this text and ``progress``."""
         self.progress: float | None = None
 
     @abstractmethod

@@ -49,7 +49,7 @@ PARALLEL = 16
 PADDED = "The key begins or ends with a space. In a manifest, a space next to a comma is part of the key."
 """The probable cause if such a key is missing or forbidden. It comes first, because messages are cut."""
 MIN_TASKS = 1000
-"""From this number of tasks on, a job fails if more than half of them have failed."""
+"""Once this many tasks are done, a job fails if more than half of them have failed."""
 CONFIRMATION_TIME = 30 * 24 * 60 * 60 * 1000
 """Milliseconds after which a job that was not confirmed fails."""
 CONFIRMATION_INTERVAL = 60.0

@@ -20,8 +20,8 @@ from bleepstore.xml.shapes import LifecycleConfiguration
 MINIMUM = "x-amz-transition-default-minimum-object-size"
 """Header of requests and replies. Terraform fails if replies do not have it."""
 MINIMUMS = ("all_storage_classes_128K", "varies_by_storage_class")
-"""Its values, the default first. They differ only for archive classes, which this server stores like
-others."""
+"""The values of this header, the default first. They differ only for archive classes, which this server
+stores like others."""
 _MINIO_ELEMENTS = {
     "AllVersionsExpiration": ("",),
     "Compression": (),

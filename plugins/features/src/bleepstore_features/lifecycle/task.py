@@ -180,7 +180,7 @@ class Walk:
         return is_queued
 
     async def _awaits_replication(self, row: AgedVersion) -> bool:
-        """As on AWS, rules do not act on versions with the replication status PENDING or FAILED."""
+        """Rules do not act on versions with the replication status PENDING or FAILED, as on AWS."""
         metadata = self._services.metadata
         bucket = await metadata.bucket(self._bucket.name)  # it may have got rules during the walk
         if bucket is None or REPLICATION not in bucket.documents or metadata.replication is None:

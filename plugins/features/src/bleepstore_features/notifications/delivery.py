@@ -50,17 +50,17 @@ SHORTEST_ROUND = 0.02
 DELAYS = 1.0, 30.0
 """Seconds before the next attempt while a target does not work: the minimum and maximum of a backoff."""
 REFUSED_DELAYS = 0.1, 5.0
-"""The same for a message that the target refuses."""
+"""Minimum and maximum seconds before the next attempt with a message that the target refuses."""
 REFUSALS = 10
 """Attempts after which a refused message is skipped."""
 SUSPECT_DELAYS = 10.0, 60.0
-"""The same for a message that fails while the target accepts others."""
+"""Minimum and maximum seconds before the next attempt with a message that fails while others succeed."""
 SUSPECT_FAILURES = 30
 """How often such a message fails before it is skipped. This takes half an hour."""
 PROBED_FAILURES = 5
 """Failures of a message after which the server finds out whether the target accepts others."""
 WAKE_INTERVAL = 5.0
-"""After a success, waiting messages are tried at once, but at most once in this time, in seconds."""
+"""Waiting messages are tried at once after a success, but at most once in this many seconds."""
 ACCEPTED = "accepted"
 
 log = logging.getLogger("bleepstore.notify")
@@ -114,7 +114,7 @@ class Delivery:
         self._failing = FailingWork.of(services)
         self._owners = EventOwners(services.metadata)
         self._queues: dict[str, AccountQueue] = {}
-        """By canonical id of the account."""
+        """The queues by canonical id of the account."""
         self._progress = StoredProgress(services, settings.name)
         self._read = 0
         """The last event that was read."""
@@ -123,7 +123,7 @@ class Delivery:
         """The last dropped event of each account, and with ``None`` of all accounts."""
         self._connections = Slots(MESSAGES, spare=SPARE_MESSAGES)
         self._attempts: defaultdict[str, asyncio.Semaphore] = defaultdict(lambda: asyncio.Semaphore(MESSAGES))
-        """For each account. A message keeps its slot while it waits for the target to work again."""
+        """The slots of each account. A message keeps its slot while it waits for the target to recover."""
         self._changed = asyncio.Event()
         """Set when the position of a queue has changed."""
         self._retry = asyncio.Event()

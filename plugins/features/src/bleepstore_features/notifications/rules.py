@@ -158,7 +158,7 @@ class TargetRules:
         self._services = services
         self._target = target
         self._rules: dict[str, BucketRules] = {}
-        """By name of the bucket. Also used for the last events of a deleted bucket."""
+        """The rules by bucket name. They also serve the last events of a deleted bucket."""
         self._reported: set[int] = set()
         """Ids of the buckets that have a rule, but are not sources of the target."""
         self._damaged: set[str] = set()

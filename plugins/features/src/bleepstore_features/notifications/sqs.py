@@ -21,7 +21,7 @@ from bleepstore_features.notifications.settings import SqsSettings
 CONNECTIONS = 24
 """Maximum number of connections that stay open."""
 REGION = re.compile(r"\bsqs\.([a-z]{2,}-[a-z0-9-]+)\.")
-"""In the host of a queue: https://docs.aws.amazon.com/general/latest/gr/sqs-service.html."""
+"""The region in the host of a queue: https://docs.aws.amazon.com/general/latest/gr/sqs-service.html."""
 REFUSED = {"InvalidMessageContents", "InvalidParameterValue"}
 """Errors about the message itself: it contains invalid characters, or it is too long."""
 

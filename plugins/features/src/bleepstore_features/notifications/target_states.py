@@ -26,7 +26,7 @@ class TargetState:
     answer: str = ""
     """The last answer: ``accepted``, or the reason of a failure."""
     answered: int | None = None
-    """Its time, in milliseconds since 1970."""
+    """The time of the last answer, in milliseconds since 1970."""
     failing_since: int | None = None
     """The time of the first failure after the last success."""
 

@@ -36,9 +36,9 @@ class Targets:
     def __init__(self, clock: Callable[[], int] = int) -> None:
         """``clock``: returns milliseconds since 1970."""
         self.tests = Slots(TESTS, spare=TESTS)
-        """For requests that test targets. Each test opens new connections."""
+        """The slots for requests that test targets. Each test opens new connections."""
         self.running: dict[str, NotificationTarget] = {}
-        """By name: the objects that deliver events, if this process does so."""
+        """The targets that deliver events, by name, if this process delivers them."""
         self._clock = clock
         self._types: dict[str, str] = {}
         self._arns: dict[str, str] = {}

@@ -27,4 +27,4 @@ UNUSABLE = "InvalidDestination"
 
 
 class Cleanup(ExitStack):
-    """In ``Services.shared``: callbacks for the stop of the server, from modules that are imported later."""
+    """Callbacks for the server's stop, which modules that are imported later find in ``Services.shared``."""

@@ -61,11 +61,11 @@ class Share:
     def __init__(self, services: Services) -> None:
         parallel = replication_settings(services.settings).parallel
         self.local_slots = asyncio.Semaphore(parallel)
-        """For the keys that are being sent to buckets of this server."""
+        """The slots for the keys that are being sent to buckets of this server."""
         self.remote_slots = defaultdict[str, asyncio.Semaphore](
             lambda: asyncio.Semaphore(BUSY_BUCKETS * parallel)
         )
-        """The same for each target on another server."""
+        """The slots for the keys that are being sent to each target on another server."""
         self.walk = asyncio.Lock()
 
 

@@ -23,7 +23,7 @@ from bleepstore_features.replication.settings import replication_settings
 POLL_INTERVAL = 0.2
 """Seconds between two checks for queued versions. Other processes and nodes queue them, too."""
 IDLE_INTERVAL = 1.0
-"""The same while no bucket has a rule."""
+"""Seconds between two checks while no bucket has a rule."""
 RESTART_DELAY = 15.0
 """Seconds after which a sender that has raised an error is started again."""
 WATCH_INTERVAL = 15.0
@@ -87,7 +87,7 @@ async def run_senders(services: Services) -> None:
 def _start_watch(
     services: Services, reads: ReplicationReads, suspects: set[TargetId], remotes: set[RemoteTarget]
 ) -> asyncio.Task[None]:
-    """Also adds the targets on other servers to ``remotes``."""
+    """Start the watch, and add the targets on other servers to ``remotes``."""
     names = replication_settings(services.settings).targets
     remotes.update(filter(None, (remote_target(services, name) for name in names)))
     return asyncio.create_task(

@@ -22,7 +22,7 @@ from bleepstore_features.replication.destination import Destination
 from bleepstore_features.replication.failures import ErrorWithReason
 
 CHANGES = (TAGS, RETENTION, LEGAL_HOLD, ACL)
-"""In the order in which they are sent. The ACL is last, because targets refuse it most often."""
+"""The changes are sent in this order. The ACL is last, because targets refuse it most often."""
 DENIALS = {
     TAGS: "DstPutTaggingNotPermitted",
     RETENTION: "DstPutRetentionNotPermitted",
@@ -115,7 +115,7 @@ class VersionChanges:
         await self._request("PUT", "legal-hold", shapes.LegalHold(status="ON" if lock.hold else "OFF"))
 
     async def send_annotations(self) -> None:
-        """Only for a BleepStore: a server that ignores ``?annotation`` would overwrite or delete the object.
+        """The target must be a BleepStore: ignoring ``?annotation`` would overwrite or delete the object.
 
         Raises ClientError, StorageFault.
         """

@@ -25,7 +25,7 @@ _AFTER_ALL = (1 << 63) - 1
 
 
 class Witnesses:
-    """Those of one bucket and one target."""
+    """The witnesses of one bucket and one target."""
 
     def __init__(self, reads: ReplicationReads, target: TargetState) -> None:
         self.start = ""
@@ -79,7 +79,7 @@ class Witnesses:
 
 
 def all_witnesses(services: Services) -> dict[tuple[int, str], Witnesses]:
-    """Those of this process, by the id of the bucket and the name of the target."""
+    """The witnesses of this process, by bucket id and target name."""
     known: dict[tuple[int, str], Witnesses] = services.shared.setdefault(Witnesses, {})
     return known
 

@@ -51,7 +51,7 @@ class _Retry(NamedTuple):
     bucket: BucketRecord
     destination: str
     fingerprint: int
-    """From before the attempt. If it changes, the retry is due at once."""
+    """The fingerprint from before the attempt. If it changes, the retry is due at once."""
 
 
 class DailySchedule(ABC, Generic[C]):
@@ -73,7 +73,7 @@ class DailySchedule(ABC, Generic[C]):
         self.turn = Slots(1)
         """Hold it while a report is written, so that accounts take turns."""
         self._retries: dict[tuple[int, str], _Retry] = {}
-        """By the ids of bucket and configuration."""
+        """The retries by the ids of bucket and configuration."""
 
     @classmethod
     def of(cls, services: Services) -> Self:

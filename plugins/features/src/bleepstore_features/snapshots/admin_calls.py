@@ -22,7 +22,7 @@ from bleepstore.s3.bucket import namespace
 from bleepstore_features.snapshots import copies, rights
 
 SECONDS = 2.0
-"""For this long a call copies or releases rows. A background task does the rest."""
+"""A call copies or releases rows for this long. A background task does the rest."""
 NAMED = 5
 """The maximum number of statements or users in a warning."""
 

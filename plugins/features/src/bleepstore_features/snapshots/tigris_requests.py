@@ -51,7 +51,7 @@ from bleepstore_features.snapshots import (
 )
 
 SECONDS = 20.0
-"""For this long a request copies or releases rows. A background task does the rest."""
+"""A request copies or releases rows for this long. A background task does the rest."""
 MAX_LABEL = 256
 """The maximum number of characters of a snapshot's name in a header."""
 PAGE = 1000
@@ -278,4 +278,4 @@ _REQUESTS: Mapping[tuple[str, frozenset[str]], Callable[[Exchange], Awaitable[Ha
         ("ListObjectsV2", (VERSION,), snapshot_reads.list_objects),
     )
 }
-"""By operation and headers. The kernel answers all other combinations with 501."""
+"""The requests by operation and headers. The kernel answers all other combinations with 501."""

@@ -30,7 +30,7 @@ class NeedsVersioning(Stopped):
 
 
 class SnapshotUndo(Undo):
-    """Without versioning, call :meth:`take_snapshot` or :meth:`use_snapshot` between ``plan`` and ``run``."""
+    """A bucket without versioning needs :meth:`take_snapshot` or :meth:`use_snapshot` after ``plan``."""
 
     def __init__(
         self,
@@ -49,7 +49,7 @@ class SnapshotUndo(Undo):
         self._has_versions = False
 
     async def plan(self) -> Changes:
-        """Also raises NeedsVersioning, and Stopped if the snapshot is removed."""
+        """This override also raises NeedsVersioning, and Stopped if the snapshot is removed."""
         metadata = self._services.metadata
         self._has_versions = await metadata.bucket_document(self._bucket.id, VERSIONING) == b"Enabled"
         return await super().plan()

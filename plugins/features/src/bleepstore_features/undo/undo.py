@@ -60,11 +60,11 @@ class Changes:
     newer: int = 0
     """Objects that stay as they are, because they were written or deleted after the undo began."""
     restored_undated: int = 0
-    """Those of the restored objects whose version may have been written after that time."""
+    """Restored objects whose version may have been written after that time."""
     bytes: int = 0
     """Total size of the restored objects."""
     missing_objects: int = 0
-    """By how much a quota is too small."""
+    """The number of objects by which a quota is too small."""
     missing_bytes: int = 0
 
     def add(self, change: ChangedKey) -> None:
@@ -179,7 +179,7 @@ class Undo:
             raise Stopped(message) from error
 
     async def _passes(self) -> Sequence[Callable[[Difference], bool]]:
-        """For each pass over the keys, a function that selects its changes."""
+        """One function for each pass over the keys, which selects the changes of that pass."""
         return (lambda difference: True,)
 
     async def _run_pass(self, is_due: Callable[[Difference], bool]) -> None:

@@ -16,7 +16,7 @@ from bleepstore.metadata.commands import PutBucketDocument, digest
 
 DOCUMENT = "unfinished-undos"
 MAX_RUNS = 100
-"""Of one bucket, each for another prefix. Above this, the oldest is forgotten."""
+"""Maximum runs of one bucket, each for another prefix. If there are more, the oldest is forgotten."""
 
 
 class Run(NamedTuple):
@@ -28,7 +28,7 @@ class Run(NamedTuple):
     before: str | None
     """The time before its first change, if versioning was enabled."""
     kept_in: int | None = None
-    """Otherwise the id of the snapshot that it took first."""
+    """The id of the snapshot that it took first, if versioning was not enabled."""
 
 
 class UnfinishedUndos:

@@ -14,7 +14,7 @@ from bleepstore_features.websites.sites import Site, key_of
 
 
 class WebsiteHosts(WebsiteApi):
-    """On the host of a website the whole path is a key, also ``/_bleepstore/...``."""
+    """On the host of a website, the whole path is a key, even ``/_bleepstore/...``."""
 
     def __init__(self, websites: Mapping[str, str], refusal: Callable[[], S3Error] | None = None) -> None:
         """With ``refusal``, all requests to the hosts of ``websites`` get its error."""

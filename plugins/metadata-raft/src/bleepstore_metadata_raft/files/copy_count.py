@@ -18,11 +18,11 @@ class CopyCount:
     smallest: int = 0
     """The size in bytes of the smallest of ``passed_over``."""
     too_few: int = 0
-    """Those of both kinds of which the other nodes have fewer copies than ``storage.replicas``."""
+    """Files of both kinds of which the other nodes have fewer copies than ``storage.replicas``."""
     lost: int = 0
-    """Those of ``missing`` of which all nodes have said that they have no intact copy."""
+    """The ``missing`` files of which all nodes have reported that they have no intact copy."""
     unreachable: int = 0
-    """Those of ``missing`` of which no node that answers has a copy."""
+    """The ``missing`` files of which no node that answers has a copy."""
     surplus: int = 0
     """This node has a copy and is not a holder. After a round, substitutes for full holders are left out."""
     fault: str = ""
@@ -48,7 +48,7 @@ class Progress:
         self._left = left
 
     def seconds_left(self, now: float) -> float | None:
-        """At the average speed so far. ``None``: no file is done yet."""
+        """The estimate assumes the average speed so far. ``None``: no file is done yet."""
         if not self._left:
             return 0
         return (now - self._began) * self._left / self._done if self._done else None

@@ -30,7 +30,7 @@ class OtherRooms:
         self._client = client
         self._spare: dict[str, int] = {}
         self._last: dict[str, int] = {}
-        """The same, including the last room. See ``own_room``."""
+        """The spare bytes of each node, including its last room. See ``own_room``."""
         self._expires: dict[str, float] = {}
         self._refused_at: dict[str, float] = {}
         self._asking: dict[str, asyncio.Task[None]] = {}

@@ -55,7 +55,7 @@ class OwnRoom:
     """The room as one process knows it. While there is plenty, no write waits for a measurement."""
 
     def __init__(self, disk: StorageBackend, metadata_folder: Path | None, log_bytes: int = 0) -> None:
-        """Without ``metadata_folder``, the disk is not that of a node, and files may fill it."""
+        """If ``metadata_folder`` is ``None``, the disk does not belong to a node, and files may fill it."""
         self._disk = disk
         self._metadata_folder = metadata_folder
         self._log_bytes = log_bytes

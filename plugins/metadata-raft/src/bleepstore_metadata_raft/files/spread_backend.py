@@ -162,7 +162,7 @@ class SpreadBackend(ForwardingBackend):
         return {*await self.backend.in_flight(), *self.copies.marks.all()}
 
     async def abandoned_here(self) -> set[str]:
-        """Those of them whose processes are dead."""
+        """The names in flight on this node whose processes are dead."""
         return {*await self.backend.abandoned(), *self.copies.marks.dead()}
 
     async def _elsewhere(self, path: str) -> set[str]:

@@ -30,7 +30,7 @@ CONNECT_TIMEOUT = 2.0
 PROGRESS_TIMEOUT = 10.0
 """Seconds in which a node must receive or send some data. It may have to sync a large file first."""
 LEFT_TIMEOUT, LOOK_INTERVAL = 4.0, 1.0
-"""The same timeout for a member that has left service, as it may hang, and seconds between two checks."""
+"""The progress timeout for a member that has left service and may hang, and seconds between two checks."""
 IDLE = 16
 """Maximum number of idle connections to a node."""
 ANSWER = 16 * 1024 * 1024

@@ -21,7 +21,7 @@ from bleepstore_metadata_raft.settings import TlsSettings
 
 
 def server_context(tls: TlsSettings) -> ssl.SSLContext | None:
-    """For connections of other nodes; ``None`` if TLS is not configured. Raises ConfigError."""
+    """The context for connections from other nodes, or ``None`` without TLS. Raises ConfigError."""
     if tls.certificate is None or tls.key is None:
         return None
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -49,7 +49,7 @@ def certificate_check(certificate: Path) -> ProblemCheck:
 
 
 def client_context(tls: TlsSettings) -> ssl.SSLContext | None:
-    """For connections to other nodes; ``None`` if TLS is not configured. Raises ConfigError."""
+    """The context for connections to other nodes, or ``None`` without TLS. Raises ConfigError."""
     if tls.certificate is None:
         return None
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

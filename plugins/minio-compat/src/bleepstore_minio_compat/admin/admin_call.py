@@ -76,7 +76,7 @@ class AdminCall:
     """The operation in logs."""
     method: str
     path: str
-    """Below ``/minio/admin/v3/``."""
+    """The path below ``/minio/admin/v3/``."""
     handler: Callable[[Request, Iam], Awaitable[Any]]
     """Returns the JSON value of the reply, or ``None`` for an empty body."""
     encrypts_reply: bool = False

@@ -81,7 +81,7 @@ class KeyDerivation:
     def __init__(self) -> None:
         self._turn = Slots(1)
         self._tasks: dict[asyncio.Task[BodyKey], str] = {}
-        """With their users."""
+        """The user of each task."""
 
     async def key_of(self, body: bytes, secret: Secret, user: str = "") -> BodyKey:
         """The key of an encrypted body. Raises MinioError."""

@@ -32,7 +32,7 @@ _REMEDIES = {
     "idp|temporary-account-info|revoke-tokens": "Use `bleepstore user`.",
     "tier": "BleepStore has no remote tiers. `bleepstore replication` copies objects to another server.",
 }
-"""By a pattern for the beginning of the path after the version."""
+"""The remedies, by a pattern for the beginning of the path after the version."""
 
 
 def not_implemented(path: str) -> MinioError:

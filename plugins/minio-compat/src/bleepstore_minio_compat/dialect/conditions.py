@@ -193,7 +193,7 @@ def _remaining_days(access: Access, value: ConditionValue, _: str) -> _Readings:
 
 
 def _version_id(access: Access, value: ConditionValue, _: str) -> _Readings:
-    """For a copy it is the version of the source. MinIO does not read the versions of DeleteObjects."""
+    """A copy has the version of its source. MinIO does not read the versions of DeleteObjects."""
     x = access.exchange
     version = x.query.get("versionId", "")
     if x.operation.name in _COPIES:

@@ -25,11 +25,11 @@ _SAME_VALUE = frozenset(
 
 class NarrowerDeny(NamedTuple):
     number: int
-    """Of the statement, from 1."""
+    """The number of the statement, counted from 1."""
     text: str
     """Names the statement, and says how it differs."""
     additions: Mapping[str, list[str]]
-    """By the name of an element, the values that give it MinIO's meaning. Empty if no values can do that."""
+    """The values that give each element MinIO's meaning. It is empty if no values can do that."""
 
 
 def narrower_denies(policy: Any) -> Iterator[NarrowerDeny]:

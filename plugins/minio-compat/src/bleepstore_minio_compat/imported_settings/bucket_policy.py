@@ -18,7 +18,7 @@ NOT_SET = "set server.dialect: minio and import again, or write a policy for AWS
 
 
 def translate_policy(document: bytes, *, has_dialect: bool) -> Translation:
-    """Without the dialect, denies are extended to what they cover at MinIO, or the policy is not set."""
+    """If the dialect is off, denies are extended to what they cover at MinIO, or the policy is not set."""
     try:
         root = elements_of(read_policy(document), ("Version", "Id", "Statement"), "A policy")
         listed = root.get("Statement", [])

@@ -49,7 +49,7 @@ def _complete_filter(rule: Element) -> None:
 
 
 def _remove_actions(rule: Element) -> Iterator[str]:
-    """Without these actions, a rule deletes less."""
+    """A rule deletes less without these actions."""
     for transition in _take(rule, "Transition") + _take(rule, "NoncurrentVersionTransition"):
         tier = transition.findtext("StorageClass", "")[:80]
         yield f"{transition.tag} to {tier} is left out, because this server has no remote tiers"

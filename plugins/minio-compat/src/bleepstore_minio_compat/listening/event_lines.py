@@ -46,7 +46,7 @@ class _EventLines:
             yield piece
 
     async def _next_piece(self) -> bytes | None:
-        """Its events and lines are freed before the piece waits for the client."""
+        """The events and lines of a piece are freed before it waits for the client."""
         if (events := await self._watch.read(self._interval)) is None:
             return None
         lines = [_line(self._watch.bucket, event) async for event in in_turns(events)]

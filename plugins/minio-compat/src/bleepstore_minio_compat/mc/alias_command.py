@@ -15,7 +15,7 @@ BUILT_VALUES = {"api": ("Signature V4", "s3v4"), "path": ("path style", "auto", 
 
 
 def set_alias(invocation: Invocation, output: Output) -> None:
-    """As ``mc``, it does not call the server if ``--api`` is given."""
+    """The command does not call the server if ``--api`` is given, like ``mc``."""
     name, url, access_key, secret_key, *_ = [*invocation.arguments, "", ""]
     name, options = name.removesuffix("/"), invocation.options
     if not NAME.fullmatch(name):

@@ -29,7 +29,7 @@ MAX_FILE = 1024 * 1024
 
 
 class Alias(NamedTuple):
-    """Without an access key, requests are anonymous."""
+    """Requests are anonymous if the access key is empty."""
 
     url: str
     access_key: str = ""

@@ -18,7 +18,7 @@ UNITS = ("B", "KiB", "MiB", "GiB", "TiB", "PiB")
 
 
 def list_targets(invocation: Invocation, output: Output) -> None:
-    """After a failure it continues with the next target."""
+    """After a failure, the command continues with the next target."""
     for argument in invocation.arguments or ["."]:
         try:
             if target := find_target(argument, invocation.options):
@@ -33,7 +33,7 @@ def list_targets(invocation: Invocation, output: Output) -> None:
 
 
 def _list_directory(argument: str, output: Output) -> None:
-    """As for objects, the last name can be a prefix.
+    """The last name can be a prefix, as for objects.
 
     So the health check ``[CMD, mc, ls, local, "|", grep, uploads]``, which has no shell, succeeds.
     """

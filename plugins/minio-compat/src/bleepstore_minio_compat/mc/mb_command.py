@@ -18,7 +18,7 @@ VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConf
 
 
 def make_buckets(invocation: Invocation, output: Output) -> None:
-    """After a failure it continues with the next target."""
+    """After a failure, the command continues with the next target."""
     options = invocation.options
     for argument in invocation.arguments:
         failure = f"Unable to make bucket `{argument}`."

@@ -38,7 +38,7 @@ def certificate_in(directory: Path) -> dict[str, str]:
 
 
 def default_certificate(environ: Mapping[str, str]) -> dict[str, str]:
-    """As :func:`certificate_in`, for the user's directory, and then for that of MinIO's image."""
+    """The result of :func:`certificate_in` for the user's directory, or else for MinIO's in its image."""
     for directory in (
         *_own_directories(environ),
         *([OF_ROOT] if system.HAS_USER_IDS and os.getuid() else []),

@@ -184,6 +184,6 @@ class Server(Launcher):
 
 
 def _address_settings(address: str, source: str) -> dict[str, Any]:
-    """Without a host, the address leaves ``server.host`` as it is configured. Raises CommandFailed."""
+    """An address without a host leaves ``server.host`` as it is configured. Raises CommandFailed."""
     host, port = host_and_port(address, source)
     return {"server.port": port, **({"server.host": host} if host else {})}

@@ -47,9 +47,9 @@ class Variables:
 
     def __init__(self, environ: Mapping[str, str]) -> None:
         self.environ = dict(environ)
-        """Without the variables whose files are missing, which the core would refuse."""
+        """The environment without the variables whose files are missing, which the core would refuse."""
         self.without_file: list[str] = []
-        """Those of them that the operator has set."""
+        """The variables with missing files that the operator has set."""
         self.files = VariableFiles()
         self.environ |= self._file(ENV_FILE, self.files.assignments) or {}
         self._keys = self._key_pair()

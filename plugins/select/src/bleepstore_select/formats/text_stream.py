@@ -130,7 +130,7 @@ def valid_utf8(pieces: Iterable[bytes], offset: int) -> Iterator[bytes]:
 
 
 def _decompressed(pieces: Iterable[bytes], compression: str, channel: ServerChannel) -> Iterator[bytes]:
-    """Also of several concatenated streams. No piece of the result is larger than PIECE."""
+    """Decompress one or several concatenated streams. No piece of the result is larger than PIECE."""
     channel.decompressed = 0
     decoder: Any = None
     for data in pieces:

@@ -24,7 +24,7 @@ class Token(NamedTuple):
     kind: str
     """A group of ``_TOKEN``, or ``end``."""
     text: str
-    """Without quotes."""
+    """The text without quotes."""
     position: Position
 
     @property

@@ -180,7 +180,7 @@ class Translator:
         return value
 
     def _is_table(self, name: str) -> bool:
-        """Without an alias, the last name in the path after ``S3Object`` stands for the record."""
+        """If the table has no alias, the last name in the path after ``S3Object`` stands for the record."""
         alias, path = self._statement.alias, self._statement.source.path
         if alias is None and self._table.record is not None:
             alias = path[-1].text if path and path[-1].is_name else "_1"

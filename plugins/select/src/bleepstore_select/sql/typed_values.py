@@ -37,7 +37,7 @@ class Value(NamedTuple):
     can_be_missing: bool = False
     """Whether SQL's NULL stands for MISSING. It always does in ``json``, which has a null of its own."""
     zone: str = "0"
-    """Of a timestamp, whose ``sql`` is in UTC: SQL for its offset in minutes."""
+    """SQL for the offset of a timestamp in minutes. The timestamp's ``sql`` is in UTC."""
 
 
 MISSING = Value("CAST(NULL AS JSON)", "json")

@@ -26,7 +26,7 @@ KEYS_PER_CALL = 16
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)
 class VersionItem(Item):
-    """Its ``version`` is ``None`` for the version ``null``."""
+    """The field ``version`` is ``None`` for the version ``null``."""
 
     original: SourceVersion
     follows: int | None = None

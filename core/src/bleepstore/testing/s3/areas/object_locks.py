@@ -303,7 +303,7 @@ def test_lock_is_shown_to_who_may_read_it(s3, other, locked):
 
 
 def test_a_policy_limits_how_long_objects_are_locked(s3, other, locked):
-    """With the headers of a write, and with the document of PutObjectRetention."""
+    """The limit applies to the headers of a write, and to the document of PutObjectRetention."""
     identity = other.list_buckets()["Owner"]["ID"]
     who = {"Principal": {"CanonicalUser": identity}, "Resource": f"arn:aws:s3:::{locked}/*"}
     longer = {"NumericGreaterThan": {"s3:object-lock-remaining-retention-days": "10"}}

@@ -131,7 +131,7 @@ def test_deletes_without_an_etag_can_be_denied(s3, make_client, filled, put_poli
 
 
 def test_missing_key_is_404_where_a_listing_of_it_is_allowed(anonymous, filled, put_policy):
-    """For users that may list only some prefixes, the key counts as ``s3:prefix``."""
+    """If a user may list only some prefixes, the key counts as ``s3:prefix``."""
     put_policy(
         statement("Allow", "s3:ListBucket", "{}", StringLike={"s3:prefix": "carol/*"}),
         {**statement("Allow", "s3:PutObject", "{}/copies/*"), "Sid": "copying"},

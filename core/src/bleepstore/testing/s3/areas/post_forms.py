@@ -148,7 +148,7 @@ def test_a_form_that_was_changed_is_refused(s3, bucket, presigned, change, code,
 
 
 def test_a_field_that_a_condition_is_about_must_be_there(s3, bucket, presigned):
-    """As in S3, an empty prefix accepts any value, but not a missing field."""
+    """An empty prefix accepts any value, but not a missing field, as in S3."""
     url, fields = presigned(conditions=[["starts-with", "$Content-Type", ""]])
     assert post(url, fields).error == (403, "AccessDenied")
     nothing_was_made(s3, bucket)

@@ -29,7 +29,7 @@ PIECE = 1024 * 1024
 
 
 class Hashes(NamedTuple):
-    """Those of one database. The hashes of its pages are in a file, because 20 GB have 80 MB of them."""
+    """The hashes of a database. Its page hashes are in a file, because they take 80 MB for 20 GB."""
 
     sha256: str
     pages: Path

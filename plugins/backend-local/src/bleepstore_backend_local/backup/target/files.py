@@ -45,7 +45,7 @@ class TargetFailed(CommandFailed):
 class Listed(NamedTuple):
     name: str
     size: int
-    """With the bytes that the encryption adds."""
+    """The size includes the bytes that the encryption adds."""
     modified: int
     """Milliseconds since 1970."""
 
@@ -62,7 +62,7 @@ class TargetFiles:
         self.key = keys[0]
         """The key of new files. A target has one key: that of its first file."""
         self.sent_bytes = self.written_bytes = 0
-        """Those of the finished files; and of all files, for a progress bar."""
+        """``sent_bytes`` counts finished files. ``written_bytes`` counts all, for a progress bar."""
         self.steps = 0
         """Grows with each request and each piece. While it grows, a run does not hang."""
         self.received_bytes = 0
@@ -147,7 +147,7 @@ class TargetFiles:
                 yield piece
 
     async def read_from(self, name: str, block: int) -> AsyncGenerator[bytes]:
-        """Like :meth:`read`, from the beginning of a block on."""
+        """Read like :meth:`read`, but start at the beginning of a block."""
 
         async def header_and_rest() -> AsyncGenerator[bytes]:
             for length, start in ((HEADER, 0), (None, HEADER + block * STORED_BLOCK)):

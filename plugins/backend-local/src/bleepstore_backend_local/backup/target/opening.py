@@ -46,7 +46,7 @@ def keys_of(options: Namespace) -> Sequence[bytes]:
 async def opened_target(
     options: Namespace, url: str, *, writes: bool = False, may_be_new: bool = False
 ) -> AsyncIterator[TargetFiles]:
-    """Without ``writes``, nothing is written. ``may_be_new`` accepts an empty place. Raises CommandFailed."""
+    """Only ``writes`` allows writing, and ``may_be_new`` accepts an empty place. Raises CommandFailed."""
     backend = options.storage_at(url, "backup", writes=writes)
     if not isinstance(backend, NativeBackend):
         raise CommandFailed(f"{url}: this backend cannot hold backups, because it has no native layout")

@@ -46,7 +46,7 @@ class Point:
     metadata_only: bool
     database_size: int
     sha256: str
-    """Of the SHA-256 digests of all pages of the database. So a run hashes each byte once."""
+    """The hash of the SHA-256 digests of all database pages, so that a run hashes each byte once."""
     content: str = ""
     """A hash of the database without its counters. A start of the server changes only these."""
     base: str
@@ -67,9 +67,9 @@ class Point:
     needed_files: Mapping[str, str] = field(default_factory=dict)
     """Paths of the files that the store needs and that the point lacks, by the names of their settings."""
     folder_record: str = ""
-    """Of a store that serves a folder: the record of its mounts."""
+    """The record of the mounts, if the store serves a folder."""
     keep: int = 0
-    """For how many milliseconds the target keeps the last point of each day, while this one is the newest."""
+    """Milliseconds for which the target keeps the last point of each day, while this one is the newest."""
     lost_objects: int = 0
     lost_bytes: int = 0
     """What each point up to this one has deleted or replaced, added up. So any two points can be compared."""

@@ -41,9 +41,9 @@ class KeyFiles:
     def __init__(self, point: Point, directory: Path, settings: Settings) -> None:
         self._point, self._directory = point, Path(os.path.abspath(directory))  # noqa: PTH100 - without ".."
         self.settings = settings
-        """Those with which the server finds the files."""
+        """The settings with which the server finds the files."""
         self.paths: dict[str, Path] = {}
-        """By the names of their settings."""
+        """The paths of the files by the names of their settings."""
         self.lines: list[str] = []
         self._to_set: list[str] = []
 

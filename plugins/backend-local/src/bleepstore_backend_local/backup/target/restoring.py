@@ -52,7 +52,7 @@ from bleepstore_backend_local.backup.trial import FREE_PORTS
 from bleepstore_backend_local.backup.unused_files import UnusedFiles, unused_files
 
 OWN_FILES = "own-files"
-"""In the work folder: the first disk was empty, so all its files are from interrupted restores."""
+"""This mark in the work folder means: the first disk was empty, so only restores wrote its files."""
 TAKE_OVER = "If the original store no longer runs, let this one continue its backups:"
 NOT_SAVED = (
     "The configuration is not in the backup, and neither are the keys of the first account and of other "

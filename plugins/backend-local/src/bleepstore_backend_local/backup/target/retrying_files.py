@@ -32,7 +32,7 @@ class RetryingFiles(TargetFiles):
                 await _wait(retries, error)
 
     async def _stored(self, name: str, length: int | None = None, start: int = 0) -> AsyncGenerator[bytes]:
-        """After an error it continues behind the bytes that have arrived."""
+        """After an error, the read continues after the bytes that have arrived."""
         retries = Retries()
         while length != 0:
             try:

@@ -63,7 +63,7 @@ def check_places(settings: Settings, url: str, key_file: Path) -> None:
 
 
 def check_configured_places(settings: Settings) -> None:
-    """For ``config check``. Raises CommandFailed for the places that a run would refuse."""
+    """Raise CommandFailed for the places that a run would refuse. ``config check`` calls this."""
     section = settings.sections["backup"]
     if section.to:
         key = section.key_file

@@ -61,7 +61,7 @@ async def check_rows(url: str, point: Point, database: Path) -> None:
 
 
 def settings_of_point(settings: Settings, point: Point, folder: Path) -> Settings:
-    """Those of a single server with the database in ``folder``. The configured keys remain usable."""
+    """The settings of a single server with its database in ``folder``. The configured keys remain usable."""
     encryption, keys = settings.encryption, [*root_keys_in(saved_root_keys(point))]
     if keys:
         with contextlib.suppress(KeyUnavailable):

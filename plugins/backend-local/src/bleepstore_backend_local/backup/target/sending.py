@@ -33,7 +33,7 @@ async def list_sent_blobs(files: TargetFiles, record: LocalRecord) -> None:
 
 
 class Sending:
-    """Its methods raise TargetFailed, and the StorageFaults of the store that are not those of one blob."""
+    """The methods raise TargetFailed, and the store's StorageFaults except those of a single blob."""
 
     def __init__(self, files: TargetFiles, record: LocalRecord, source: StorageBackend) -> None:
         self._files, self._record, self._source = files, record, source

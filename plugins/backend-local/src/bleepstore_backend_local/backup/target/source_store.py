@@ -68,7 +68,7 @@ async def opened_source(options: Namespace) -> AsyncIterator[Source]:
 
 
 async def _join_node(options: Namespace, database: Path, stack: contextlib.AsyncExitStack) -> Services:
-    """Without a server this process would become the node, and the server could not start."""
+    """The server must run. Otherwise this process would become the node, and the server could not start."""
     if has_writer(database.with_name(f"{database.name}-writer")):
         services: Services = await stack.enter_async_context(options.open_store(shared=True))
         if services.metadata.attached:

@@ -57,7 +57,7 @@ def _size_with_log(database: Path) -> int:
 
 
 def remove_work_files(folder: Path) -> None:
-    """That includes journals, which SQLite would apply to the next copy. Raises OSError."""
+    """Journals are also removed, because SQLite would apply them to the next copy. Raises OSError."""
     for path in folder.glob("copy.*"):
         with contextlib.suppress(FileNotFoundError):
             os.truncate(path, 0)  # a thread may still have it open

@@ -47,7 +47,7 @@ def preview_addition(root: Path, folder: Path, *, is_node: bool = False) -> Addi
 
 
 def carry_out_addition(root: Path, folder: Path, *, is_node: bool = False) -> Addition:
-    """Like :func:`add_disk` with absolute paths, but returns what was done."""
+    """Add a disk like :func:`add_disk`, with absolute paths. Returns what was done."""
     preview_addition(root, folder, is_node=is_node)
     with list_lock(root), _locked_folder(folder):
         addition = plan_addition(root, folder, is_node=is_node)

@@ -50,7 +50,7 @@ async def check_room(disks: DiskSet, statuses: Sequence[DiskStatus], path: str) 
 
 
 def _room_of(disk: DiskStatus, first: DiskStatus) -> int:
-    """As for the choice of a disk, ``metadata.db`` is taken to be on the file system of ``root_dir``."""
+    """``metadata.db`` is assumed to be on the file system of ``root_dir``, as in the choice of a disk."""
     kept = kept_for_database(disk.size) if disk.file_system == first.file_system else 0
     return 0 if disk.write_fault else max(disk.free - kept, 0)
 

@@ -148,7 +148,7 @@ async def _record(options: Namespace, lost: LostObjects) -> None:
 
 
 def _losses(lost: LostObjects) -> str:
-    """Such as ``3 objects and parts of 1 unfinished upload``. Empty if nothing is lost."""
+    """A text such as ``3 objects and parts of 1 unfinished upload``. It is empty if nothing is lost."""
     objects, uploads = lost.count(uploads=False), lost.count(uploads=True)
     texts = (counted(objects, "object"), f"parts of {counted(uploads, 'unfinished upload')}")
     return " and ".join(text for text, number in zip(texts, (objects, uploads), strict=True) if number)

@@ -35,7 +35,7 @@ from bleepstore_backend_local.disks.moving.open_files import FileChanged, Target
 from bleepstore_backend_local.disks.moving.route import NoRoom, Route
 
 PARALLEL_MOVES = 4
-"""Without clients. A file system can sync several files at once."""
+"""Files that are moved at once while no client is active. A file system can sync several files at once."""
 BATCH_FILES = 32
 """Maximum number of small files that move together without clients. No move begins while this many files
 move, because the threads of several large batches would only compete for the interpreter."""

@@ -68,7 +68,7 @@ class OpenFile:
         self._folder_path = f"{disk.root}/blobs/{name[-2:]}"
         self.size = 0
         self.checksum = 0
-        """Of all bytes that :meth:`read` has returned since the start of the file."""
+        """The CRC of all bytes that :meth:`read` has returned since the start of the file."""
         self.is_intact = False
         """Whether these bytes match the checksums in the trailer."""
         self.label: bytes | None = None
@@ -84,7 +84,7 @@ class OpenFile:
         return await self.disk.call(self._locked, partial(step, *args, **kwargs))
 
     async def change(self, step: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """As :meth:`run`, for a method that writes."""
+        """Run a method that writes, like :meth:`run`."""
         return await self.disk.change(self._locked, partial(step, *args, **kwargs))
 
     def _locked(self, step: Callable[[], T]) -> T:
@@ -273,7 +273,7 @@ class FileGroup(Generic[F]):
         return await self._take(self.disk.call, [step])
 
     async def change(self, *steps: Callable[[F], object]) -> None:
-        """As :meth:`run`, for steps that write. A step begins after all files have taken the previous one."""
+        """Run steps that write. A step begins after all files have taken the previous one."""
         await self._take(self.disk.change, steps)
 
     async def discard(self) -> None:

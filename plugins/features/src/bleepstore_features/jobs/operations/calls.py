@@ -97,7 +97,7 @@ async def describe_job(x: Exchange, wait_cause: str = "") -> Reply:
 
 
 async def list_job_tasks(x: Exchange) -> Reply:
-    """With ``failed`` only failures. After its end, a job keeps only its first failures.
+    """List the tasks, or with ``failed`` only the failures. A finished job keeps only its first failures.
 
     Other users than the creator get none, because they may not be allowed to see the keys.
     """

@@ -23,7 +23,7 @@ HASHED_INLINE = 64 * 1024
 
 
 class ContentCheck:
-    """Its methods raise ClientError, and StorageFault if the version cannot be read."""
+    """The methods raise ClientError, and StorageFault if the version cannot be read."""
 
     def __init__(self, services: Services, destination: Destination, record: ObjectRecord, copy: str) -> None:
         """``copy``: the version id at the target."""

@@ -124,12 +124,12 @@ class CopyCheck:
         return await self._listed_version(key, version) is not None
 
     async def originals(self, copies: Sequence[Object]) -> Mapping[tuple[str, str], int]:
-        """For keys and version ids of the target, the seq at the source."""
+        """Map keys and version ids of the target to their seq at the source."""
         names = [(copy.key, copy.version or NULL_VERSION) for copy in copies]
         return await self.reads.originals(self.target.bucket, self.target.target, names)
 
     async def without_original(self, copies: Sequence[Object]) -> list[Object]:
-        """Those that only the target has. The id of a copy that is being sent is not in the ledger yet."""
+        """The copies that only the target has. A copy that is being sent is not in the ledger yet."""
         target, sending = self.target, set()
         for key in {copy.key for copy in copies}:
             queued = await self.reads.queued_versions(target.bucket, target.target, key)

@@ -39,7 +39,7 @@ _ACTIONS = {
     "ListServiceAccounts": "ListServiceAccounts",
     "ListAccessKeysBulk": "ListServiceAccounts",
 }
-"""By the name of a call, the actions of which one must be allowed."""
+"""The actions of each call. One of them must be allowed."""
 _FOR_READS = {"Effect": "Allow", "Action": "iam:*", "Resource": "*"}
 _FOR_CHANGES = {"Effect": "Allow", "Action": "iam:*", "NotResource": ROOT_KEYS}
 

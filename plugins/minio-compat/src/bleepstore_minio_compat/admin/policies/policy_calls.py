@@ -77,7 +77,7 @@ async def remove_policy(request: Request, iam: Iam) -> None:
 
 
 async def _versions(iam: Iam, arn: str) -> list[Json]:
-    """From the newest to the oldest; empty if the policy does not exist."""
+    """The versions, the newest first. The list is empty if the policy does not exist."""
     with ignored("NoSuchEntity"):
         return await iam.items("ListPolicyVersions", "Versions", PolicyArn=arn)
     return []

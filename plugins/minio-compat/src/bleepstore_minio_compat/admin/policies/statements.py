@@ -39,7 +39,7 @@ ALSO_GOVERNS = {
 }
 """Actions of MinIO that decide about requests for which AWS has other actions."""
 _ADMIN_RESOURCE = frozenset({"/"})
-"""At MinIO, the resource of an admin call."""
+"""The resource that an admin call has at MinIO."""
 _ACTION = re.compile(r"\*|\*:\*|(s3|admin|kms|sts):[a-zA-Z0-9*?]{1,128}")
 _WITHOUT_SOURCE = re.compile(r"(jwt|ldap|svc):.*|aws:groups", re.IGNORECASE)
 _VARIABLE = re.compile(r"\$\{([^${}]*+)\}")

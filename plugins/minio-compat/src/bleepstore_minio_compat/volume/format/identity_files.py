@@ -63,7 +63,7 @@ class Group:
 
 @dataclass(frozen=True, slots=True)
 class IdentityFiles:
-    """Its methods block. They return problems and do not raise."""
+    """The methods block. They return problems and do not raise."""
 
     volume: Volume
     kms_key: bytes | None = field(default=None, repr=False)

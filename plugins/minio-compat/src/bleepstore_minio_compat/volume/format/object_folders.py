@@ -30,7 +30,7 @@ _BACKUP = "xl.meta.bkp"
 @dataclass(slots=True)
 class _Folder:
     names: tuple[str, ...]
-    """From the root of the volume."""
+    """The path from the root of the volume."""
     entries: Iterator[tuple[str, int]]
     has_metadata: bool = False
     has_data: bool = False

@@ -28,7 +28,7 @@ _SYSTEM = ".minio.sys"
 
 @dataclass(frozen=True, slots=True)
 class Volume:
-    """Has no state, so threads can share it. Its methods raise no other error than `UnreadableError`."""
+    """Threads can share a volume, as it has no state. Its methods raise only `UnreadableError`."""
 
     root: Path
     has_plain_files: bool = False

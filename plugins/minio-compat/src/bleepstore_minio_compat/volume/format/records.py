@@ -42,7 +42,7 @@ class Checksum:
     algorithm: str
     """`CRC32`, `CRC32C`, `CRC64NVME`, `SHA1` or `SHA256`."""
     value: str
-    """As in `x-amz-checksum-*`: Base64, followed by `-N` if it is made from N parts' checksums."""
+    """The value of `x-amz-checksum-*`: Base64, followed by `-N` if it is made from N parts' checksums."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +52,7 @@ class Location:
     folder: tuple[str, ...] = ()
     inline: bytes | None = field(default=None, repr=False)
     file: tuple[str, ...] | None = None
-    """Only in the format `fs`: the plain file, or no names for an empty folder."""
+    """The plain file in the format `fs`, or no names for an empty folder. Other formats have `None`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +65,7 @@ class Version:
     """Why the version cannot be read. If it is set, the fields below have their defaults."""
     size: int = 0
     etag: str = ""
-    """Without quotes. In the format `fs`, it can be missing, outdated or random."""
+    """The ETag without quotes. In the format `fs`, it can be missing, outdated or random."""
     parts: tuple[Part, ...] = ()
     """Ascending by number, possibly with gaps. A single PUT has one part, or none in a plain file."""
     multipart: bool = False

@@ -13,7 +13,7 @@ T = TypeVar("T")
 MAX_PARTS = 10_000
 _MAX_MAP_ENTRIES = 100_000
 MAX_DOCUMENT_SIZE = 4 << 20
-"""For a value that may be nested. It limits the number of Python objects that one value becomes."""
+"""Maximum size of a value that may be nested. It limits the Python objects that one value becomes."""
 _CONTAINERS = {bytes([marker]) for marker in (*range(0x80, 0xA0), *range(0xDC, 0xE0))}
 
 

@@ -15,7 +15,7 @@ from bleepstore_minio_compat.volume.format.unpacking import MAX_PARTS, list_memb
 from bleepstore_minio_compat.volume.format.version_bytes import BLOCK_SIZE, stored_size
 
 MAX_ITEMS = 1_000_000
-"""Of all versions of an object. Each item takes about 20 times as many bytes in memory as in the file."""
+"""Maximum items in all versions of an object. Each is about 20 times as large in memory as in the file."""
 _OBJECT, _DELETE_MARKER = 1, 2
 _BODY_NAMES = {_OBJECT: "V2Obj", _DELETE_MARKER: "DelObj"}
 _FIELDS = {
@@ -135,7 +135,7 @@ def _is_multipart(version: Version) -> bool:
 
 
 def _data_folder_name(fields: Mapping[str, object]) -> str:
-    """Always a UUID, so it cannot lead out of the object's folder."""
+    """The name is always a UUID, so it cannot lead out of the object's folder."""
     name = member(fields, "DDir", bytes)
     if len(name) != 16:
         raise damaged("the name of the data folder is not a UUID")

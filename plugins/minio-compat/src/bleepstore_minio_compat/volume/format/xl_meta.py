@@ -28,7 +28,7 @@ _BIN_LENGTHS = {0xC4: 1, 0xC5: 2, 0xC6: 4}
 _MAGIC = b"XL2 "
 _FILE_VERSION = (1, 3)
 _HEADER_LENGTHS = {(2, 2): 5, (3, 2): 7, (3, 3): 7}
-"""By header version and body version."""
+"""The lengths by header version and body version."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -28,7 +28,7 @@ from bleepstore_backend_local.backup.target.schedule.child_run import ERROR, HAN
 
 COMMAND = "bleepstore_backend_local.backup.target.admin.job_command"
 MAX_STATES = 200
-"""Of one search."""
+"""Maximum number of states that one search returns."""
 MAX_MESSAGES = 20
 """A result has this many notes and findings."""
 MAX_PAUSE = 30

@@ -85,7 +85,7 @@ async def is_intact(store: Services, row: ObjectRecord, report: RetrievalReport)
 
 
 class ObjectCopy:
-    """Its methods raise Unreadable, and the errors of writes to an object store."""
+    """The methods raise Unreadable, and the errors of writes to an object store."""
 
     def __init__(
         self, store: Services, bucket: BucketRecord, report: RetrievalReport, *, overwrite: bool

@@ -28,7 +28,7 @@ class Choice(NamedTuple):
     """The key; or the folder, with its slash."""
     is_folder: bool
     owner: str
-    """Of the bucket in the point."""
+    """The owner of the bucket in the point."""
 
 
 def folder_of(wanted: Address) -> Address:

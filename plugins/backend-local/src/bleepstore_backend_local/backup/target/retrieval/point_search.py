@@ -43,7 +43,7 @@ def key_range(wanted: Address, *, is_exact: bool = False) -> dict[str, Any]:
 
 
 class PointSearch:
-    """Its methods raise CommandFailed, and the errors that :func:`opened_search` turns into it."""
+    """The methods raise CommandFailed, and the errors that :func:`opened_search` turns into it."""
 
     def __init__(self, files: TargetFiles, folder: Path, report: RetrievalReport) -> None:
         self.files, self.folder, self.report = files, folder, report

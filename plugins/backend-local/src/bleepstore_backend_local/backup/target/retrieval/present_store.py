@@ -34,7 +34,7 @@ _STATE = """SELECT c.size, c.etag FROM buckets b JOIN current c ON c.bucket_id =
 
 
 class PresentStore:
-    """Its answers are only hints. Without a database that this user can read, it has none."""
+    """The answers are only hints. There are none if this user cannot read a database."""
 
     def __init__(self, options: Namespace, connection: sqlite3.Connection | None) -> None:
         self._options, self._connection = options, connection

@@ -67,7 +67,7 @@ def _text_of(error: Exception) -> str:
 
 
 class RetrievalRun:
-    """Its methods raise CommandFailed, and the errors of the store and of a search."""
+    """The methods raise CommandFailed, and the errors of the store and of a search."""
 
     _bucket: BucketRecord
     _copy: ObjectCopy

@@ -43,7 +43,7 @@ from bleepstore_backend_local.backup.target.upkeep.resent_files import forget_re
 from bleepstore_backend_local.backup.target.upkeep.spot_check import note_oldest, odd_blobs
 
 GRACE = DAY
-"""For so long, a file that no point names may be that of a run that has not ended."""
+"""A file that no point names is kept this long, because it may belong to an unfinished run."""
 DEFAULT_SHARE = (1, 30)
 _FAULTS = (TargetFailed, StorageFault, MetadataUnavailable, OSError, sqlite3.Error)
 
@@ -173,7 +173,7 @@ class Upkeep:
         unproven: Point | None = None,
         odd: Sequence[bytes] = (),
     ) -> bool:
-        """With ``before``, also delete. Returns whether it has. ``unproven``: the newest of a full target."""
+        """Delete only if ``before`` is set; return whether it did. ``unproven``: a full target's newest."""
         record, now, reported = self._record, _now(), ReportedFiles(self._record.folder)
         with blob_tables(record) as tables, self._reads.lifted(when=unproven is not None):
             shares, due = self._shares_since("checked", now), self._shares_since("queued", now)

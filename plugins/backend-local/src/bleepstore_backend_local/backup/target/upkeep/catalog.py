@@ -26,7 +26,7 @@ class Listing(NamedTuple):
 
     points: Mapping[int, Listed]
     bases: Mapping[str, Listed]
-    """By the names of their files."""
+    """The bases by the names of their files."""
     strays: Mapping[str, int]
     """The sizes of the files that are none of these and no valid marks, by name."""
     judged: Mapping[Listed, bool | None]
@@ -81,7 +81,7 @@ async def _is_valid(files: TargetFiles, name: str) -> bool:
 
 class Catalog(NamedTuple):
     points: Sequence[Point]
-    """Those whose description can be read, oldest first."""
+    """The points whose description can be read, oldest first."""
     unreadable: Mapping[int, BlobMissing | Damaged]
 
     @classmethod

@@ -121,7 +121,7 @@ async def _check_point(files: TargetFiles, options: Namespace, folder: Path) -> 
 
 
 async def _unreadable(files: TargetFiles, options: Namespace) -> tuple[int, str, Findings] | None:
-    """For a restore it is an error if the requested point cannot be read. Here it is a finding."""
+    """A check reports an unreadable point as a finding, while a restore fails with an error."""
     listed = await listed_points(files)
     number = max(listed, default=0) if options.number is None else options.number
     if (

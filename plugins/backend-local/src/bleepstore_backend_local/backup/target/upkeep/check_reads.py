@@ -22,7 +22,7 @@ DAILY_LIMIT = 100_000_000
 
 
 class CheckReads:
-    """Its methods return the fault of a file, or an empty text. They raise TargetFailed."""
+    """The methods return the fault of a file, or an empty text. They raise TargetFailed."""
 
     def __init__(self, files: TargetFiles, record: LocalRecord, now: int, limit: float) -> None:
         """``limit``: bytes a day, which may be infinite."""

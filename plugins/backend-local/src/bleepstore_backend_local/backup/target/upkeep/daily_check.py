@@ -23,11 +23,11 @@ from bleepstore_backend_local.blobs.blob_paths import is_blob_name
 MAX_TRACED = 100_000
 """With this many bad blobs, all points count as incomplete."""
 MAX_NAMED = 12
-"""Of the numbers and ranges in a finding."""
+"""Maximum numbers and ranges of points that a finding names."""
 
 
 def shares_since(checked: int | None, now: int, share: tuple[int, int]) -> list[int]:
-    """Of 256 shares of the files, those of the days after the last check. ``share``: a day's fraction.
+    """The shares of the files, out of 256, for the days since the last check. ``share``: a day's fraction.
 
     The date chooses them, so nodes need not agree on a position.
     """
@@ -44,7 +44,7 @@ def queue_blobs(tables: BlobTables, shares: Collection[int]) -> None:
 
 
 class DailyCheck:
-    """Its methods raise TargetFailed."""
+    """The methods raise TargetFailed."""
 
     def __init__(
         self, files: TargetFiles, tables: BlobTables, source: Source, reads: CheckReads, listing: Listing
@@ -103,7 +103,7 @@ class DailyCheck:
         self.broken |= faults
 
     def _files_of(self, points: Sequence[Point]) -> list[str]:
-        """Those that are listed, and not known to be broken."""
+        """The files of the points that are listed, and not known to be broken."""
         names = dict.fromkeys(name for point in points for name in (point.file, point.base_file))
         return [name for name in names if name in self._sizes and name not in self.broken]
 

@@ -64,7 +64,7 @@ def _periods(points: Sequence[Point]) -> list[list[Point]]:
 
 
 def _later_days(points: Sequence[Point]) -> dict[int, int]:
-    """For the number of each point, the number of other days on which later points were made."""
+    """Map the number of each point to the number of other days on which later points were made."""
     days, counts = set[int](), {}
     for point in reversed(points):
         days.add(day_of(point))

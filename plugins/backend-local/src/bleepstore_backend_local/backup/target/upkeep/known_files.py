@@ -31,7 +31,7 @@ class KnownFiles:
         self.lost: set[int] = set(noted.get("lost", ())) - {0}  # release 0.5 misreads eleven digits
         """The numbers of the points that are missing, although they have not expired and were not removed."""
         self.judged = {Listed(*file): belongs for file, belongs in noted.get("judged", ())}
-        """That of the last listing."""
+        """Whether each base and mark of the last listing belongs to the target."""
 
     async def compare(self, files: TargetFiles, listing: Listing) -> None:
         """Note the present files."""
