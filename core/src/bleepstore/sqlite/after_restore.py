@@ -21,7 +21,7 @@ from bleepstore.sqlite.restore_notes import LAST_RESTORE, note_name
 from bleepstore.sqlite.schema import migrate
 
 JUMP_WITHOUT_CLOCK = 10**10
-"""Added to a sequence number that is ahead of the clock."""
+"""The step for a sequence number that is ahead of the clock."""
 MAX_SEQ, MAX_TIME = 1 << 62, 1 << 46
 """Higher values are damaged."""
 SHOWN_JOBS = 20
@@ -37,7 +37,7 @@ class WaitingJob(NamedTuple):
 
     id: str
     operation: str
-    """Such as ``S3DeleteObject``."""
+    """The name of its operation, such as ``S3DeleteObject``."""
     left: int | None
     """The number of tasks that have not run. ``None``: its list of objects is incomplete."""
 

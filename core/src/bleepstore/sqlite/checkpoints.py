@@ -30,12 +30,12 @@ from bleepstore.sqlite.schema import connect
 from bleepstore.storage.disk_files import sync_file
 
 LOG_PAGES = 4000
-"""Pages (16 MiB) after which the log is to be reset."""
+"""The log is reset after this many pages (16 MiB)."""
 INTERVAL = PAUSE = 0.25  # with its old name
 """Seconds between two checkpoints, while there are commits: a page that changes often is written to the
 database only once in that time."""
 SHORT = 0.02
-"""Seconds: during a shorter checkpoint only few commits arrive."""
+"""Only a few commits arrive during a checkpoint that takes fewer seconds than this."""
 MAX_ATTEMPTS = 5
 """Checkpoints in a row after which the writer must copy the rest, however much it is."""
 LAST_ATTEMPTS = 20
@@ -105,7 +105,7 @@ class Checkpoints:
     """Runs all checkpoints of the database to which the connection ``writing`` writes."""
 
     def __init__(self, path: Path, writing: sqlite3.Connection, reserve: DiskReserve) -> None:
-        """``reserve``: is given up if the database cannot grow."""
+        """The ``reserve`` is given up if the database cannot grow."""
         self._writing = writing
         self._reserve = reserve
         writing.execute("PRAGMA wal_autocheckpoint = 0")
@@ -125,7 +125,6 @@ class Checkpoints:
         """How often the writer still tries to checkpoint the rest. Readers of older states can prevent it."""
         self._failing = False
         self._scarce = self._has_little_room()
-        """Whether the disk has little free space."""
         if self._scarce and self._growth() > 0:
             # A killed server has left its log, and its reserve was deleted. Deletions must not fill that
             # space with more log, or the database could never grow enough for a checkpoint.
@@ -143,7 +142,7 @@ class Checkpoints:
         self._connection.close()
 
     def committed(self) -> None:
-        """Called by the writer after each COMMIT, before the next transaction."""
+        """The writer calls this after each COMMIT, before the next transaction."""
         if self._commits == 0:
             self._note.folded()
         self._commits += 1
@@ -211,7 +210,7 @@ class Checkpoints:
                 delay = 0.0  # continue at once with the newer commits, which takes less time
 
     def _data_version(self) -> int | None:
-        """``None`` if the database cannot be read. The next checkpoint then reports the error."""
+        """Returns ``None`` if the database cannot be read. The next checkpoint then reports the error."""
         try:
             return int(self._connection.execute("PRAGMA data_version").fetchall()[0][0])
         except sqlite3.Error:

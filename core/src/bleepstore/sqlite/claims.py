@@ -61,7 +61,10 @@ def claimed(lock: Path) -> Iterator[None]:
 
 @contextlib.contextmanager
 def claimed_by_command(lock: Path) -> Iterator[None]:
-    """For a command that takes no lock, because it works next to a server if locks do. Raises OSError."""
+    """Claim the folder if its locks do not work, for a command that takes no lock. Raises OSError.
+
+    If locks work, such a command can run next to a server.
+    """
     check_unclaimed(lock)
     needs_claim = lock.exists() and not has_working_locks(lock.parent)
     with claimed(lock) if needs_claim else contextlib.nullcontext():

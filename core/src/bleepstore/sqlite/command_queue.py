@@ -1,6 +1,6 @@
 """The queue of commands, in the order in which all processes submitted them.
 
-Of two writes of a key the later one wins, even if this process was paused and then read them in the wrong
+The later of two writes of a key wins, even if this process was paused and then read them in the wrong
 order. A command that arrives after newer ones were passed on is refused. The size of the queue is limited.
 
 If more commands wait than a group takes, accounts take turns. The commands of each account keep their order.
@@ -40,8 +40,6 @@ _SUBMITTED = attrgetter("submitted")
 
 @dataclass(slots=True, eq=False)
 class QueuedCommand:
-    """A command with its result."""
-
     command: Command
     future: asyncio.Future[Any]
     weight: int
@@ -94,7 +92,7 @@ class CommandQueue:
     """The error message of commands that time out."""
 
     def __init__(self, queue_bytes: int = QUEUE_BYTES, *, concurrency: int = 1) -> None:
-        """``concurrency``: maximum number of groups that run at once."""
+        """At most ``concurrency`` groups run at once."""
         self._loop: asyncio.AbstractEventLoop
         self._bound = queue_bytes
         self._free = concurrency
@@ -105,7 +103,7 @@ class CommandQueue:
         self._waiting = 0
         """Bytes of all commands without an answer."""
         self._waiting_of: dict[str, int] = {}
-        """The same by account, for those that have any."""
+        """These bytes by account. An account without such commands has no entry."""
         self._newest = 0.0
         """Submission time of the newest command."""
         self._in_order = True
@@ -120,7 +118,6 @@ class CommandQueue:
         self._ended = False
 
     def start(self) -> None:
-        """Start on the running event loop."""
         self._loop = asyncio.get_running_loop()
         self._idle = asyncio.Event()
         self._idle.set()
@@ -215,7 +212,6 @@ class CommandQueue:
             self._next()
 
     def answer(self, jobs: list[QueuedCommand]) -> None:
-        """Answer the callers of a group."""
         self._under_way.remove(jobs)
         for job in jobs:
             self._forget(job)

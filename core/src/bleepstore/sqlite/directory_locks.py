@@ -176,7 +176,6 @@ def take_role(path: Path) -> IO[bytes] | None:
 
 
 def has_writer(path: Path) -> bool:
-    """Whether a process has the writer role."""
     with contextlib.suppress(OSError), path.open("rb") as file:
         return is_locked(file)
     return False

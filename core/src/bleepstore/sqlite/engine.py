@@ -84,7 +84,7 @@ class SqliteEngine(SqliteReads):
     """Metadata in one SQLite file, written by one process and read by all workers."""
 
     def __init__(self, path: Path, *, durable: bool = True, token: str | None = None) -> None:
-        """``token``: processes with the same token share the directory (default: from the environment)."""
+        """Processes with the same ``token`` share the directory. The default is from the environment."""
         self._path = path
         self._durable = durable
         self._token = token or directory_locks.server_token()
@@ -158,7 +158,6 @@ class SqliteEngine(SqliteReads):
         self._watch = asyncio.create_task(self._keep_writer(), name="writer-role")
 
     async def _admit(self) -> None:
-        """Lock the data directory for this server."""
         directory_locks.check_store(self._beside("server"), self._token)
         check_unclaimed(self._beside("server"))  # the reserve of a running server must stay
         DiskReserve.clear(self._beside("reserve"))

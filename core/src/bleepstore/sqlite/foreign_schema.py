@@ -82,7 +82,7 @@ def check_schema(database: Path) -> Sequence[ForeignObject]:
 
 
 def _read_schema(database: Path, *, with_limits: bool) -> Sequence[ForeignObject] | None:
-    """``None`` if the schema is damaged."""
+    """Returns ``None`` if the schema is damaged."""
     uri = f"{file_uri(database)}?mode=ro&immutable=1"
     with contextlib.closing(sqlite3.connect(uri, uri=True)) as connection:
         if with_limits:

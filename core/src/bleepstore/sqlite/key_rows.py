@@ -63,7 +63,7 @@ class KeyRow(NamedTuple):
 
 
 def query_of(database: sqlite3.Connection) -> Query:
-    """For commands, whose event loop may block."""
+    """The query blocks the event loop, so only command-line tools may use it."""
 
     async def query(statement: str, values: Any) -> Sequence[Any]:
         return database.execute(statement, values).fetchall()
@@ -72,7 +72,7 @@ def query_of(database: sqlite3.Connection) -> Query:
 
 
 async def read_keys(query: Query, directory: Path | None) -> list[KeyRow]:
-    """The keys in the order of their creation. ``directory``: that of the store, for the results of tests."""
+    """The keys in the order of their creation. The store's ``directory`` has the results of tests."""
     if not await query("SELECT 1 FROM sqlite_master WHERE name = 'keys'", ()):
         return []
     keys, checksums = {}, {}
@@ -93,7 +93,7 @@ def _text(value: bytes | None) -> str:
 def judge_keys(
     keys: Mapping[DataKey, int], checksums: Mapping[str, str], directory: Path | None
 ) -> list[KeyRow]:
-    """``keys``: with their ``seq``, and in its order. ``checksums``: those of the database, by id."""
+    """``keys`` has each key's ``seq``, and is sorted by it. ``checksums`` has the stored ones, by key id."""
     stored = _compare(keys, checksums)
     if len(keys) == len(checksums) and all(state == "intact" for state in stored):
         return [KeyRow(key, "intact", checksums[key.id], seq=seq) for key, seq in keys.items()]

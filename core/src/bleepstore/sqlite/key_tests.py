@@ -50,7 +50,7 @@ class KeyTests:
         settings: EncryptionSettings,
         provider: Callable[[str], KeyProvider] | None = None,
     ) -> None:
-        """``storages``: where the blobs are. Without ``provider``, no key service is asked."""
+        """The blobs are in ``storages``. Without ``provider``, no key service is asked."""
         self._query, self._storages = query, storages
         self._local, self._provider = LocalProvider(settings), provider
 

@@ -34,8 +34,6 @@ def identity(file: str | Path) -> tuple[int, int] | None:
 
 
 class DatabasePath:
-    """The path of an open database."""
-
     def __init__(self, path: Path) -> None:
         self._path = path
         self._identity: tuple[int, int] | None = None

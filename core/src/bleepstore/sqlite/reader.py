@@ -183,7 +183,7 @@ class Reader:
             raise self._unavailable(error) from error
 
     def check_where(self, table: str, where: str, values: Any) -> None:
-        """The same for :func:`seals.check_where`."""
+        """Raises MetadataDamaged. See :func:`seals.check_where`. Call it after the read, for few rows."""
         try:
             check_where(self._connection, table, where, values)
         except sqlite3.Error as error:

@@ -219,7 +219,6 @@ class SqliteReads(MetadataEngine):
         return marked_keys(await self.key_rows())
 
     async def key_rows(self) -> Sequence[KeyRow]:
-        """The data keys with their states."""
         if self._reader.feature_level() < ENCRYPTION_LEVEL:
             return ()
         from bleepstore.sqlite.key_rows import read_keys
@@ -227,7 +226,6 @@ class SqliteReads(MetadataEngine):
         return await read_keys(self._reader.rows, self._path.parent)
 
     async def scan_rows(self, query: str, values: Any) -> Sequence[Any]:
-        """All rows of a query that can take seconds."""
         return await self._scan.rows(query, values)
 
     async def object(

@@ -1,4 +1,7 @@
-"""Converts rows of the database to records and back."""
+"""Converts rows of the database to records and back.
+
+``bucket_record`` takes a row of ``BUCKET_COLUMNS``, and so on. ``load_NAME`` is the inverse of ``dump_NAME``.
+"""
 
 from __future__ import annotations
 
@@ -80,7 +83,7 @@ READ_INLINE = f"SELECT crc, data FROM inline WHERE {_INLINE_ROW}"
 DELETE_INLINE = f"DELETE FROM inline WHERE {_INLINE_ROW}"
 JOIN_INLINE = """LEFT JOIN inline x ON {0} AND x.blob = c.blob
     LEFT JOIN inline i ON i.rowid = x.rowid AND +i.blob = c.blob"""
-"""The same for the rows ``c`` that fulfil a condition."""
+"""Joins the inline bytes to the rows ``c`` that fulfil a condition. It also compares the name in the row."""
 HIDDEN_NULL = f"""
     SELECT 1 FROM (SELECT seq FROM history_seals WHERE bucket_id = ?1 AND key = ?2 ORDER BY seq LIMIT 1000) s
     WHERE NOT EXISTS (SELECT 1 FROM history
@@ -101,7 +104,6 @@ classes with keywords. Such a record has no defaults, and ``frozen`` is only che
 
 
 def bucket_record(row: Sequence[Any]) -> BucketRecord:
-    """A row of :data:`BUCKET_COLUMNS`."""
     identity, name, owner, region, created, acl, documents = row
     return BucketRecord(
         id=identity,
@@ -115,7 +117,6 @@ def bucket_record(row: Sequence[Any]) -> BucketRecord:
 
 
 def object_record(row: Sequence[Any], data: bytes | None = None) -> ObjectRecord:
-    """A row of :data:`OBJECT_COLUMNS`."""
     record = _new(ObjectRecord)
     (
         record.bucket,
@@ -137,7 +138,6 @@ def object_record(row: Sequence[Any], data: bytes | None = None) -> ObjectRecord
 
 
 def upload_record(row: Sequence[Any]) -> UploadRecord:
-    """A row of :data:`UPLOAD_COLUMNS`."""
     completed: Committed | None = None if row[9] is None else decode(row[9])
     properties = load_properties(row[12:])
     return UploadRecord(
@@ -157,13 +157,11 @@ def upload_record(row: Sequence[Any]) -> UploadRecord:
 
 
 def lock_record(row: Sequence[Any]) -> Lock:
-    """A row of :data:`LOCK`."""
     mode, until, hold = row
     return Lock(mode=mode, until=until, hold=None if hold is None else hold == 1)
 
 
 def part_record(row: Sequence[Any]) -> PartRecord:
-    """A row of :data:`PART_COLUMNS`."""
     number, size, etag, modified, checksum = row
     return PartRecord(
         number=number, size=size, etag=etag, modified=modified, checksum=load_checksum(checksum)
@@ -171,7 +169,6 @@ def part_record(row: Sequence[Any]) -> PartRecord:
 
 
 def data_key_record(row: Sequence[Any]) -> DataKey:
-    """A row of :data:`KEY_COLUMNS`."""
     return DataKey(**dict(zip(KEY_COLUMNS.split(", "), row, strict=True)))
 
 
@@ -182,7 +179,6 @@ def key_checksum(key: DataKey) -> str:
 
 
 def garbage_record(row: Sequence[Any]) -> Garbage:
-    """A row of :data:`GARBAGE_COLUMNS`."""
     seq, blob, token, handle, bucket, key = row
     upload = None
     if handle is not None:
@@ -191,7 +187,6 @@ def garbage_record(row: Sequence[Any]) -> Garbage:
 
 
 def intent_record(row: Sequence[Any]) -> Intent:
-    """A row of :data:`INTENT_COLUMNS`."""
     reservation, bucket, bucket_name, key, holder, fingerprint, token, seq, at, command = row
     return Intent(
         reservation=reservation,
@@ -235,7 +230,6 @@ def usage_values(owner: str, bucket: int) -> dict[str, str | int]:
 
 
 def usage_record(owner: str, bucket: int, row: Sequence[Any]) -> Usage:
-    """A row of :data:`USAGE`."""
     objects, size, parts, part_bytes, max_objects, max_bytes = row
     return Usage(
         owner=owner,
@@ -255,7 +249,6 @@ def dump_properties(properties: ObjectProperties) -> tuple[str, bytes | None, by
 
 
 def load_properties(columns: Sequence[Any]) -> ObjectProperties:
-    """The inverse of :func:`dump_properties`."""
     properties = _new(ObjectProperties)
     properties.owner, properties.acl, properties.tags, attributes = columns
     properties.attributes, properties.lock = load_attributes(attributes), None
@@ -294,7 +287,6 @@ def dump_attributes(attributes: Attributes) -> str:
 
 
 def load_attributes(text: str) -> Attributes:
-    """The inverse of :func:`dump_attributes`."""
     items, _ = _scan(text, 0)
     attributes = _new(Attributes)
     attributes.headers, attributes.metadata, attributes.storage_class = items[0], items[1], items[2]
@@ -313,7 +305,6 @@ def dump_checksum(checksum: Checksum | None) -> str | None:
 
 
 def load_checksum(text: str | None) -> Checksum | None:
-    """The inverse of :func:`dump_checksum`."""
     if text is None:
         return None
     algorithm, kind, value = text.split(" ")

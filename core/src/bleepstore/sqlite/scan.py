@@ -52,11 +52,10 @@ if TYPE_CHECKING:
     import aiosqlite
 
 PAGE = 10_000
-"""Rows per page."""
 MAX_NAMED = 1000
 """Maximum number of damaged rows that a scrub names."""
 NICENESS = 10
-"""Of the threads of searches and reports: see nice(2)."""
+"""The threads of searches and reports run with this niceness: see nice(2)."""
 
 _KEYS: dict[str, dict[str, Any]] = {
     "inline": {"blob": ""},
@@ -117,8 +116,6 @@ _MISSING_OVERHEAD = f"""
 
 
 class Scan:
-    """The scans of one process."""
-
     def __init__(self, path: Path, *, records_damage: bool = False) -> None:
         self._path = path
         self._records_damage = records_damage
@@ -212,7 +209,7 @@ class Scan:
             return list(await connection.execute_fetchall(query, values))
 
     async def rows_in_turn(self, query: str, values: Any) -> list[Any]:
-        """:meth:`rows` for queries that clients can cause: accounts share a few threads for them."""
+        """Run a query that clients can cause. Accounts share a few threads for such queries."""
         async with self._counting:
             return await self.rows(query, values)
 
@@ -238,7 +235,7 @@ class Scan:
                     yield InlineBlob(name=name, size=length, whole=False)
 
     async def damaged_inline(self, limit: int) -> Sequence[str]:
-        """The faulty ones of :meth:`inline_blobs`. It is faster, but holds a snapshot: use it on a copy."""
+        """Finds the faults of :meth:`inline_blobs` faster, but holds a read transaction: use it on a copy."""
         absent = "t.inline AND NOT EXISTS (SELECT 1 FROM inline i WHERE i.blob = t.blob)"
         queries = [f"SELECT blob FROM {table} t WHERE {absent}" for table in _SIZES]
         queries.append("SELECT blob FROM inline WHERE crc32(CAST(data AS BLOB)) IS NOT crc LIMIT ?")
@@ -249,7 +246,7 @@ class Scan:
         return {blob for (blob,) in await self.rows(_KNOWN, (json.dumps(list(blobs)),))}
 
     async def known_for_certain(self, blobs: Sequence[str]) -> set[str]:
-        """:meth:`known`. Raises MetadataDamaged if a damaged row may reference one of the other blobs."""
+        """Call :meth:`known`. Raises MetadataDamaged if a damaged row may reference an unknown blob."""
         from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows_in_steps
 
         known = await self.known(blobs)

@@ -70,7 +70,7 @@ class Shrinking:
     """Returns the free pages above ``SPARE_PAGES`` to the disk, while this process has the writer role."""
 
     def __init__(self, path: Path, connection: sqlite3.Connection, apply: Callable[..., Awaitable[int]]):
-        """``connection``: can write, and is used by nothing else. ``apply`` runs a command."""
+        """``connection`` can write, and nothing else uses it. ``apply`` runs a command."""
         connection.execute("PRAGMA wal_autocheckpoint = 0")  # only ``checkpoints`` runs checkpoints
         self._path = path
         self._connection = connection

@@ -43,7 +43,7 @@ def why_read_only(database: Path) -> str | None:
 
 
 class SnapshotEngine(SqliteReads):
-    """For command-line tools that only read. No server can start with it."""
+    """An engine for command-line tools that only read. No server can start with it."""
 
     is_writer = False
     fresh = False
@@ -53,7 +53,7 @@ class SnapshotEngine(SqliteReads):
     """A file with the whole database, from :meth:`attach` until :meth:`stop`."""
 
     def __init__(self, path: Path, why: str, *, is_checked: bool = False, durable: bool = True) -> None:
-        """``why``: the reason why no server may write to it.
+        """``why`` is the reason why no server may write to the store.
 
         ``is_checked``: if it is a backup, the caller has checked its files and its schema.
 

@@ -34,7 +34,6 @@ def configured_buckets(settings: Settings) -> Collection[str]:
 
 
 def lock_path(database: Path) -> Path:
-    """The file that a server locks."""
     return _next_to(database, "server")
 
 

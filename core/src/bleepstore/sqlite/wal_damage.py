@@ -66,7 +66,7 @@ def check_log(database: Path, *, durable: bool) -> None:
 
 
 def check_log_unless_served(database: Path, *, durable: bool) -> None:
-    """For commands that open the database without an engine. A running server has checked its log."""
+    """Commands call this before they open the database directly. A running server has checked its log."""
     role = database.with_name(f"{database.name}-writer")
     if has_writer(role):
         return

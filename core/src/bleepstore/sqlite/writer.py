@@ -169,8 +169,7 @@ class Writer(CommandQueue):
     def _relieve(self, jobs: list[QueuedCommand], error: Exception, *, relieved: bool) -> None:
         """The disk is full and nothing was changed: apply only the commands that free space.
 
-        For these, give up the reserve and reuse the space of the write-ahead log. ``relieved``: both were
-        done.
+        They get the space of the reserve and of the write-ahead log. ``relieved``: they already have it.
         """
         fault = MetadataFull(str(error))
         freeing = self._freeing(jobs, fault)

@@ -56,7 +56,6 @@ def copy(transaction: Transaction, source: Place, target: Place) -> None:
 
 
 def drop(transaction: Transaction, place: Place) -> None:
-    """Delete the annotations of a version."""
     db = transaction.connection
     check(db, "annotations", *place)
     values = db.execute(

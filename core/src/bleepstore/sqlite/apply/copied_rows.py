@@ -34,10 +34,10 @@ _PAGE = f"""
 _PLAIN_PAGE = """SELECT max(key), count(*), max(parts OR segments IS NOT NULL) FROM (
     SELECT key, parts, segments FROM current WHERE bucket_id = :source AND key > :cursor AND key <= :last
     ORDER BY key LIMIT :rows)"""
-"""The same result in much less time, if the last column is false and the bucket has no annotations."""
+"""A much faster ``_PAGE``. It is valid if the last column is false and the bucket has no annotations."""
 _STORED_SIZE = f"""size + CASE WHEN json_valid(attributes) AND json_extract(attributes, '$[4][1]')
     THEN {TAG} * ((size + {BLOCK - 1}) / {BLOCK}) ELSE 0 END"""
-"""The same as :func:`bleepstore.metadata.encryption.stored_size`."""
+"""The SQL form of :func:`bleepstore.metadata.encryption.stored_size`."""
 _SHARE = f"""INSERT INTO blobs (id, size, kind, refs) SELECT blob, {_STORED_SIZE}, inline, 2 {_ROWS}
     AND blob IS NOT NULL ON CONFLICT (id) DO UPDATE SET refs = refs + 1"""
 _OWNER_MAY_READ = """json_valid(CAST(acl AS TEXT))

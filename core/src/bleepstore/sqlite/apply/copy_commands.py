@@ -157,7 +157,6 @@ def has_ample_room(account: Usage, objects: int, size: int) -> bool:
 
 
 def is_running(transaction: Transaction, target: int) -> bool:
-    """Whether the rows of a snapshot or a fork are still being copied."""
     check(transaction.connection, "bucket_copies", target)
     query = "SELECT 1 FROM bucket_copies WHERE target = ?"
     return transaction.connection.execute(query, (target,)).fetchone() is not None

@@ -134,7 +134,7 @@ def properties(
 
 
 def find_source(transaction: Transaction, source: c.Source, encryption: Encryption | None) -> CurrentRow:
-    """The version that a copy request read. ``encryption``: that of the copy, which shares its blobs.
+    """The version that a copy request read. ``encryption`` belongs to the copy, which shares its blobs.
 
     Raises Refused SOURCE_CHANGED if it was deleted, if the request named no version and a newer one exists,
     or if its blobs have another key, as after RekeyVersion.

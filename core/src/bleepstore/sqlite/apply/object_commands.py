@@ -234,7 +234,6 @@ def _named(transaction: Transaction, command: c.PutObjectDocument, key: bytes) -
 
 
 def lock_version(transaction: Transaction, command: c.LockVersion) -> None:
-    """Set the retention or the legal hold of a version."""
     bucket, key = command.bucket, command.key.encode()
     facts, found = transaction.facts(bucket), key_versions.find_state(transaction, bucket, key, command.seq)
     if not facts.locked:

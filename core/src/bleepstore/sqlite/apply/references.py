@@ -160,7 +160,6 @@ def shared_row(
 
 
 def drop_part(connection: sqlite3.Connection, seq: int, segments: int, number: int) -> None:
-    """Release and remove one part of a list."""
     for table in LIST_COLUMNS:
         check(connection, table, segments, number)
     rows = connection.execute(
@@ -173,7 +172,6 @@ def drop_part(connection: sqlite3.Connection, seq: int, segments: int, number: i
 
 
 def drop_list(connection: sqlite3.Connection, seq: int, segments: int) -> None:
-    """Release and remove a whole list."""
     drop_bytes(connection, seq, segments)
     check(connection, "parts", segments)
     connection.execute("DELETE FROM parts WHERE list = ?", (segments,))

@@ -73,7 +73,7 @@ def walk_existing(transaction: Transaction, command: c.WalkExisting) -> bool:
 def _queue_existing(
     transaction: Transaction, command: c.WalkExisting, version: replication_queue.Version, *, again: bool
 ) -> None:
-    """``again``: the target has lost its copies."""
+    """Queue a version that the walk has reached, if needed. ``again``: the target has lost its copies."""
     db, rules = transaction.connection, transaction.facts(command.bucket).rules
     rule = None if rules is None else rules.for_target(command.target, version.key, version.properties)
     if rule is None:

@@ -132,6 +132,5 @@ def version_removed(transaction: Transaction, bucket: int, key: bytes, seq: int,
 
 
 def check_entries(transaction: Transaction, *place: int | bytes | str) -> None:
-    """Check the rows of a version in the queue and in the ledger."""
     for table in ("replication_queue", "replication_ledger"):
         check(transaction.connection, table, *place)

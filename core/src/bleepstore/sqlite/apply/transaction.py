@@ -37,8 +37,6 @@ _CURRENT = f"""SELECT seal({SEALED["current"].columns})
 
 
 class Facts(NamedTuple):
-    """Facts about a bucket that commands need."""
-
     name: str
     versioning: str | None
     """``Enabled`` or ``Suspended``; ``None``: it never had versioning."""
@@ -194,7 +192,6 @@ class Transaction:
         )
 
     def document(self, bucket: int, name: str) -> bytes | None:
-        """One document of a bucket."""
         check(self.connection, "bucket_documents", bucket, name)
         row = self.connection.execute(
             "SELECT body FROM bucket_documents WHERE bucket_id = ? AND name = ?", (bucket, name)
@@ -309,7 +306,6 @@ class Transaction:
             db.execute("DELETE FROM watched_events WHERE bucket_id = ? AND number <= ?", (bucket, surplus))
 
     def put_inline(self, blob: str, data: bytes) -> None:
-        """Store the bytes of a small blob in the database."""
         self.connection.execute(
             "INSERT INTO inline (blob, crc, data) VALUES (?, ?, ?)", (blob, crc32(data), data)
         )

@@ -113,7 +113,7 @@ def complete_upload(transaction: Transaction, command: c.CompleteUpload) -> Comm
 
 
 def abort_upload(transaction: Transaction, command: c.AbortUpload) -> None:
-    """Delete an upload with its parts; of a completed upload only its row."""
+    """Delete an upload with its parts. If it is completed, delete only its row."""
     db, key = transaction.connection, command.key.encode()
     deleted = upload_parts.deleted_bucket(db, command.bucket)
     name = deleted or transaction.facts(command.bucket).name

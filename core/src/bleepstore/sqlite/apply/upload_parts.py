@@ -34,8 +34,7 @@ from bleepstore.sqlite.rows import (
 MAX_DELETED_UPLOADS = MOST_UPLOADS = 100  # with its old name
 MAX_NUMBER = 10_000
 MAX_DELETED_PARTS = MOST_PARTS = 1000  # with its old name
-"""Maximum numbers of uploads and parts that DeleteBucket deletes at once, because other commands wait for
-it."""
+"""DeleteBucket deletes at most this many uploads and parts at once, because other commands wait for it."""
 
 
 def create(connection: sqlite3.Connection, seq: int, command: c.CreateUpload) -> UploadRecord:
@@ -149,7 +148,7 @@ def adopt(
 def replace_parts(
     connection: sqlite3.Connection, seq: int, upload: UploadRecord, runs: Sequence[tuple[int, int]]
 ) -> int:
-    """Native layout: delete the bytes of all parts, because the object has its own blob.
+    """Delete the bytes of all parts, because an object of native layout has its own blob.
 
     The rows in ``parts`` stay for the parts in ``runs``. Returns how many they are.
     """

@@ -18,13 +18,11 @@ from bleepstore.sqlite.ddl.copy_tables import RESERVED
 from bleepstore.sqlite.rows import OVERHEAD, USAGE, usage_record, usage_values
 
 GAINING = 8
-"""Maximum number of buckets with gains in ``state``. One more, and all gains are added to the rows in
-``usage``."""
+"""If more buckets than this have gains in ``state``, all gains are added to the rows in ``usage``."""
 MAX_BUCKETS = MOST_BUCKETS = 10_000  # with its old name
 """Maximum number of buckets whose quotas are cached."""
 MAX_ROWS = MOST_ROWS = 2000  # with its old name
-"""Maximum number of versions and uploads whose overhead SetQuota counts itself. The rest is counted in the
-background."""
+"""SetQuota counts the overhead of up to this many versions and uploads. A background task counts the rest."""
 COUNT = """
     SELECT * FROM (SELECT count(*), coalesce(sum(size), 0) FROM
             (SELECT size FROM current WHERE bucket_id = :bucket
@@ -35,16 +33,14 @@ COUNT = """
 
 
 class UsageCounters:
-    """Counts the usage of buckets, and checks their quotas."""
-
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
         self._gains: dict[int, list[int]] = {}
-        """By bucket: its id, and its gains of objects, bytes, parts, bytes of parts, and overhead.
+        """Each bucket has its id, and its gains of objects, bytes, parts, bytes of parts, and overhead.
 
         Overhead is left out if it is not counted, because older releases do not know it."""
         self._limited: dict[int, tuple[Usage, ...]] = {}
-        """By bucket: its usage and that of its owner, each only if it has a quota."""
+        """The results of :meth:`limited`, by bucket."""
         self._accounts: dict[str, Usage] = {}
         self.level = 0
         """The feature level of the store."""

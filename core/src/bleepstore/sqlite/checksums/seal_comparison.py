@@ -28,7 +28,7 @@ def find_damaged_rows(database: sqlite3.Connection) -> list[str]:
 async def find_damaged_rows_in_steps(
     database: sqlite3.Connection, tables: Collection[str] = SEALED.keys(), limit: int = MAX_FINDINGS
 ) -> list[str]:
-    """The same between a server's requests. In a thread, each row would wait for the interpreter lock."""
+    """Compare between a server's requests. In a thread, each row would wait for the interpreter lock."""
     damaged: list[DamagedKey] = []
     for _ in _steps(database, tables, damaged, limit):
         await asyncio.sleep(0)

@@ -23,9 +23,9 @@ from bleepstore.sqlite.restore_notes import LAST_RESTORE
 from bleepstore.sqlite.rows import HIDDEN_NULL
 
 _FORM = f"seal({seal(repr(SEALED))}, NULL, -1, 0.5, x'00ff', 'é' || char(0) || 'a')"
-"""Changes if another release seals other columns, or if Python gives another seal to the same row."""
+"""This value changes if a release seals other columns, or if Python gives another seal to the same row."""
 _RESTORED = f"coalesce(({LAST_RESTORE}), (SELECT seq > 1e15 FROM state))"
-"""Changes with a restore. That of release 0.4 leaves no note, but sets ``seq`` to the time."""
+"""Each restore changes this value. A restore by release 0.4 leaves no note, but sets ``seq`` to the time."""
 TRUSTED = f"""SELECT tables FROM seal_progress, state WHERE form = {_FORM} AND restored = {_RESTORED}
     AND tables BETWEEN 0 AND {len(SEALED)} AND gains GLOB '* ' AND counted = seq"""
 """The number of sealed tables. No row: no seal can be trusted."""
@@ -66,9 +66,9 @@ def check(database: sqlite3.Connection, table: str, *key: Any) -> None:
 
 
 def check_where(database: sqlite3.Connection, table: str, where: str, values: Any) -> None:
-    """Like :func:`check`, for a condition on key columns with numbered or named parameters.
+    """Run :func:`check` for a condition on key columns with numbered or named parameters.
 
-    It may end with ORDER BY and LIMIT. A table that is not sealed yet passes.
+    The condition may end with ORDER BY and LIMIT. A table that is not sealed yet passes.
     """
     query = _comparison(table, where)
     try:
@@ -114,7 +114,7 @@ def _comparison(table: str, where: str) -> str:
 
 
 def begin_seals(database: sqlite3.Connection) -> None:
-    """Like :func:`keep_seals`, but it starts again if the seals are missing or not trusted.
+    """Call :func:`keep_seals`. If the seals are missing or not trusted, begin new ones.
 
     It does nothing after :func:`attach_empty_seals`.
     """

@@ -97,7 +97,6 @@ class _End(asyncio.Protocol):
         self.closed.set_result(None)
 
     def data_received(self, data: bytes) -> None:
-        """Pass complete frames to :meth:`frame`."""
         if self._pieces or len(data) < self._needed:
             self._pieces.append(data)
             self._held += len(data)
@@ -124,7 +123,7 @@ class _End(asyncio.Protocol):
         self._held = end - at
 
     def frame(self, number: int, payload: memoryview) -> None:
-        """Called for each received frame."""
+        """Handle one received frame."""
         raise NotImplementedError
 
     def put(self, number: int, payload: bytes) -> None:
@@ -134,7 +133,6 @@ class _End(asyncio.Protocol):
         self._out += HEAD.pack(len(payload), number) + payload
 
     def flush(self) -> None:
-        """Send the collected frames."""
         out, self._out = self._out, bytearray()
         if out and not self.transport.is_closing():
             self.transport.write(bytes(out))
@@ -350,7 +348,7 @@ class CommandClient(_End):
                 self.transport.write_eof()
 
     def frame(self, number: int, payload: memoryview) -> None:
-        """A reply, or a message of the writer itself."""
+        """Handle a reply, or a message of the writer itself."""
         if not self._greeting.done():
             greeting = bytes(payload)
             self.open = (number, greeting) == (WRITER, READY)

@@ -42,7 +42,6 @@ DIGEST = digest(FIELDS)
 
 
 def pack(value: Any) -> bytes:
-    """The bytes of a command, or of a command's result."""
     return marshal.dumps(_flat(value))
 
 

@@ -24,7 +24,7 @@ NOTICEABLE = 0.001
 TIMES = 100
 """Threads prefetch for this many times as long as the loop has waited."""
 MAX_DELAY = LONGEST = 5.0  # with its old name
-"""Maximum of that time in seconds."""
+"""Threads prefetch for at most this many seconds."""
 THREADS = 16
 
 

@@ -146,7 +146,6 @@ class ReadHorizon:
         return seq
 
     def release(self, seq: int) -> None:
-        """End a :meth:`hold`."""
         counts = self._counts
         if counts[seq] > 1:
             counts[seq] -= 1

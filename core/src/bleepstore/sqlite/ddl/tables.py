@@ -1,4 +1,4 @@
-"""The tables of the database. Those of features and of checksums are in ``*_tables.py``.
+"""The tables of the database. The other modules of this folder have those of features and of seals.
 
 ::
 

@@ -54,7 +54,7 @@ def newest_write(connection: sqlite3.Connection, before: int) -> int | None:
 def _highest(
     connection: sqlite3.Connection, table: str, column: str, limit: object, rule: str = ""
 ) -> object:
-    """``None`` if the table is damaged, or if the backup of an earlier release lacks it."""
+    """Returns ``None`` if the table is damaged, or if the backup of an earlier release lacks it."""
     query = f"SELECT max({column}) FROM {table} WHERE {column} <= ? {rule}"
     try:
         return connection.execute(query, (limit,)).fetchone()[0]

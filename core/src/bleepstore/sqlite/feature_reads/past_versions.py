@@ -21,7 +21,7 @@ from bleepstore.sqlite.listings.key_listing import common_prefix, start_after, s
 RANGE = 5000
 """Rows of each table that one statement reads. It reads more only if a single key has more versions."""
 SMALL_RANGE = 50
-"""The same if the next keys may be below one common prefix."""
+"""It replaces ``RANGE`` if the next keys may be below one common prefix."""
 MARKER = ENTRY + len(NO_ATTRIBUTES)
 """Bytes that a quota counts for a delete marker."""
 MAX_ROWS = MOST_ROWS = 50_000  # with its old name

@@ -16,7 +16,7 @@ ADD = "add a disk with `bleepstore disks add DIR DISK`"
 def disk_problems(
     disks: Mapping[str, tuple[int, int]], *, can_add: bool = False, first_disk: str = ""
 ) -> Sequence[Problem]:
-    """``disks``: size and free bytes of the disks with little space, for ``metadata`` and ``objects``.
+    """``disks`` has size and free bytes of the disks with little space, for ``metadata`` and ``objects``.
 
     ``can_add``: the backend accepts further disks. ``first_disk``: the path of its only disk.
     """
@@ -33,7 +33,7 @@ def disk_problems(
 def several_disks_problems(
     short: Mapping[str, tuple[int, int]], disks: Sequence[DiskStatus], file_system: int | None
 ) -> Iterator[Problem]:
-    """Like :func:`disk_problems`, if the objects are on ``disks``. ``file_system``: that of the metadata."""
+    """The problems of a store whose objects are on ``disks``, and whose metadata is on ``file_system``."""
     if "metadata" in short:
         size, free = short["metadata"]
         remedy = _metadata_remedy(size, disks, file_system)

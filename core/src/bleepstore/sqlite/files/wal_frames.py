@@ -73,7 +73,7 @@ def _checksum(data: bytes, before: tuple[int, int], order: str) -> tuple[int, in
 
 
 def read_at(file: int | None, at: int, length: int) -> bytes:
-    """Empty if the file is missing or has a bad sector there."""
+    """Returns no bytes if the file is missing or has a bad sector there."""
     try:
         return b"" if file is None else file_calls.pread(file, length, at)
     except OSError as error:

@@ -40,7 +40,6 @@ class FoldedNote:
     """The file ``-folded``, for the process with the writer role."""
 
     def __init__(self, path: Path) -> None:
-        """``path``: the database."""
         self._path = path
         self._log = path.with_name(f"{path.name}-wal")
         self._note = path.with_name(f"{path.name}-folded")

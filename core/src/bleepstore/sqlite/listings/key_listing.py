@@ -83,13 +83,13 @@ SELECT json_group_array(json_array(
     CAST(r.key AS TEXT), size, etag, modified, version, CASE WHEN {_COMMON} = ?4 THEN {_SAID} END))
 FROM walked r CROSS JOIN current ON bucket_id = ?1 AND current.key = r.key"""
 MAX_SHORT_BLOCKS = 4
-"""In a row. Then objects and common prefixes alternate, and two queries for each change are too slow."""
+"""After this many in a row, objects and common prefixes alternate. Two queries per change are too slow."""
 MIXED_BLOCK = 1000
 SMALL_BLOCK = 16
 """Objects in a block if the next ones may be below common prefixes."""
 _loads = json.JSONDecoder().decode
 _LAST = b"\xff\xff\xff\xff"
-"""Higher than every key, because UTF-8 never contains this byte."""
+"""It is higher than every key, because UTF-8 never contains this byte."""
 
 
 def successor(prefix: bytes) -> bytes:
@@ -164,7 +164,6 @@ def _mixed(
 
 
 def _joined(found: list[ObjectColumns | ObjectEntry | str]) -> Sequence[ObjectEntry | str]:
-    """The entries of a page, from blocks of objects and common prefixes."""
     blocks = [one for one in found if isinstance(one, ObjectColumns)]
     if blocks and len(blocks) == len(found):
         return ObjectColumns.joined(blocks)

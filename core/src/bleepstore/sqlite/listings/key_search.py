@@ -26,7 +26,7 @@ SHORT_WORDS = 16
 # One row for all objects: fetching each row would wait for the interpreter lock.
 _OBJECTS = "json_group_array(json_array(CAST(key AS TEXT), size, modified))"
 _COLUMNS = "json_group_array(CAST(key AS TEXT)), json_group_array(size), json_group_array(modified)"
-"""Faster to read than ``_OBJECTS`` if few of the objects are needed."""
+"""This is faster to read than ``_OBJECTS`` if few of the objects are needed."""
 _SLICE = """
     WITH last (key) AS (
         SELECT key FROM current WHERE bucket_id = :bucket AND key >= :start AND key < :end
@@ -64,7 +64,7 @@ async def search_slice_for_words(
     after: str,
     last: FoundObject | None,
 ) -> FoundObjects:
-    """The same for keys with all words of ``text``. SQLite cannot fold keys that are not ASCII."""
+    """Search a slice for keys with all words of ``text``. SQLite cannot fold keys that are not ASCII."""
     from bleepstore.metadata.word_search import matching_keys, read_words  # Unicode's tables take memory
 
     words, values = read_words(text), _values(bucket, search, after)

@@ -21,7 +21,7 @@ from bleepstore.sqlite.listings.key_listing import (
 )
 
 _FIRST = (1 << 63) - 1
-"""Higher than the ``seq`` of any version: the position before all versions of a key."""
+"""The position before all versions of a key. It is higher than the ``seq`` of any version."""
 _SMALLEST = 8
 """Versions in a block if the next ones may be below common prefixes."""
 _SAID = "json_extract(attributes, '$[2]', '$[3][0]', '$[3][2]')"
@@ -98,7 +98,7 @@ def _block(db: sqlite3.Connection, values: tuple[int, bytes, int, bytes, int]) -
 
 
 def _place(db: sqlite3.Connection, bucket: int, key: bytes, version: str) -> int:
-    """The seq of a version, even if it was deleted. If the version ``null`` was, the key begins again."""
+    """The seq of a version, even a deleted one. After a deleted version ``null``, the key begins again."""
     if (seq := version_seq(version)) >= 0:
         return seq
     is_null = version == NULL_VERSION  # otherwise it may be an id that an import has kept

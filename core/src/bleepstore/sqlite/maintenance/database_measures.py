@@ -14,13 +14,12 @@ from bleepstore.sqlite.reader import Reader
 from bleepstore.storage import Measure, disk_measures
 
 PROGRESS = "checksum_progress_ratio"
-"""The name of the measure of :func:`seal_measures`."""
 ALMOST_DONE = 0.99
 """Rows are added during the fill, so their first count may be reached before its end."""
 
 
 def measures(path: Path, queued: int, feature_level: int) -> Sequence[Measure]:
-    """``queued``: commands that wait for the writer. Raises OSError."""
+    """``queued`` is the number of commands that wait for the writer. Raises OSError."""
     log = path.with_name(f"{path.name}-wal")
     return (
         Measure(name="queued_commands", value=queued, help="Writes that wait for their commit."),

@@ -20,7 +20,7 @@ _ROW = "SELECT crc, CAST(data AS BLOB) FROM inline WHERE blob = ?"
 
 
 def intact_inline(database: Path, names: Collection[str]) -> Iterator[tuple[str, bytes]]:
-    """Those of these blobs that a backup has with a matching checksum. Raises sqlite3.Error."""
+    """Yields each of the blobs that a backup has with a matching checksum. Raises sqlite3.Error."""
     with contextlib.closing(connect(database, read_only=True)) as connection:
         for name in names:
             for crc, data in connection.execute(_ROW, (name,)).fetchall():
@@ -30,7 +30,7 @@ def intact_inline(database: Path, names: Collection[str]) -> Iterator[tuple[str,
 
 class InlineMending:
     def __init__(self, services: Services, database: Path) -> None:
-        """``database``: that of the store, which a server may use."""
+        """``database`` belongs to the store, and a server may be using it."""
         self._services, self._scan = services, Scan(database)
         self.lacking: set[str] = set()
         self.mended: set[str] = set()

@@ -26,7 +26,7 @@ from bleepstore.sqlite.salvaging.table_shapes import BUCKET_NAMES, BUCKET_OWNERS
 HARMLESS = (OBJECT_LOCK, ENCRYPTION, "tagging", COPY_OF)
 """Documents whose older state gives no rights, deletes nothing and sends nothing."""
 MARKS = (TRACKED, ANNOTATED, HAS_RESTORES, NEEDS_OWNER, WATCHED, TIERING_BY_DEFAULT)
-"""Empty documents."""
+"""These documents are always empty."""
 NO_ACLS = f"its ACLs are turned off ({ENFORCED})"
 
 

@@ -83,7 +83,7 @@ class FreePages:
         )
 
     def is_free(self, number: int) -> bool | None:
-        """``None`` if it is unknown, or if the list and the map disagree."""
+        """Returns ``None`` if it is unknown, or if the list and the map disagree."""
         entry, is_listed = self._map_entry(number), number in self._listed
         if entry is None:
             return is_listed if is_listed or self._is_list_complete else None

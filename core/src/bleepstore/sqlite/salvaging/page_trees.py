@@ -40,7 +40,7 @@ class Piece:
     cell: int | None
     """Its index in an interior page; ``None`` for a leaf."""
     place: tuple[Key, int]
-    """For sorting: a key from its middle, and 1 for a cell, whose key can be that of the leaf before it."""
+    """The sort key: a key from its middle, and 1 for a cell, whose key can also be in the leaf before it."""
     before: Piece | None = None
     """The piece to which it is joined."""
 
@@ -80,8 +80,6 @@ class Tree:
 
 
 class PageTrees:
-    """The trees of all tables of a file."""
-
     def __init__(self, file: PageFile) -> None:
         self.file = file
         self._free = FreePages(file)
@@ -183,7 +181,7 @@ class PageTrees:
             self._walk(tree, page.last_child, walked, [*path, number])
 
     def _middle_key(self, shape: Shape, page: TreePage, depth: int = 0) -> Key | None:
-        """``None`` if the page does not belong to the table."""
+        """Returns ``None`` if the page does not belong to the table."""
         if page.has_rowids == bool(shape.key_columns):
             return None
         cells = [cell for cell in page.cells if cell is not None]

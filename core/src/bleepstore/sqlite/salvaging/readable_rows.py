@@ -21,16 +21,16 @@ class Gap(NamedTuple):
     """The keys between two readable rows."""
 
     after: Key
-    """:data:`FIRST` at the beginning of the table."""
+    """It is :data:`FIRST` at the beginning of the table."""
     before: Key | None
-    """:data:`LAST` at its end."""
+    """It is :data:`LAST` at the end of the table."""
 
 
 class Entry(NamedTuple):
     key: Key
     row: Row
     fits_seal: bool = False
-    """Then it is certain, also if it is out of order."""
+    """A row that fits its seal is certain, even if it is out of order."""
 
 
 class TableRows:
@@ -39,7 +39,7 @@ class TableRows:
         self._page = lru_cache(MAX_DEPTH)(partial(tree_page, trees.file))
         self.shape = self._tree.shape
         self.gaps: list[Gap] = []
-        """Sorted. Complete when :meth:`rows` has ended."""
+        """The list is sorted. It is complete when :meth:`rows` has ended."""
         self.misplaced: list[Row] = []
         """Rows that are out of order, so that their key may be damaged. Each lies in a gap."""
         self.doubtful: list[Row] = []
@@ -127,8 +127,8 @@ class TableRows:
     def _ordered(self) -> Iterator[tuple[Entry | None, bool]]:
         """Each entry, and whether it is in order. A misplaced one becomes ``None`` unless it fits its seal.
 
-        Of two entries in the wrong order, the one without which the order is right is misplaced. Often this
-        is true for both.
+        If two entries are in the wrong order, an entry is misplaced if the order is right without it. Often
+        this is true for both.
         """
         last, is_next_suspect = FIRST, False
         window: deque[Entry | None] = deque()

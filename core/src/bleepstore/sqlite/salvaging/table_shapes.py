@@ -49,9 +49,9 @@ class Column(NamedTuple):
 class Shape(NamedTuple):
     name: str
     columns: Sequence[Column]
-    """In the order of a record."""
+    """They are in the order of a record."""
     key_columns: Sequence[str]
-    """Empty for a table with rowids."""
+    """A table with rowids has none."""
     rowid_column: str | None = None
 
     def row(self, values: Sequence[Any] | None, rowid: int, *, exact: bool = False) -> Row | None:

@@ -131,7 +131,7 @@ class TreePage:
 
 
 def tree_page(file: PageFile, number: int) -> TreePage | None:
-    """``None`` if the page is missing or does not belong to a b-tree."""
+    """Returns ``None`` if the page is missing or does not belong to a b-tree."""
     data = file.read(number)
     kinds = (INDEX_INTERIOR, TABLE_INTERIOR, INDEX_LEAF, TABLE_LEAF)
     if data is None or data[100 if number == 1 else 0] not in kinds:

@@ -38,7 +38,7 @@ class OlderVersions:
     """Adds the older rows of versions and uploads, unless something shows that they were deleted."""
 
     def __init__(self, rows: Import, was_removed: Callable[[str], bool]) -> None:
-        """``was_removed``: whether the server has removed the file of a blob."""
+        """``was_removed`` returns whether the server has removed the file of a blob."""
         self._rows, self._was_removed = rows, was_removed
         self._has_copies = rows.has_copies()
 
