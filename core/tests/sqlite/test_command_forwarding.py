@@ -1,7 +1,6 @@
 """Commands over the socket: every outcome is returned, and no command is lost or sent twice."""
 
 import asyncio
-import stat
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 from time import monotonic
@@ -19,13 +18,13 @@ from bleepstore.metadata import (
     Reason,
     Refused,
 )
-from bleepstore.metadata.commands import Command, DeleteBucket, PutBucketDocument
+from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.shares import ACCOUNT
 from bleepstore.sqlite.concurrency import command_forwarding as remote
-from bleepstore.sqlite.concurrency import writer_socket
 from bleepstore.sqlite.concurrency.command_forwarding import HEAD, SUBMITTED, CommandClient, CommandServer
 from bleepstore.sqlite.concurrency.packing import pack
 
+from core.tests.sqlite.fake_writer import Submit, command, outcome
 from tests.support.waiting import PATIENCE
 
 pytestmark = pytest.mark.anyio
@@ -36,47 +35,9 @@ def anyio_backend(request: Any) -> tuple[str, dict[str, bool]]:
     return "asyncio", {"use_uvloop": request.param}
 
 
-def command(number: int = 1) -> Command:
-    return DeleteBucket(id=str(number), at=number, bucket=number)
-
-
 def packed(given: Any, ago: float = 0.0) -> bytes:
     """The frame of a command that a worker submitted so many seconds ago."""
     return SUBMITTED.pack(monotonic() - ago, 0) + pack(given)
-
-
-class Submit:
-    """Plays the writer: stores the commands, and answers them on request."""
-
-    def __init__(self) -> None:
-        self.seen: list[Command] = []
-        self.accounts: list[str] = []
-        self.answers: list[asyncio.Future[Any]] = []
-        self.outcome: Any = None
-        self.held = False
-        self.came = asyncio.Event()
-
-    def __call__(self, given: Command, submitted: float) -> asyncio.Future[Any]:
-        self.seen.append(given)
-        self.accounts.append(ACCOUNT.get())
-        self.came.set()
-        future: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
-        self.answers.append(future)
-        if not self.held:
-            self.settle(len(self.answers) - 1)
-        return future
-
-    def settle(self, number: int) -> None:
-        if isinstance(self.outcome, Exception):
-            self.answers[number].set_exception(self.outcome)
-        else:
-            self.answers[number].set_result(self.outcome)
-
-    async def wait_for_commands(self, count: int) -> None:
-        async with asyncio.timeout(PATIENCE):
-            while len(self.seen) < count:
-                self.came.clear()
-                await self.came.wait()
 
 
 @pytest.fixture
@@ -112,14 +73,6 @@ async def greeted(path: Path) -> tuple[asyncio.StreamReader, asyncio.StreamWrite
     size, number = HEAD.unpack(await asyncio.wait_for(reader.readexactly(HEAD.size), PATIENCE))
     assert (number, await reader.readexactly(size)) == (remote.WRITER, remote.READY)
     return reader, writer
-
-
-async def outcome(future: asyncio.Future[Any]) -> Any:
-    async with asyncio.timeout(PATIENCE):
-        try:
-            return await future
-        except Exception as error:
-            return error
 
 
 @pytest.mark.parametrize(
@@ -249,6 +202,20 @@ async def test_commands_that_wait_for_replies_have_a_bound(
     submit.settle(1)
     assert await outcome(second) is None
     assert len(submit.seen) == 2
+
+
+async def test_writer_gets_the_account_of_each_command(
+    tmp_path: Path, server: CommandServer, submit: Submit
+) -> None:
+    client = await CommandClient.connect(tmp_path / "socket")
+
+    async def send(account: str) -> None:
+        ACCOUNT.set(account)
+        await client.submit(command())
+
+    await asyncio.gather(*map(send, ("one", "", "twö")))
+    await client.close()
+    assert submit.accounts == ["one", "", "twö"]
 
 
 # --- order ------------------------------------------------------------------------------------------------
@@ -444,58 +411,3 @@ async def test_writer_of_another_version_is_refused_by_name(tmp_path: Path) -> N
         with pytest.raises(MetadataFailed, match="another version of BleepStore: restart the server"):
             await CommandClient.connect(tmp_path / "socket")
         assert await asyncio.wait_for(received, PATIENCE) == b""
-
-
-# --- the file ----------------------------------------------------------------------------------------------
-
-
-async def test_socket_has_mode_0600_and_is_removed_on_stop(
-    tmp_path: Path, server: CommandServer, connect: Any
-) -> None:
-    assert stat.S_IMODE((tmp_path / "socket").stat().st_mode) == 0o600
-    await server.stop()
-    await server.stop()
-    assert not (tmp_path / "socket").exists()
-    with pytest.raises(OSError):
-        await CommandClient.connect(tmp_path / "socket")
-
-
-async def test_socket_of_a_dead_writer_is_replaced(tmp_path: Path, submit: Submit) -> None:
-    writer_socket.listen(tmp_path / "socket", None).close()
-    with pytest.raises(ConnectionRefusedError):
-        await CommandClient.connect(tmp_path / "socket")
-    server = CommandServer(tmp_path / "socket", submit)
-    await server.start()
-    client = await CommandClient.connect(tmp_path / "socket")
-    assert await outcome(client.submit(command())) is None
-    await client.close()
-    await server.stop()
-
-
-@pytest.mark.parametrize("descriptors", [writer_socket.DESCRIPTORS, Path("/nowhere")], ids=["linux", "macos"])
-async def test_path_may_be_longer_than_an_address(
-    tmp_path: Path, submit: Submit, descriptors: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(writer_socket, "DESCRIPTORS", descriptors)
-    folder = tmp_path / ("long-" * 12) / ("name-" * 12)
-    folder.mkdir(parents=True)
-    server = CommandServer(folder / "socket", submit)
-    await server.start()
-    client = await CommandClient.connect(folder / "socket")
-    assert await outcome(client.submit(command())) is None
-    await client.close()
-    await server.stop()
-
-
-async def test_writer_gets_the_account_of_each_command(
-    tmp_path: Path, server: CommandServer, submit: Submit
-) -> None:
-    client = await CommandClient.connect(tmp_path / "socket")
-
-    async def send(account: str) -> None:
-        ACCOUNT.set(account)
-        await client.submit(command())
-
-    await asyncio.gather(*map(send, ("one", "", "twö")))
-    await client.close()
-    assert submit.accounts == ["one", "", "twö"]

@@ -30,7 +30,7 @@ from bleepstore.sqlite.checksums.seal_comparison import find_damaged_rows
 from bleepstore.sqlite.rows import OVERHEAD, USAGE, load_attributes, usage_values
 
 from core.tests.sqlite.copy_histories import MAKERS, OWNER, Commands
-from core.tests.sqlite.test_apply import VERSIONS
+from core.tests.sqlite.random_commands import VERSIONS
 from tests.support.runs.chance import SEED, rounds
 
 STEPS = 300

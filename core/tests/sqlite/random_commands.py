@@ -1,0 +1,224 @@
+"""Random sequences of commands, and a database that applies them."""
+
+import sqlite3
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from bleepstore.metadata import (
+    Attributes,
+    Checksum,
+    Encryption,
+    ObjectProperties,
+    Refused,
+)
+from bleepstore.metadata import commands as c
+from bleepstore.metadata.commands import Command
+from bleepstore.sqlite.apply.machine import State
+from bleepstore.sqlite.rows import load_attributes
+from hypothesis import strategies as st
+
+from core.tests.sqlite.command_scripts import data_key
+
+NewDatabase = Callable[[], sqlite3.Connection]
+KEYS = ("a", "a/b", "é", "z")
+
+
+class Intent(NamedTuple):
+    """A random action, with numbers that select one of the existing rows."""
+
+    kind: int
+    key: int
+    one: int
+    other: int
+    stale: bool
+    """Whether the command speaks of another state than the one there is."""
+
+
+def intent_of(number: int) -> Intent:
+    """Decodes an action from one number: hypothesis takes longer to choose one than a command takes."""
+    number, kind = divmod(number, 24)
+    number, key = divmod(number, len(KEYS))
+    number, one = divmod(number, 8)
+    chance, other = divmod(number, 8)
+    return Intent(kind, key, one, other, stale=chance == 9)
+
+
+intents = st.lists(st.integers(0, 24 * len(KEYS) * 8 * 8 * 10 - 1).map(intent_of), min_size=15, max_size=60)
+
+
+PRELUDE = tuple(
+    Intent(kind, key, one, 0, False)
+    for kind, key, one in ((0, 0, 0), (2, 0, 1), (2, 1, 2), (8, 0, 0), (9, 0, 1), (11, 0, 2), (8, 1, 0))
+)
+"""A bucket, a stored and an inline object, an upload with two parts, and one without."""
+
+
+def command_of(db: sqlite3.Connection, step: int, intent: Intent) -> Command:
+    """The command of an action, for existing rows. New bytes never reuse the name of a blob."""
+    kind, _, one, other, stale = intent
+    common = {"id": f"{step:032x}", "at": 1000 * step}
+    buckets = [bucket for (bucket,) in db.execute("SELECT id FROM buckets ORDER BY id")] or [0]
+    spot = {"bucket": buckets[other % len(buckets)], "key": KEYS[intent.key]}
+    conditions = [c.Condition()] * 5 + [c.Condition(if_none_match=True), c.Condition(if_match=("e", "f"))]
+    made = {
+        "etag": "ef"[one % 2],
+        "properties": ObjectProperties(
+            owner="o", attributes=Attributes(metadata={"b": "1", "a": "2"} if one % 3 else {})
+        ),
+        "condition": conditions[other % len(conditions)],
+    }
+    blob = f"blob-{step}"
+    content = (c.Content(size=0), c.Content(size=5, blob=blob), c.Content(size=5, blob=blob, data=b"bytes"))
+    rows = db.execute(
+        "SELECT bucket_id, key, seq, etag, size, NULL FROM current "
+        "UNION ALL SELECT bucket_id, key, seq, etag, size, coalesce(version, 'null') FROM history "
+        "ORDER BY seq"
+    ).fetchall()
+    bucket, key, seq, etag, size, version = rows[other % len(rows)] if rows else (1, b"k", 1, "e", 5, None)
+    source = c.Source(bucket=bucket, key=key.decode(), version=version, seq=seq - stale, etag=etag)
+    uploads = db.execute(
+        "SELECT bucket_id, key, id, generation, segments FROM uploads ORDER BY completed IS NULL DESC, id"
+    ).fetchall()
+    found = uploads[other % min(len(uploads), 3)] if uploads else (1, b"k", "nothing", 0, 0)
+    upload = {"bucket": found[0], "key": found[1].decode(), "upload": found[2]}
+    match kind:
+        case 0:
+            return c.CreateBucket(**common, name=f"bucket-{one % 3}", owner="o", region="r")
+        case 1:
+            return c.DeleteBucket(**common, bucket=spot["bucket"])
+        case 2 | 3 | 4:
+            return c.CommitObject(**common, **spot, **made, content=content[one % 3])
+        case 5 | 6:
+            attributes = Attributes(encryption=encryption_of(db, seq))
+            if attributes.encryption is not None and one:
+                made["properties"] = ObjectProperties(owner="o", attributes=attributes)
+            return c.CopyObject(**common, **spot, **made, source=source)
+        case 7:
+            return c.DeleteObject(**common, **spot, condition=made["condition"])
+        case 8:
+            return c.CreateUpload(
+                **common,
+                **spot,
+                upload=f"u{step:03}",
+                properties=made["properties"],
+                initiator="i",
+            )
+        case 9 | 10:
+            return c.CommitPart(**common, **upload, number=one + 1, content=content[other % 3], etag="p")
+        case 11 | 12:
+            start, length = min(one, size), min(other, max(size - one, 0))
+            return c.CopyPart(
+                **common, **upload, number=one + 1, source=source, start=start, length=length, etag="p"
+            )
+        case 13:
+            parts = db.execute("SELECT number, size FROM parts WHERE list = ?", (found[4],)).fetchall()
+            kept = [part for part in parts if part[0] != one] or parts
+            return c.CompleteUpload(
+                **common,
+                **upload,
+                generation=found[3] - stale,
+                parts=tuple((number, number) for number, _ in kept),
+                size=sum(size for _, size in kept),
+                etag="all",
+                checksum=Checksum(algorithm="CRC32", value="AAAAAA=="),
+                condition=made["condition"],
+            )
+        case 14:
+            return c.AbortUpload(**common, **upload)
+        case 15:
+            garbage = [blob for (blob,) in db.execute("SELECT blob FROM garbage ORDER BY seq, blob")]
+            return c.ForgetGarbage(**common, blobs=(*garbage[: one + 1], "stranger", f"blob-{other}"))
+        case 16:
+            return (
+                c.SetQuota(**common, bucket=spot["bucket"], max_bytes=2500 * one, max_objects=other),
+                c.SetQuota(**common, owner="o", max_bytes=5000 * one),
+                c.SetQuota(**common, owner="o"),
+                c.CountUsage(**common, bucket=spot["bucket"]),
+            )[one % 4]
+        case 17 | 18:
+            named = {"bucket": bucket, "key": key.decode(), "version": version or "null"}
+            return c.DeleteObject(**common, **named, match={"seq": seq} if one % 2 else {})
+        case 19:
+            status = b"Suspended" if one % 3 == 0 else b"Enabled"
+            return c.PutBucketDocument(**common, bucket=spot["bucket"], name="versioning", body=status)
+        case 21 | 22:
+            sizes = (size,) if one % 2 or size < 2 else (1, size - 1)
+            return c.RekeyVersion(
+                **common,
+                bucket=bucket,
+                key=key.decode(),
+                seq=seq - stale,
+                replaces=encryption_of(db, seq),
+                encryption=Encryption("AES256", 1, f"key-{one % 2}"),
+                blobs=tuple((f"{blob}-{n}", length) for n, length in enumerate(sizes) if length),
+                data=bytes(size + 16) if size and one == 1 else None,
+            )
+        case 23:
+            return c.PutDataKey(**common, key=data_key(f"key-{one}", other % 3, bytes(step)))
+        case _:
+            return (
+                c.FollowEvents(**common, sinks=("s",)),
+                c.FollowEvents(**common, sinks=("t", "s")),
+                c.FollowEvents(**common, sinks=()),
+                c.MoveCursor(**common, sink="s", seq=step),
+                c.PutBucketDocument(**common, bucket=spot["bucket"], name="tagging", body=b"x"),
+                c.PutBucketDocument(**common, bucket=spot["bucket"], name="acl", body=None),
+                c.PutObjectDocument(
+                    **common, **spot, version=None, name="tags" if other % 2 else "class", body=b"t"
+                ),
+                c.PutObjectDocument(
+                    **common, **spot, version="v" if stale else "null", name="acl", body=b"a"
+                ),
+            )[one]
+
+
+def encryption_of(db: sqlite3.Connection, seq: int) -> Encryption | None:
+    query = "SELECT attributes FROM {} WHERE seq = ?1"
+    row = db.execute(f"{query.format('current')} UNION {query.format('history')}", (seq,)).fetchone()
+    return load_attributes(row[0]).encryption if row and row[0] else None
+
+
+class Replica:
+    """A database, and the results of its commands."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self.connection = connection
+        self.state = State(connection)
+        self.answers: list[Any] = []
+
+    def follow(self, wanted: list[Intent]) -> list[Command]:
+        """Run the prelude and then a command for each action. Returns the commands."""
+        script: list[Command] = []
+        for step, intent in enumerate((*PRELUDE, *wanted), 1):
+            script.append(command_of(self.connection, step, intent))
+            self.run(script[-1:])
+        return script
+
+    def run(self, script: list[Command], *, group: int = 1) -> None:
+        for at in range(0, len(script), group):
+            self.connection.execute("BEGIN IMMEDIATE")
+            for command in script[at : at + group]:
+                try:
+                    self.answers.append(self.state.apply(command))
+                except Refused as refused:
+                    self.answers.append((refused.reason, refused.detail))
+            self.state.save()
+            self.connection.execute("COMMIT")
+
+    def content(self) -> list[str]:
+        return list(self.connection.iterdump())
+
+
+VERSIONS = """
+    WITH versions AS (
+        SELECT bucket_id, key, seq, version, 0 AS marker, NULL AS since, 1 AS current FROM current
+        UNION ALL SELECT bucket_id, key, seq, version, marker, since, 0 FROM history),
+    newest AS (SELECT *, max(seq) FROM versions GROUP BY bucket_id, key)
+    SELECT 'latest is in the history', key FROM newest WHERE NOT current AND NOT marker
+    UNION ALL SELECT 'older is current', key FROM versions JOIN newest USING (bucket_id, key)
+        WHERE versions.current AND versions.seq != newest.seq
+    UNION ALL SELECT 'two null', key FROM versions WHERE version IS NULL
+        GROUP BY bucket_id, key HAVING count(*) > 1
+    UNION ALL SELECT 'since', key FROM versions JOIN newest USING (bucket_id, key)
+        WHERE NOT versions.current AND (versions.since IS NULL) != (versions.seq = newest.seq)"""
+"""Whatever breaks an invariant of ``sqlite.apply.key_versions``."""
