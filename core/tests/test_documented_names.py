@@ -28,7 +28,7 @@ NO_NAMES = {
     *("s3.localhost", "s3.amazonaws.com", "storage.objects.create", "storage.shelf", "storage.sqlitefs"),
     *("s3.endpoint", "s3.region", "storage.s3"),
 }
-"""Not modules: files, hosts, a right of Google's, sections of examples, and options of other programs."""
+"""Files, hosts, a right of Google's, sections of examples and options of other programs are not modules."""
 
 
 @cache

@@ -27,7 +27,7 @@ def modes(top: Path) -> dict[str, int]:
 
 
 def others(found: dict[str, int]) -> dict[str, str]:
-    """Those that are not 0700 for a folder and 0600 for anything else."""
+    """The entries whose mode is not 0700 for a folder, or 0600 for anything else."""
     return {
         name: oct(mode) for name, mode in found.items() if mode != (0o700 if name.endswith("/") else 0o600)
     }

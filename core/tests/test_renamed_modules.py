@@ -24,7 +24,7 @@ def test_import_of_unknown_module_still_fails():
 
 @pytest.mark.ci
 def test_modules_of_version_1_are_found_in_each_way():
-    """In a new process, where they are not imported yet."""
+    """The test uses a new process, which has not imported them yet."""
     program = f"""
 import importlib.util, pickle
 assert all(importlib.util.find_spec(f"bleepstore.{{name}}") for name in {[*VERSION_1]})

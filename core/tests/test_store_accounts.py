@@ -82,7 +82,7 @@ class Client:
         return reply.status_code, reply.text
 
     async def buckets(self, access_key: str) -> list[str]:
-        """Those that ListBuckets answers."""
+        """The buckets that ListBuckets returns."""
         return await buckets_of(self.services, access_key)
 
 
@@ -226,7 +226,7 @@ async def test_command_without_the_servers_configuration_decides_nothing(old):
 
 
 async def test_finished_upload_of_an_old_store_answers_again(old):
-    """With what its completion answered, which the older version encoded."""
+    """The reply is the result of the completion, which the older version encoded."""
     async with serving(old, accounts("founder")) as client:
         _, found = await client.services.metadata.object("ledger", "parts")
         with contextlib.closing(sqlite3.connect(old / "metadata.db")) as db:
@@ -303,7 +303,7 @@ async def test_buckets_without_an_account_are_named_with_the_id_that_brings_them
 
 
 async def test_processes_of_one_server_agree_on_the_first_account(old):
-    """Also where they were started with different keys, as while a configuration is rolled out."""
+    """They agree even if they were started with different keys, as while a configuration is rolled out."""
     engines = [SqliteEngine(old / "metadata.db", token="one") for _ in range(2)]
     for engine in engines:
         await engine.start()

@@ -16,7 +16,7 @@ from tests.support.runs.chance import rounds
 pytestmark = [pytest.mark.ci, pytest.mark.usefixtures("empty_folder")]
 
 OTHER_FOLDERS = ("plugin new backend", "cluster dev", "cluster export")
-"""Their ``DIR`` is a new folder, and not the store of the configuration."""
+"""The ``DIR`` of these commands is a new folder, and not the store of the configuration."""
 VALUES = {
     "DEST": "new",
     "NEW": "new",

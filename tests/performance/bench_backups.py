@@ -108,7 +108,7 @@ class Store:
         return backup
 
     def outcomes(self) -> set[str]:
-        """Those of the recorded runs."""
+        """The outcomes of the recorded runs."""
         outcomes = set()
         for path in (self.data / "status").glob("backup.*.json"):
             with contextlib.suppress(FileNotFoundError):

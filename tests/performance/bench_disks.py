@@ -133,7 +133,7 @@ def latency_loads(bench: Bench, server: BleepStore) -> dict[str, Callable[[], Lo
 
 
 def further_disk(root: Path) -> Any:
-    """Its entry in the list. While a command reads it, the drain would run at full speed."""
+    """The disk's entry in the list. While a command reads it, the drain would run at full speed."""
     return json.loads((root / "disks.json").read_text())["disks"][1]
 
 

@@ -42,7 +42,7 @@ PARTS, PART_SIZE = 13, 8 * MIB
 CLIENTS, SLICE = 8, 0.4
 """The latency is measured in loads of SLICE seconds, so that some lie wholly within a copy."""
 MAX_SLICES = 10
-"""Of each copy and each removal. The rest of the work is done without clients."""
+"""Maximum slices of each copy and each removal. The rest of the work is done without clients."""
 BEFORE, COPYING, REMOVING = "before", "during a copy", "during a removal"
 WITH, WITHOUT = "store with snapshots", "store without"
 POLL_INTERVAL, MAX_SECONDS = 0.05, 300

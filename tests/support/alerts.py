@@ -53,7 +53,7 @@ class Handler(BaseHTTPRequestHandler):
         self._reply(status)
 
     def _reply(self, status):
-        """Like many error pages, the reply repeats the path."""
+        """The reply repeats the path, as many error pages do."""
         self.send_response(status, self.path)
         self.end_headers()
         self.wfile.write(self.server.body or self.path.encode())

@@ -39,7 +39,7 @@ class Moment:
 
     @property
     def lost_keys(self):
-        """Their version of that time was removed permanently, so undo promises nothing for them."""
+        """The keys whose version of that time was removed permanently. Undo promises nothing for them."""
         return {key for key, version in self.latest.items() if version.is_removed}
 
 

@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
 NAMES = ("localhost", "*.localhost", "*.s3.localhost")
-"""Beside 127.0.0.1; some TLS libraries take no ``*.localhost``."""
+"""The certificate also has 127.0.0.1. Some TLS libraries do not accept ``*.localhost``."""
 
 
 @dataclass(frozen=True)

@@ -75,7 +75,7 @@ def run(*arguments, status=0, environ=None) -> str:
 
 
 def run_release(code: Mapping[str, str], *arguments: object, status: int = 0) -> str:
-    """Like :func:`run`, with an earlier release. ``code`` is from ``release_code.environment_of``."""
+    """Run a command of an earlier release. ``code`` is from ``release_code.environment_of``."""
     done = run_command(*arguments, env={**environment(), **code}, warm=release_warm(code))
     assert done.returncode == status, done.stdout + done.stderr
     return done.stdout + done.stderr

@@ -61,8 +61,8 @@ SHORT_LOG = """
 from bleepstore.sqlite import checkpoints
 checkpoints.LOG_PAGES, checkpoints.INTERVAL = 40, 0.002
 """
-"""To be run in a server before it starts: the metadata's log is folded all the time, and begins anew after
-some commits. No test lives long enough for one of 16 MiB."""
+"""A prelude for a server: the metadata's log is checkpointed all the time, and restarts after a few commits.
+No test runs long enough for a log of 16 MiB."""
 
 
 class Warm:
@@ -125,7 +125,7 @@ def _shared_warm(prelude: str, release_path: str = "") -> Warm:
 
 
 class _Forked:
-    """As much of Popen as ServerProcess uses."""
+    """The part of Popen that ServerProcess uses."""
 
     def __init__(self, warm: Warm, pid: int) -> None:
         self._warm = warm

@@ -46,7 +46,7 @@ class Server:
         return int(found[1])
 
     def wait_with_output(self, condition: Callable[[], Any], what: str) -> Any:
-        """Like ``wait_for``, but the error contains the output of the server."""
+        """Call ``wait_for``, and add the output of the server to its error."""
         return wait_for(condition, lambda: f"no {what} in {PATIENCE} s: {self.out}{self.err}")
 
     def ready(self) -> "Server":

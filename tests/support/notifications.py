@@ -22,13 +22,13 @@ class Webhook(ThreadingHTTPServer):
         """Bucket and key of all messages, as they arrived."""
         self.accepted = []
         self.released = threading.Event()
-        """For answers that hang until the end of the test."""
+        """Replies that hang until the end of the test wait for this event."""
 
     def handle_error(self, request, client_address):
         """Servers that stop cut their connections."""
 
     def keys(self, bucket):
-        """Of the accepted events."""
+        """The keys of the accepted events."""
         return [key for name, key in list(self.accepted) if name == bucket and key]
 
 
@@ -89,7 +89,7 @@ def webhook():
 
 @pytest.fixture
 def server(tmp_path, webhook):
-    """Not started yet."""
+    """The server is not started yet."""
     server = replicating_server(tmp_path)
     set_webhook(server, webhook)
     yield server

@@ -48,7 +48,7 @@ def status(s3, bucket, key, version=None):
 
 
 def histories(s3, bucket, *fields):
-    """For each key its versions, the latest first: ETag or ``marker``, and these fields of the listing."""
+    """The versions of each key, the latest first: ETag or ``marker``, and these fields of the listing."""
     entries = []
     for page in s3.get_paginator("list_object_versions").paginate(Bucket=bucket):
         entries += [*page.get("Versions", ()), *page.get("DeleteMarkers", ())]

@@ -68,9 +68,9 @@ class ServerProcess:
     prelude: str = ""
     """Python that a forked server runs before it starts."""
     code: Mapping[str, str] = field(default_factory=dict)
-    """From ``release_code.environment_of``: the server runs that earlier release."""
+    """A result of ``release_code.environment_of`` makes the server run that earlier release."""
     python: Path | None = None
-    """From ``partial_installation.install_only``: the server runs in that environment."""
+    """A result of ``partial_installation.install_only`` makes the server run in that environment."""
     host: str = "127.0.0.1"
     """The host in :attr:`url`."""
     next_port: int = 0

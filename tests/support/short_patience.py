@@ -7,4 +7,4 @@ failing_work.GRACE_PERIOD, failing_work.SAVE_INTERVAL, failing_work.MIN_HOLD = 1
 delivery.DELAYS, delivery.REFUSED_DELAYS = (0.05, 0.2), (0.001, 0.01)
 """
 PATIENT = IMPATIENT + "failing_work.GRACE_PERIOD = 3600.0\n"
-"""For a server that must know a problem from the previous server."""
+"""A prelude for a server that must know a problem from the previous server."""

@@ -44,7 +44,7 @@ def wait_for_problem(server, kind, timeout=PATIENCE):
 
 
 def wait_until_mended(server, kind=None, timeout=PATIENCE):
-    """Without a kind, wait until there is no problem at all."""
+    """If ``kind`` is ``None``, wait until there is no problem at all."""
     _wait_for_problems(server, kind, timeout, exists=False)
 
 

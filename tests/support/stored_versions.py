@@ -18,7 +18,7 @@ BUCKET = "vault"
 BEHIND_PROXY = {"trusted_proxies": ["127.0.0.1"]}
 """The section ``server``, with which :func:`client` can use SSE-C."""
 KMS_KEYS = {"kms_keys": ["one", "two"]}
-"""For the section ``encryption``: the keys of ``MODES``."""
+"""The section ``encryption`` with the keys of ``MODES``."""
 SMALL_PARTS = """
 import bleepstore.s3.upload.complete as complete
 assert complete.MIN_PART_BYTES
@@ -43,7 +43,7 @@ class Version(NamedTuple):
     parts: Sequence[bytes]
     etag: str
     request_id: str
-    """Of the request that created it."""
+    """The id of the request that created the version."""
 
     @property
     def body(self) -> bytes:

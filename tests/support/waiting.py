@@ -27,7 +27,7 @@ def wait_for(condition: Callable[[], T], what: Awaited = "", timeout: float = PA
 
 
 async def async_wait_for(condition: Callable[[], Any], what: Awaited = "", timeout: float = PATIENCE) -> Any:
-    """Like :func:`wait_for`, but the event loop keeps running. The condition may return an awaitable."""
+    """Wait like :func:`wait_for`, while the event loop runs. The condition may return an awaitable."""
     pauses = _pauses(what, timeout)
     while True:
         result = condition()

@@ -117,7 +117,7 @@ async def test_storage_without_answer_delays_no_probe_and_is_not_ready(
 async def test_first_probe_after_a_long_time_waits_for_the_storage(
     probe: Readiness, backend: Backend, monkeypatch: pytest.MonkeyPatch
 ):
-    """For example ``bleepstore health``, an hour after the storage has failed."""
+    """An example is ``bleepstore health``, an hour after the storage has failed."""
     monkeypatch.setattr(readiness, "PROBE_TIMEOUT", 0.01)
     monkeypatch.setattr(readiness, "OLD_SECONDS", 0.0)
     backend.answers.clear()

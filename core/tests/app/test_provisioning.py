@@ -209,7 +209,7 @@ async def test_configured_bucket_of_another_account_is_reported(
 
 
 async def test_server_starts_on_a_full_disk(start: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Otherwise clients could not delete objects."""
+    """Clients need the server to delete objects."""
 
     async def apply(engine: Any, command: Any) -> None:
         raise MetadataFull

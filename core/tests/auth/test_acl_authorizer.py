@@ -203,7 +203,7 @@ async def test_initiator_without_write_permission_may_not_continue_its_upload() 
 
 
 async def test_write_permission_gives_no_access_to_the_upload_of_another_account() -> None:
-    """Otherwise anyone who may write to a bucket could upload data in the name of another account."""
+    """A right to write to a bucket must not allow uploading data in the name of another account."""
     for name in (STRANGER, None):
         for operation in OF_UPLOADS:
             granted = ((ALL_USERS, "FULL_CONTROL"), (STRANGER, "FULL_CONTROL"))

@@ -37,7 +37,7 @@ def test_canonical_path_is_unchanged_by_canonicalization(raw: str) -> None:
 
 @given(RAW)
 def test_canonical_path_names_the_same_key(raw: str) -> None:
-    """Otherwise a signature for one key would be valid for another."""
+    """A signature for one key must not be valid for another."""
     assert unquote_to_bytes(canonical_path(raw)) == unquote_to_bytes(raw.encode("latin-1"))
 
 

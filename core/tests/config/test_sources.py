@@ -68,7 +68,7 @@ def test_half_a_key_pair_is_refused(load_text, environ, message):
 
 
 def samples() -> dict[str, tuple[str, object]]:
-    """For every setting: the text in a variable, and the expected value."""
+    """The text in a variable, and the expected value, for each setting."""
     policy = '{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"*","Resource":"*"}]}'
     special: dict[str, tuple[str, object]] = {
         "metadata.engine": ("sqlite", "sqlite"),

@@ -182,7 +182,7 @@ def test_error_of_a_plugin_section_is_reported_with_its_line(load_text, choices,
 
 
 def test_unused_backend_section_causes_a_warning(load_text, cloud):
-    """Without the warning, an operator who forgets ``backend`` would store the objects on the local disk."""
+    """An operator who forgets ``backend`` would otherwise store the objects on the local disk unawares."""
     section = "cloud: {bucket: b, region: r}"
     warnings = load_text(f"storage: {{{section}}}", more=cloud).warnings
     assert warnings == ("c.yaml:1: storage.cloud.bucket: is not used; to use it, set storage.backend: cloud",)

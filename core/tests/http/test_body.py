@@ -42,14 +42,14 @@ async def collect(body: Any) -> bytes:
 
 
 async def at_once(body: Any) -> bytes:
-    """As bodies of one piece are read that go to a blob."""
+    """Read the body as the server reads a single piece for a blob."""
     data, verify = await body.whole()
     await asyncio.to_thread(verify)
     return data
 
 
 async def piece_by_piece(body: Any) -> bytes:
-    """As larger bodies are read if the backend hashes them."""
+    """Read the body as the server reads a larger one if the backend hashes it."""
     pieces = []
     async for data, verify in body.unverified():
         await asyncio.to_thread(verify)

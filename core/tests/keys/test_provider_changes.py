@@ -14,7 +14,7 @@ pytestmark = pytest.mark.anyio
 
 
 class Service(KeyProvider):
-    """Has the keys ``one`` and ``two``, and the alias ``root``. It does not encrypt."""
+    """A provider with the keys ``one`` and ``two``, and the alias ``root``. It does not encrypt."""
 
     def __init__(self):
         self.names = {"one": "one", "two": "two", "root": "one"}
@@ -60,7 +60,7 @@ async def wrappers(metadata):
 
 
 async def test_processes_with_different_root_keys_create_one_generation_each(metadata, process):
-    """As in a cluster whose nodes are restarted one after another."""
+    """This happens in a cluster whose nodes are restarted one after another."""
     old = {"kms": "service", "root_key": Secret(new_key())}
     nodes = process(**old), process(**old, root_kms_key="one")
     for node in nodes * 5:

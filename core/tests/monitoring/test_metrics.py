@@ -96,7 +96,7 @@ async def test_metrics_contain_requests_buckets_and_disks(tmp_path: Path) -> Non
 
 
 async def test_metrics_configurations_count_their_requests(tmp_path: Path) -> None:
-    """As on AWS, filters match requests for single objects only."""
+    """Filters match only requests for single objects, as on AWS."""
     filters = {
         "all": "",
         "photos": "<Filter><Prefix>photos/</Prefix></Filter>",

@@ -154,7 +154,7 @@ def _md5(body: bytes) -> str:
 
 
 async def test_delete_objects_reports_access_denied_for_each_key(house: Any) -> None:
-    """As on AWS: SDKs read the errors from the document."""
+    """SDKs read the errors from the document, where AWS reports them."""
     object.__setattr__(house.services, "authorizers", ())
     body = delete("a", "b")
     answer = await house.send("POST", "/bucket?delete", body, content_md5=_md5(body))

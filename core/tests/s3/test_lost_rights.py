@@ -103,7 +103,7 @@ async def test_upload_is_authorized_once_if_nothing_changed(house, votes):
 
 
 async def test_upload_is_authorized_again_for_the_time_when_it_arrived(house, votes, monkeypatch):
-    """As S3 compares the expiry of a presigned URL: with the arrival of the request, not the end of its body.
+    """S3 also compares the expiry of a presigned URL with the arrival of the request, not its end.
 
     https://docs.aws.amazon.com/AmazonS3/latest/userguide/using-presigned-url.html
     """

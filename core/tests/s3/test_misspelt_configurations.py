@@ -9,7 +9,7 @@ pytestmark = pytest.mark.anyio
 
 
 async def test_misspelt_public_access_block_is_refused(house):
-    """Otherwise the client would believe that its bucket is private."""
+    """The client must not believe that its bucket is private."""
     document = (
         b"<PublicAccessBlockConfiguration><BlockPublicACLs>true</BlockPublicACLs>"
         b"</PublicAccessBlockConfiguration>"
@@ -20,7 +20,7 @@ async def test_misspelt_public_access_block_is_refused(house):
 
 
 async def test_misspelt_default_retention_is_refused(house):
-    """Otherwise the client would believe that its backups are locked."""
+    """The client must not believe that its backups are locked."""
     document = (
         b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rules><DefaultRetention>"
         b"<Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rules></ObjectLockConfiguration>"

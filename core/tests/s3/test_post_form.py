@@ -10,7 +10,7 @@ pytestmark = pytest.mark.anyio
 
 
 async def test_a_form_that_is_not_allowed_is_refused_when_its_fields_are_there(strangers: Any) -> None:
-    """Before that, little of the file is read, because anybody can send endless forms."""
+    """Little of the file is read before the refusal, because anybody can send endless forms."""
     reader, writer = await strangers.connect()
     fields = (
         b'--b\r\nContent-Disposition: form-data; name="key"\r\n\r\nk\r\n'

@@ -121,7 +121,7 @@ async def test_clients_at_once_do_not_pass_a_quota(house: Any) -> None:
     ids=["objects", "versions", "uploads", "metadata", "tags", "copies"],
 )
 async def test_empty_objects_fill_a_quota_and_are_shown_as_empty(house: Any, write: Any) -> None:
-    """Their rows also count. Deletes are never refused, although they create delete markers."""
+    """The rows of the objects also count. Deletes are never refused, although they create delete markers."""
     await house.put("/bucket/old", b"")
     bucket = await house.engine.bucket("bucket")
     versioning = {"bucket": bucket.id, "name": "versioning", "body": b"Enabled"}

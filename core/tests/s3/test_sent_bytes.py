@@ -170,7 +170,7 @@ async def test_segment_that_is_missing_later_closes_the_connection(house, caplog
 
 @pytest.mark.parametrize("change", ["overwrite", "delete"])
 async def test_reader_keeps_the_old_bytes_over_an_overwrite_and_a_delete(house, change):
-    """Also from segments that are not open yet: the garbage collector waits for the reader."""
+    """The garbage collector waits for the reader, so segments that are not open yet also stay."""
     data = await put_parts(house, "key", [MIB, MIB, MIB])
     body = await house.services.objects.open(await found_in(house, "key"), 0, len(data))
     assert not isinstance(body, bytes)
@@ -189,7 +189,7 @@ async def test_reader_keeps_the_old_bytes_over_an_overwrite_and_a_delete(house, 
 
 @pytest.mark.full
 async def test_slow_client_gets_the_old_bytes_over_an_overwrite(house):
-    """Over a connection with all its buffers."""
+    """The client uses a real connection with all its buffers."""
     data = await put_parts(house, "key", [8 * MIB, 8 * MIB, 8 * MIB])
     reader, writer = await house.connect()
     writer.write(b"GET /bucket/key HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")

@@ -277,7 +277,7 @@ async def test_read_changes_nothing(scene: Scene) -> None:
 
 
 async def test_requests_with_all_permissions_succeed(scene: Scene) -> None:
-    """Otherwise the tests above would prove nothing."""
+    """If they failed, the tests above would prove nothing."""
     refused, effective = [], set()
     for versions in (False, True):
         scene.use(versions=versions)

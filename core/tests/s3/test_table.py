@@ -162,7 +162,7 @@ def test_request_of_the_sdk_finds_its_row(name: str):
 
 
 def test_kernel_alone_finds_the_row_of_each_request_of_the_sdk():
-    """Without a row, ``DELETE /bucket?lifecycle`` would delete the bucket."""
+    """``DELETE /bucket?lifecycle`` would delete the bucket if it had no row."""
     table = OperationTable(KERNEL_ROWS)
     for name in set(MODEL.operation_names) - EXCLUDED:
         row = table.find(*sdk_request(name))

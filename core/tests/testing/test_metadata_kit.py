@@ -326,7 +326,7 @@ class TestForgotItsFixture(MetadataKit):
 
 
 def test_class_with_one_fixture_inherits_every_test(tmp_path: Path) -> None:
-    """As in another distribution: no conftest of ours, no setting, no marker."""
+    """The class has no conftest, setting or marker of ours, as in another distribution."""
     (tmp_path / "test_plugin.py").write_text(PLUGIN_TESTS)
     report = tmp_path / "report.xml"
     subprocess.run(

@@ -147,7 +147,7 @@ class TestOwnServer(unittest.TestCase):
     ids=["one_process", "xdist"],
 )
 def reports(request, tmp_path_factory) -> dict[str, dict[str, tuple[str, str]]]:
-    """For each test, the phases that did not pass, each with its message and its requests."""
+    """The phases of each test that did not pass, with their messages and requests."""
     folder = tmp_path_factory.mktemp("project")
     (folder / "conftest.py").write_text(CONFTEST)
     (folder / "test_it.py").write_text(TESTS)

@@ -127,7 +127,7 @@ def test_bucket_is_deleted_with_its_versions_and_locks(s3_server, s3_client, mod
 
 @pytest.mark.full
 def test_server_takes_the_settings_of_a_configuration_file():
-    """Also its own keys, and a day of lifecycle rules that ends at once."""
+    """The settings include the server's keys, and a day of lifecycle rules that ends at once."""
     settings = {
         "lifecycle": {"day": "1s"},
         "storage": {"cold_classes": "accept"},

@@ -71,7 +71,7 @@ async def test_blobs_that_come_back_are_found():
     kept = storage.memory.blobs.copy()
 
     def restored() -> MemoryBackend:
-        """From where deletions never came."""
+        """A backend from a copy that the deletions did not reach."""
         kept.update({name: bytes(MIB) for name in deleted})
         return MemoryBackend(Memory(store_id=STORE, blobs=kept))
 

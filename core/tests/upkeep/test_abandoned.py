@@ -96,7 +96,7 @@ async def test_abandoned_blob_that_cannot_be_removed_is_retried_and_blocks_no_ot
 async def test_node_gets_latest_metadata_before_it_checks_abandoned_blobs(
     services, left, node, store, bucket
 ):
-    """Otherwise the task would delete the only copy of an acknowledged object."""
+    """Outdated metadata would make the task delete the only copy of an acknowledged object."""
     services, writes = replace(services, metadata=node), AbandonedWrites()
     left.leave("committed")
     await writes.round(services)

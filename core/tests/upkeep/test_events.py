@@ -41,7 +41,7 @@ class Sink(EventSink):
 
 
 class Hanging(EventSink):
-    """Never answers."""
+    """A sink that never answers."""
 
     name = "hanging"
 
@@ -61,7 +61,7 @@ async def delivering(services, *sinks: EventSink):
 
 
 async def followed(services, *sinks: EventSink) -> None:
-    """From now on, events are stored for these sinks."""
+    """Start to store events for these sinks."""
     names = tuple(sink.name for sink in sinks)
     await services.metadata.apply(FollowEvents(id=services.new_id(), at=services.clock(), sinks=names))
 

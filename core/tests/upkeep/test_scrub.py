@@ -259,7 +259,7 @@ async def test_damage_that_a_second_read_does_not_confirm_is_not_reported(scrub,
 
 
 async def test_blob_is_not_removed_during_the_second_check(scrub, services, storage, store, bucket, put):
-    """Between the check of the rows and that of the backend, no garbage is removed."""
+    """No garbage is removed between the check of the rows and the check of the backend."""
     blob = await put("k")
     storage.rotten.add(blob)
     looks = 0
@@ -336,7 +336,7 @@ async def test_unreadable_metadata_ends_the_scrub(services_of, store, bucket, st
 async def test_scrub_by_slices_finds_the_same_as_a_whole_scrub(
     scrub, services, storage, put, store, bucket, monkeypatch
 ):
-    """Also with small batches."""
+    """Small batches do not change the result."""
     blobs = [await put(f"k{n}", ending=n * 8) for n in range(32)]
     storage.rotten.update(blobs[::3])
     for name in blobs[1::3]:

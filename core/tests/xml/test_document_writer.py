@@ -74,7 +74,7 @@ def test_wrapped_lists_have_their_wrapper_also_when_empty():
 
 
 def test_the_id_of_an_owner_comes_first():
-    """Unlike in the model, because some clients need this order."""
+    """The order differs from the model, because some clients need it."""
     result = ListAllMyBucketsResult(owner=Owner(display_name="d", id="i"))
     inner = "<Owner><ID>i</ID><DisplayName>d</DisplayName></Owner>"
     assert xml.write(result) == root(inner, "ListAllMyBucketsResult")

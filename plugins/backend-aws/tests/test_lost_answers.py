@@ -84,7 +84,7 @@ async def test_a_delete_whose_answer_is_lost_has_deleted(storage: AwsBackend, fa
 async def test_listing_decides_what_a_refused_head_does_not(
     storage: AwsBackend, faults: Faults, status: int
 ) -> None:
-    """Otherwise an interrupted write would never be resolved, and its bucket could not be deleted."""
+    """An interrupted write must be resolved, or its bucket could never be deleted."""
     blob = await put(storage, key="key")
     await put(storage, key="key-2")
     faults.arm(refused(status), times=99, method="HEAD")

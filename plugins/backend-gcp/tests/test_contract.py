@@ -57,7 +57,7 @@ class GcpKit(NativeStorageKit):
 
 @pytest.mark.sample(3)
 class TestGcpBackend(GcpKit):
-    """With the stub as the service."""
+    """The stub is the service."""
 
     most_memory = None
     """This process also has the stored data. The class below tests the memory."""
@@ -69,7 +69,7 @@ class TestGcpBackend(GcpKit):
 
 @pytest.mark.full
 class TestGcpBackendOverAnEmulator(GcpKit):
-    """With fake-gcs-server, which honours preconditions of uploads and reads only."""
+    """The service is fake-gcs-server, which honours only the preconditions of uploads and reads."""
 
     cannot: ClassVar = {
         "test_copy_over_another_state_is_refused_and_changes_nothing[]": "rewrites whatever is there",

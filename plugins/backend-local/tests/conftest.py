@@ -94,7 +94,7 @@ class Gate:
         monkeypatch.setattr(owner, name, gated)
 
     async def wait(self) -> None:
-        """Until somebody stands before the gate."""
+        """Wait until a thread has reached the gate."""
         assert await asyncio.to_thread(self.reached.wait, 30)
 
 

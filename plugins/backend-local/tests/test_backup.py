@@ -370,7 +370,7 @@ async def test_folders_with_other_things_are_refused(store, backup, restore, tmp
 
 
 async def test_backup_of_metadata_without_its_objects_is_refused(store, tmp_path, capsys):
-    """So is the directory of a gateway, whose objects are in a cloud."""
+    """The directory of a gateway, whose objects are in a cloud, is also refused."""
     await store.put("a")
     gateway = tmp_path / "gateway"
     gateway.mkdir()

@@ -41,7 +41,7 @@ class Disks:
         self.root = root
         self.folders = {"first": root, "second": root.with_name("second"), "third": root.with_name("third")}
         self.free = {"first": 100 * MIB, "second": 900 * MIB, "third": 500 * MIB}
-        """Without the files of the test."""
+        """The free bytes before the files of the test are subtracted."""
         self.changes = {}
         self._monkeypatch = monkeypatch
         for name in ("second", "third"):

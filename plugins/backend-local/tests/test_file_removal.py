@@ -163,7 +163,7 @@ async def test_open_blob_is_read_to_its_end(storage, put, steps, from_disk):
 
 @pytest.mark.ci
 async def test_other_process_reads_its_open_file_to_the_end(remover, large):
-    """Such as another worker, an export, a backup or cp."""
+    """The process may be another worker, an export, a backup or cp."""
     program = "import sys; f = open(sys.argv[1], 'rb'); print(flush=True); input(); print(len(f.read()))"
     pipe, path = subprocess.PIPE, large()
     reader = await asyncio.create_subprocess_exec(

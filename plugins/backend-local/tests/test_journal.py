@@ -58,7 +58,7 @@ def test_living_journal_is_not_forgotten(folder: Path):
 
 
 def test_journal_that_nothing_was_left_in_goes(folder: Path):
-    """Also that of a process that was killed, which could not remove it itself."""
+    """A killed process could not remove its own journal, so another process removes it."""
     folder.mkdir()
     (folder / "killed").write_bytes((b" " * 32 + b"\n") * 3)
     looking = Journal(folder, "looking")
@@ -88,7 +88,7 @@ def test_journal_removed_between_making_and_locking_is_made_anew(folder: Path, m
 @given(st.lists(st.tuples(st.booleans(), st.sampled_from(NAMES)), max_size=60))
 @example([(True, NAMES[0]), (True, NAMES[0]), (True, NAMES[1]), (False, NAMES[0])])
 def test_journal_holds_exactly_what_is_in_flight(tmp_path_factory, steps: list[tuple[bool, str]]):
-    """In a cluster a name can be in flight twice: as copies of one blob that follow each other."""
+    """In a cluster, a name can be in flight twice, as two successive copies of one blob."""
     folder = tmp_path_factory.mktemp("journal")
     journal, looking, model, most = Journal(folder, "a"), Journal(folder, "b"), Counter[str](), 0
     for enters, name in steps:

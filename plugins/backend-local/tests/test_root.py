@@ -34,7 +34,7 @@ async def test_folder_that_cannot_be_made_is_one_line(tmp_path: Path):
 
 
 async def test_folder_that_cannot_be_written_is_one_line(root: Path, monkeypatch):
-    """By a refusing open, since an administrator may write everywhere."""
+    """The test makes ``open`` fail, because an administrator may write everywhere."""
     make = os.open
 
     def refusing(path, flags, *rest, **more):
@@ -101,7 +101,7 @@ async def test_format_of_several_disks_without_their_list_is_refused(root: Path,
 
 
 async def test_id_is_synced_before_it_has_its_name(root: Path, monkeypatch):
-    """Else a power cut could leave an empty id, which is nobody's, beside the blobs."""
+    """A power cut must not leave the blobs with an empty id, which belongs to no store."""
     done = []
     sync, replace = os.fdatasync, os.replace
 
@@ -147,7 +147,7 @@ async def test_an_empty_root_beside_metadata_that_knows_more_is_refused(root: Pa
 
 
 async def test_name_of_a_folder_is_synced_before_there_is_anything_under_it(tmp_path: Path, monkeypatch):
-    """Also of one that a start made that was killed before it could sync it."""
+    """The folder is also synced if an earlier start created it and was killed before the sync."""
     syncs: list[tuple[Path, list[str]]] = []
 
     def note(folder: Path) -> None:

@@ -216,7 +216,7 @@ async def test_failed_sync_is_a_failure_and_not_tried_again(storage, files, in_f
 
 
 async def test_file_that_cannot_be_closed_is_closed_once(storage, files, monkeypatch):
-    """Its descriptor is soon another file's."""
+    """Another file soon gets the same descriptor."""
     staged = await storage.stage(NAME)
     await staged.write(b"x")
     close, closed = os.close, []
@@ -250,7 +250,7 @@ async def test_blob_that_cannot_be_removed_stays_in_the_journal(storage, in_flig
 
 
 async def test_folder_that_was_taken_away_is_a_failure_of_the_write(root, storage):
-    """Not a missing blob: nobody asked for one."""
+    """The error is not BlobMissing, because no blob was requested."""
     (root / "tmp").rmdir()
     staged = await storage.stage(NAME)
     with pytest.raises(BackendFailed, match="No such file or directory"):
@@ -287,7 +287,7 @@ async def test_write_after_stop_is_refused_and_its_discard_is_quiet(storage):
 async def test_discard_waits_for_what_a_cancelled_body_left_in_a_thread(
     storage, files, in_flight, gate, operation
 ):
-    """Else a file would be closed under a write, whose bytes could land in another's file."""
+    """If the file were closed during a write, the bytes could end up in another file."""
     before = open_files()
     held = gate(staging, operation)
     staged = await storage.stage(NAME)

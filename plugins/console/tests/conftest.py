@@ -24,7 +24,7 @@ KEYS = {
 }
 
 TLS = httpx.create_ssl_context(trust_env=False)
-"""Without it, each client would load all certificates."""
+"""The clients share this context, so that the certificates are loaded only once."""
 
 
 @pytest.fixture(scope="session")

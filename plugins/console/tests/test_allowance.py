@@ -186,7 +186,7 @@ LONG_WORK = {
 @pytest.mark.usefixtures("frozen_heap")
 @pytest.mark.parametrize(("count", "page", "headers", "body"), LONG_WORK.values(), ids=LONG_WORK)
 async def test_long_work_of_one_person_delays_another_less_than_200_ms(scene, count, page, headers, body):
-    """In processor time of the event loop, which a busy machine does not change."""
+    """The delay is measured in processor time of the event loop, which a busy machine does not change."""
     await scene.s3.put_object("bucket", "json", b"[" + b"1," * 40_000)
     await scene.ada.post("/buckets/bucket/ask-before-deletion", data={"key": "loads the template"})
     await scene.ada.get("/buckets/bucket?object=json")  # compiles the templates of listings and previews

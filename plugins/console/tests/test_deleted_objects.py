@@ -38,7 +38,7 @@ def history(s3, bucket):
 
 
 def rows(console, bucket, prefix=""):
-    """Of all pages."""
+    """The rows of all pages."""
     reply, found = console.get(f"/buckets/{bucket}/deleted", params={"prefix": prefix}), []
     while True:
         assert reply.status_code == 200, reply.text

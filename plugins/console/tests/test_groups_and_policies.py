@@ -26,7 +26,7 @@ def iam(server):
 
 @pytest.fixture
 def name(iam) -> str:
-    """Of a new user."""
+    """The name of a new user."""
     return iam.create_user(UserName=f"n{uuid.uuid4().hex[:12]}")["User"]["UserName"]
 
 

@@ -12,7 +12,7 @@ from bleepstore_console.folders.ordering import natural
 pytestmark = pytest.mark.ci
 
 NAMES = ("IMG_10.jpg", "img_2.jpg", "Zebra.txt", "apple.pdf", "Äpfel.txt")
-"""In the order of their sizes and times."""
+"""The names are in the order of their sizes and times."""
 FOLDERS = ["f/b 9/", "f/B 10/"]
 
 

@@ -114,7 +114,7 @@ async def wait_for_answer(log: Log) -> None:
 
 
 async def read(log: Log, after: int, count: int) -> list[tuple[int, bytes]]:
-    """At least this many entries."""
+    """Read at least ``count`` entries."""
     found: list[tuple[int, bytes]] = []
     async with asyncio.timeout(PATIENCE):
         async with contextlib.aclosing(log.follow(after)) as following:
@@ -309,8 +309,7 @@ async def test_cancelled_follower_always_ends(clients: list[Log]) -> None:
 
 
 def cancel_who_closes(monkeypatch: pytest.MonkeyPatch) -> None:
-    """At first a NATS client raises CancelledError, as it sometimes does if the server closes the
-    connection."""
+    """Make the first close of a NATS client raise CancelledError, as it can if the server disconnects."""
     close, closed = NatsClient._close, []
 
     async def cancel_first(client: NatsClient, *arguments: Any) -> None:

@@ -106,7 +106,7 @@ def test_admin_api_describes_the_node_that_gets_the_request(nodes: list[Node]) -
 
 
 def test_files_are_read_and_deleted_through_every_node_while_one_is_dead(nodes: list[Node]) -> None:
-    """After its restart the dead node catches up, and no node keeps files of deleted objects."""
+    """After its restart, the dead node catches up, and no node keeps files of deleted objects."""
     one, two, dead = nodes
     content = put(one, *(f"before-{number}" for number in range(12)))
     assert sum(len(files(node)) for node in nodes) == 2 * len(content)

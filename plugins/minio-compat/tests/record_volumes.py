@@ -150,7 +150,7 @@ def version_answers(s3, bucket, listed):
 
 
 def answers(s3, buckets):
-    """For each bucket and key, the versions in the order of their times."""
+    """The versions of each bucket and key, in the order of their times."""
     result = {}
     for bucket in buckets:
         listing = s3.list_object_versions(Bucket=bucket)

@@ -89,7 +89,7 @@ def test_changed_policy_replaces_the_stored_one(change: dict[str, Any]) -> None:
 
 
 def test_member_of_body_is_found_in_any_case() -> None:
-    """Otherwise a key with ``Policy`` would get all rights of its user."""
+    """If case mattered, a key with ``Policy`` would get all rights of its user."""
     content = json_object(b'{"Policy": {"Statement": []}, "targetuser": "ann"}')
     assert member(content, "policy", dict) == {"Statement": []}
     assert member(content, "targetUser", str) == "ann"

@@ -49,7 +49,7 @@ class Sample:
         assert all(isinstance(outcome, tuple) for outcome in self.original)
 
     def outcomes(self, data):
-        """For each version a problem, or the version and its content. None if the file is refused."""
+        """Each version's problem, or the version and its content. ``None`` if the file is refused."""
         try:
             versions = parse_versions(data, self.folder)
         except UnreadableError:

@@ -22,7 +22,7 @@ def anyio_backend():
 
 
 def provider_of(vault, token="", **settings):
-    """By default with the root token, which may create keys."""
+    """The default token is the root token, which may create keys."""
     defaults = {"url": vault.url, "token": Secret(token or vault.root_token), "timeout": Duration(60_000)}
     return TransitProvider(TransitSettings(**defaults | settings))
 

@@ -112,7 +112,7 @@ def test_user_does_not_remove_its_own_boundary_without_the_right(iam, connect, n
 
 
 def test_delegate_can_only_create_users_with_the_boundary(iam, connect, new_user, boundary, name):
-    """As in AWS's guide: "Delegating responsibility to others using permissions boundaries"."""
+    """The case is from AWS's guide "Delegating responsibility to others using permissions boundaries"."""
     arn = boundary(allow("s3:*"))
     within = {
         **allow(["iam:CreateUser", "iam:*UserPolicy", "iam:PutUserPermissionsBoundary"]),

@@ -21,7 +21,7 @@ from tests.support.waiting import wait_for
 from tests.support.wire.signed_wire import Wire
 
 ADMIN = Account("root", "secret-of-the-first-account")
-"""Not the default keys, which are public and appear in the banner."""
+"""The default keys would not do, because they are public and appear in the banner."""
 FORMATS = ("aws", "minio")
 CHOSEN_SECRET = "chosen/secret+of-alice"
 

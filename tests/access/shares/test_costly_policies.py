@@ -129,7 +129,7 @@ def test_largest_accepted_policy_and_its_first_use_hold_up_nobody(server, check,
 
 @pytest.fixture(scope="module")
 def searching_key(server):
-    """Its policy searches inside the resource of each call."""
+    """A key whose policy searches inside the resource of each call."""
     return add_key(server, {"Effect": "Deny", "NotAction": "s3:PutObject", "Resource": "arn:aws:s3:::*a?b*"})
 
 

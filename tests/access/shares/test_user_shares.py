@@ -137,7 +137,7 @@ def listen_without_reading(server, stack, bucket, pair, tls=None):
 
 
 def keep_versions(s3, bucket):
-    """Then each deletion is an event."""
+    """Enable versioning, so that each deletion is an event."""
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
 
 

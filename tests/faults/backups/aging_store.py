@@ -40,7 +40,7 @@ class AgingStore(SavedStore):
     now = (time.time_ns() // 1_000_000 // DAY - 400) * DAY + HOUR
     """The right time, which the target has. It begins at one o'clock UTC."""
     skew = 0
-    """By how much the clock of the store is ahead."""
+    """Milliseconds by which the clock of the store is ahead."""
 
     def use_clock(self, monkeypatch: pytest.MonkeyPatch) -> None:
         write, listing, written = TargetFiles.write, TargetFiles.listing, dict[str, int]()

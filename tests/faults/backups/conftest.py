@@ -32,7 +32,7 @@ def service(request, tmp_path_factory):
 
 @pytest.fixture
 def aging(store, monkeypatch):
-    """Like ``store``, with a clock that the test sets. It keeps backups for two days."""
+    """The fixture ``store`` with a clock that the test sets. It keeps backups for two days."""
     aging = AgingStore(store.folder, section={"keep": "2d"})
     aging.use_clock(monkeypatch)
     return aging

@@ -46,7 +46,7 @@ class SavedStore:
         )
 
     def json(self, *words: object, status: int = 0) -> Any:
-        """Like :meth:`run`, with ``--json``."""
+        """Call :meth:`run` with ``--json``, and parse the output."""
         done = run_command(*words, "--config", self.configure(), "--json", env=environment() | self.environ)
         assert done.returncode == status, done.stdout + done.stderr
         return json.loads(done.stdout)

@@ -74,7 +74,7 @@ class Trial:
         return done.returncode != 0
 
     def kill(self, name, step):
-        """Not each run begins a base, or has one to prune."""
+        """Several runs may be needed, because only some begin a base or have one to prune."""
         print(name)
         assert any(self.run(step) for _ in range(12)), f"no run had the step: {name}"
         self.restore_all()

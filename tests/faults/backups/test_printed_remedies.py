@@ -14,7 +14,7 @@ pytestmark = pytest.mark.full
 
 @pytest.fixture
 def aging(store, monkeypatch):
-    """Its paths are long, and have spaces. It has a backup."""
+    """A store with a backup, whose paths are long and have spaces."""
     aging = AgingStore(store.folder.rename(store.folder.with_name("my store " + "x" * 80)))
     aging.url = aging.target.as_uri()
     aging.use_clock(monkeypatch)

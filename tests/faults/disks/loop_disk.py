@@ -39,6 +39,6 @@ class LoopDisk:
 
     @property
     def used_share(self) -> float:
-        """From 0 to 1, as ``df`` reports it."""
+        """The share from 0 to 1, as ``df`` reports it."""
         usage = shutil.disk_usage(self.folder)
         return usage.used / (usage.used + usage.free)

@@ -28,7 +28,7 @@ def disk(loop_disk):
 
 @pytest.fixture
 def server(tmp_path):
-    """Not a forked one: the tests check how its interpreter exits."""
+    """The server is not forked, because the tests check how its interpreter exits."""
     server = ServerProcess(tmp_path, settings=SETTINGS, forked=False).start()
     yield server
     server.kill()

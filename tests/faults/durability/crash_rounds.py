@@ -54,7 +54,7 @@ class Crashes:
 
     @property
     def done(self) -> str:
-        """In words."""
+        """A summary of the work so far."""
         return f"{self.acknowledged} acknowledged writes"
 
     def begin(self) -> None:
@@ -92,7 +92,7 @@ class Crashes:
             one.result()
 
     def _live(self, seconds: float) -> None:
-        """Until it is killed."""
+        """Let the server run until it is killed."""
         self._pause.wait(seconds)
 
     def _kill(self) -> None:

@@ -62,7 +62,7 @@ def run(
     prelude: str = "",
     backend: str = LOCAL,
 ) -> Crashes:
-    """So many rounds; returns what was done. Raises Violation.
+    """Run the rounds, and return what was done. Raises Violation.
 
     ``prelude`` is run in the server before it starts.
     """

@@ -53,7 +53,7 @@ class Entry:
 
     @property
     def request_ids(self) -> list[str]:
-        """Of the replies that were sent."""
+        """The ids of the replies that were sent."""
         return [found.decode() for found in _REQUEST_ID.findall(self.data)]
 
 

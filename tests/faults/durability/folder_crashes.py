@@ -58,7 +58,7 @@ else:
 """
 """While the file COUNTDOWN exists, each point before and after a change takes a byte. The last one kills.
 
-Without this variable, upkeep removes abandoned drafts at once.
+If the variable is not set, upkeep removes abandoned drafts at once.
 """
 
 
@@ -121,7 +121,7 @@ class Recording:
     """The id, the bucket and the step of each request, in their order."""
 
     def allowed(self, replied: set[str]) -> Mapping[str, Sequence[State]]:
-        """By bucket, the acknowledged state, and the result of the request that may be running."""
+        """The acknowledged state of each bucket, and the result of the request that may be running."""
         states = {bucket: [State()] for bucket in STORIES}
         for request, bucket, step in self.requests:
             if request not in replied:

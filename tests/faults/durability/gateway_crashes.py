@@ -36,7 +36,7 @@ SMALL = {"aws": {"part_mib": 5}, "gcp": {"buffer_mib": 1}, "azure": {"block_mib"
 BODIES = (*SIZES, *SIZES, *SIZES, PART + 100_000)
 ENDPOINTS = {"aws": "endpoint_url", "gcp": "endpoint", "azure": "endpoint"}
 MOMENTS = (Point.PUBLISHED, Point.ANNOUNCED, None, Point.PUBLISHED, Point.NOTED)
-"""By turns; ``None`` is any."""
+"""The moments of the kills, which are used in turn. ``None`` is a random moment."""
 WITHOUT_UPKEEP = """
 from bleepstore.objects.gateway.gateway import GatewayObjects
 
@@ -70,7 +70,7 @@ class GatewayCrashes(Crashes):
 
     @property
     def done(self) -> str:
-        """In words."""
+        """A summary of the work so far."""
         kills = ", ".join(f"{self.fallen[point]} kills {point.value}" for point in Point)
         return f"{super().done}, {kills}, {self.doubtful} doubtful writes"
 
@@ -80,7 +80,7 @@ class GatewayCrashes(Crashes):
         return self._points.fallen
 
     def _live(self, seconds: float) -> None:
-        """Until a chosen moment, or a random one."""
+        """Let the server run until a chosen or a random moment."""
         point = next(self._moments)
         if point is None:
             super()._live(seconds)

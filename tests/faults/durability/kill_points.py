@@ -43,7 +43,7 @@ class KillPoints(Faults):
     fallen: Counter[Point] = field(default_factory=Counter)
     """How often the gateway was killed where."""
     fell: threading.Event = field(default_factory=threading.Event)
-    """Since it was aimed."""
+    """The event is set by the first kill after ``aim``."""
     _aim: tuple[Point, int, Callable[[], None]] | None = None
     _aiming: threading.Lock = field(default_factory=threading.Lock)
 

@@ -227,11 +227,11 @@ class KeepMetadata(Luck):
     """The database is kept as it is, and of blobs only what was synced."""
 
     def names(self, folder: Folder, path: str) -> dict[str, Node]:
-        """By the path."""
+        """Only the folders of objects lose their unsynced names."""
         return folder.durable if "/objects" in path else folder.now()
 
     def content(self, file: File, path: str) -> bytes:
-        """By the path."""
+        """Only the files of objects lose their unsynced bytes."""
         return bytes(file.durable) if "/objects/" in path else kept(file, [len(file.pending)])
 
 
@@ -281,7 +281,7 @@ class Journal(Chance):
         self._until = at - self._random.choice((0, 1, 10, 100, at))
 
     def names(self, folder: Folder, path: str) -> dict[str, Node]:
-        """Those of that moment, or of the last sync after it."""
+        """The names at that moment, or at the last sync after it."""
         names = dict(folder.durable)
         for at, name, node in folder.pending:
             if at < self._until:

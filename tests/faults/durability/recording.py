@@ -55,7 +55,7 @@ def record(
     prelude: str = "",
     versions: bool = False,
 ) -> Recording:
-    """So many lives of a server, from its first start on; ``prelude`` is run in it before that."""
+    """Record ``lives`` runs of a server from its first start. ``prelude`` runs in it before that."""
     root = folder / "server"
     root.mkdir(parents=True)
     log = DiskLog(folder, root)
@@ -95,7 +95,7 @@ class Cut:
 
 
 def cuts(recording: Recording, number: int, seed: str) -> Iterator[Cut]:
-    """So many, in order: half of them at replies, where most is promised and least written back."""
+    """Yield cuts in order. Half are at replies, where the most is promised and the least is written back."""
     chance = random.Random(seed)
     replies = [n + 1 for n, entry in enumerate(recording.entries) if entry.kind is Kind.REPLY]
     points = [

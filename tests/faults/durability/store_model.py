@@ -116,7 +116,7 @@ class Model:
         return value
 
     def open_uploads(self) -> list[Item]:
-        """Those that have certainly begun and not ended."""
+        """The uploads that have certainly begun and not ended."""
         return [item for item in self.writes if item[0] == "upload" and self.possible(item) == {"open"}]
 
     def at(self, acknowledged: Container[str]) -> Model:
@@ -158,7 +158,7 @@ class Model:
         return sum(0 <= write.acknowledged < math.inf for write in writes)
 
     def settle(self, found: Mapping[Item, Hashable]) -> None:
-        """From now on it is known what the store holds."""
+        """Record what the store is known to hold."""
         if self.one_part_a_number:
             lost = {
                 write for writes in self.writes.values() for write in writes if math.isinf(write.acknowledged)
@@ -230,7 +230,7 @@ def read(client: S3Client, key: str, version: str | None = None) -> Object:
 
 
 def read_or_none(client: S3Client, key: str, version: str | None = None) -> Object | None:
-    """As :func:`read`, and nothing where there is none. Raises Violation."""
+    """The result of :func:`read`, or ``None`` if the key is missing. Raises Violation."""
     query = "" if version is None else f"?versionId={version}"
     answer = client.ask("GET", f"/{BUCKET}/{quote(key)}{query}")
     if answer.code == "NoSuchKey":

@@ -60,7 +60,7 @@ class _Files:
     def __init__(self, root: str) -> None:
         self._root = root
         self._inodes: dict[str, int] = {}
-        """By path."""
+        """The inodes by path."""
         self._count = 0
         self._opened: dict[int, int] = {}
         """The inode of each open file; none of a folder."""

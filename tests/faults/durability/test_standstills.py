@@ -85,7 +85,7 @@ def test_write_that_its_client_gave_up_does_not_replace_a_newer_one(
                 return True
 
     def replace(key: int) -> int:
-        """As SDKs do: a standstill that is too long for a request is answered 503."""
+        """Retry after 503, as SDKs do. A request gets this status if a standstill is too long."""
         status = 503
         while status == 503:
             with Connection(server.port) as connection:

@@ -60,12 +60,12 @@ def client_of(server: ServerProcess, attempts: int = 1) -> Any:
 
 
 def body_of(name: str, size: int) -> bytes:
-    """The same bytes for the same name, each time."""
+    """A name always gets the same bytes."""
     return random.Random(name).randbytes(size)
 
 
 Outcomes = dict[str, set[str]]
-"""By key the hashes that its object may have; "" stands for no object."""
+"""The hashes that the object of each key may have. "" stands for no object."""
 
 
 def write_until_killed(server: ServerProcess, round_: int, outcomes: Outcomes, writers: int = 12) -> None:

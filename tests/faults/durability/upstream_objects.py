@@ -28,11 +28,11 @@ class Rows(NamedTuple):
     """Keys of which it is not known whether a write has happened."""
     garbage: int
     handles: set[str]
-    """Of uploads."""
+    """The handles of the uploads."""
 
 
 def rows(data: Path) -> Rows:
-    """Of a data directory."""
+    """Read the rows of a data directory."""
     with closing(sqlite3.connect(f"{(data / 'metadata.db').as_uri()}?mode=ro", uri=True)) as db:
         db.execute("BEGIN")
         return Rows(

@@ -84,7 +84,7 @@ class _Upload:
     key: str
     id: str
     bodies: dict[str, bytes] = field(default_factory=dict)
-    """Of all parts ever sent, by ETag."""
+    """The bodies of all parts that were ever sent, by ETag."""
 
     @property
     def item(self) -> Item:

@@ -101,7 +101,7 @@ def wait_for_keys(server: ServerProcess, *keys: str) -> None:
 
 
 def upload(server: ServerProcess, key: str, body: bytes) -> None:
-    """In parts."""
+    """Store the body with a multipart upload."""
     place = {"Bucket": BUCKET, "Key": key}
     place["UploadId"] = server.s3.create_multipart_upload(**place)["UploadId"]
     etag = server.s3.upload_part(**place, PartNumber=1, Body=body)["ETag"]

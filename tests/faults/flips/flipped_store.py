@@ -59,7 +59,7 @@ class FlippedStore:
         """Each must get its right answer or 500."""
         self.denied: list[Request] = []
         self.listings: list[Request] = []
-        """Their answers may change, if scrub reports damage."""
+        """The replies to these requests may change if scrub reports damage."""
         self._server = LocalServer(data)
         self._chance = random.Random(0)
 

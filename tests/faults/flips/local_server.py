@@ -58,7 +58,7 @@ class _Client(Client):
 
 
 class LocalServer:
-    """Its background tasks do not run, so that the test decides their order."""
+    """The server's background tasks do not run, so that the test decides their order."""
 
     def __init__(self, data: Path) -> None:
         self.day = LAST_DAY

@@ -13,7 +13,7 @@ PAGE = 4096
 
 
 def opened(database: Path) -> contextlib.closing[sqlite3.Connection]:
-    """Without its write-ahead log, and without creating a file."""
+    """Open the database without its write-ahead log, and without creating a file."""
     return contextlib.closing(sqlite3.connect(f"{database.as_uri()}?immutable=1", uri=True))
 
 

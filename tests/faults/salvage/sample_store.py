@@ -79,7 +79,7 @@ def policy(principal: str) -> bytes:
 
 class SampleStore:
     def __init__(self, folder: Path, *, sealed: bool = False) -> None:
-        """Without ``sealed``, the rows of the recorded store have not got their seals yet."""
+        """The rows of the recorded store have their seals only if ``sealed`` is set."""
         recorded = FeatureStore(folder)
         self.data, self.backup = recorded.folder / "data", folder / "backup"
         self.config = recorded.server.configure()

@@ -19,7 +19,7 @@ from tests.support.shell import environment
 from tests.support.waiting import PATIENCE
 
 LARGE = content(70_000)
-"""Too large for the database."""
+"""The content is too large for the database."""
 
 
 def labels_in(folder) -> list[Label | None]:

@@ -31,7 +31,7 @@ FOUND = "lost-and-found"
 PARTS = [content(70 * KIB, number) for number in range(4)] + [b"the end"]
 RANDOM, TEXT = content(200 * KIB), b"plain text\n" * 10_000
 WITHOUT_LABELS = {"storage": {"local": {"labels": False}}}
-"""Such files are the same as those of earlier releases."""
+"""Files without labels are the same as the files of earlier releases."""
 
 
 class Store(ServerProcess):
@@ -232,7 +232,7 @@ def test_nameless_files_of_a_store_without_encryption_keep_their_file_names(star
 
 @pytest.mark.parametrize("has_keys", [True, False])
 def test_nameless_ciphertext_is_decrypted_or_listed(start, has_keys):
-    """Without keys, the database is older than the first encrypted write."""
+    """If ``has_keys`` is false, the database is older than the first encrypted write."""
     store = start(**WITHOUT_LABELS)
     store.back_up()
     plain = [TEXT, gzip.compress(RANDOM)]

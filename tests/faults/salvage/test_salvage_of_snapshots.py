@@ -48,7 +48,7 @@ class Salvage:
         return [finding.get("bucket") for finding in self.findings if text in finding["text"]]
 
     def snapshot(self, source="photos", name="monday"):
-        """Its objects, if the server finds it by its source."""
+        """The objects of a snapshot, which the server must find by its source."""
 
         async def read(store):
             found = await store.metadata.copy_reads.snapshot(await store.bucket(source), name)

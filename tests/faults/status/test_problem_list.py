@@ -38,7 +38,7 @@ def server(tmp_path):
 
 @pytest.fixture
 def records(server):
-    """As a command that runs next to the server has them."""
+    """The records that a command reads next to the running server."""
     return Problems(server.directory / "data")
 
 

@@ -1,4 +1,4 @@
-"""After a restore: jobs wait, sequencers jump ahead, and due rules and needed files are named."""
+"""After a restore, jobs wait, sequencers jump ahead, and due rules and needed files are named."""
 
 import json
 import shutil
@@ -47,7 +47,7 @@ def new_server(tmp_path):
 
 
 def back_up(server):
-    """Without the configuration of the server, like the systemd unit of the manual."""
+    """Back up without the configuration of the server, like the systemd unit of the manual."""
     return run("backup", server.directory / "data", server.directory / "backup")
 
 
@@ -142,7 +142,7 @@ def test_sequencers_and_versions_rise_across_two_restores_of_one_backup(new_serv
 
 
 def test_restored_store_takes_new_buckets_uploads_and_jobs(new_server):
-    """Their ids are sequence numbers, which need more than 32 bits now."""
+    """The new ids are sequence numbers, which need more than 32 bits after a restore."""
     old, new = new_server("old").start(), new_server("new", workers=2)
     back_up(old)
     restore(old, new)

@@ -30,7 +30,7 @@ async function ask(url, options) {
   return {status: reply.status, headers, type: reply.type, text: await reply.text()};
 }
 """
-"""In every page: what a script sees of a reply, or that the browser does not let it see any."""
+"""Each page has this function. It returns what a script sees of a reply, or that the browser hides it."""
 
 
 @dataclass
@@ -40,7 +40,7 @@ class Pages:
     origin: str
     made: dict[str, str] = field(default_factory=dict)
     headers: list[dict[str, str]] = field(default_factory=list)
-    """Of each request."""
+    """The headers of each request."""
 
     def make(self, content: str = "") -> str:
         """The URL of a new page with this in its body."""

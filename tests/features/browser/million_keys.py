@@ -15,7 +15,7 @@ from tests.support.server import ServerProcess
 
 FOLDERS = 100
 KEYS = {"large": 1_000_000, "small": 1_000, "sorted": 19_800}
-"""By bucket. Half of the keys are in folders, so the first page of each has 100 folders and 100 objects.
+"""The number of keys in each bucket. Half are in folders, so a first page has 100 folders and 100 objects.
 
 ``sorted`` has 10,000 entries at its top, which is the most that the console sorts.
 """
@@ -40,9 +40,9 @@ class Times(NamedTuple):
     """Milliseconds, by the clock of the browser."""
 
     reply: float
-    """From the request to the last byte of the page."""
+    """The time from the request to the last byte of the page."""
     opened: float
-    """From the start of the navigation until the page is painted and its scripts have run."""
+    """The time from the start of the navigation until the page is painted and its scripts have run."""
 
 
 def start_filled(server: ServerProcess) -> None:

@@ -95,7 +95,7 @@ def browse_and_sort(browser, names):
 
 
 def move_first(browser, count):
-    """Into a new folder ``Best``."""
+    """Move the first objects into a new folder ``Best``."""
     browser.run(SELECT_FIRST, count)
     browser.wait(SHOWS, "#list .count", f"{count} selected")
     top = browser.run(

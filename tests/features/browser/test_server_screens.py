@@ -64,7 +64,7 @@ object.__setattr__(server_calls.CALLS[0], "handler", get_server)
 
 @pytest.fixture(scope="module")
 def store(tmp_path_factory, app):
-    """Its webhooks fail, because the web server of ``app`` has no POST."""
+    """The store's webhooks fail, because the web server of ``app`` has no POST."""
     folder = tmp_path_factory.mktemp("server-screens")
     server = encrypting_server(
         folder / "server",

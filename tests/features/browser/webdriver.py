@@ -122,7 +122,7 @@ class Browser:
 
     @property
     def url(self) -> str:
-        """Of the page that is shown."""
+        """The URL of the page that is shown."""
         return str(self._ask("GET", self._session + "/url"))
 
     def cookies(self) -> dict[str, str]:
@@ -130,7 +130,7 @@ class Browser:
         return {cookie["name"]: cookie["value"] for cookie in self._ask("GET", f"{self._session}/cookie")}
 
     def forget_cookie(self, name: str) -> None:
-        """Of all ports of 127.0.0.1."""
+        """Delete the cookie for all ports of 127.0.0.1."""
         self._devtools("Network.deleteCookies", name=name, domain="127.0.0.1")
 
     def run(self, script: str, *arguments: object) -> Any:

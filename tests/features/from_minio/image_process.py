@@ -150,13 +150,13 @@ class Container:
         return ["setpriv", "--bounding-set=-all", "--inh-caps=-all", *words] if os.geteuid() == 0 else words
 
     def execute(self, *command: str, **environ: str) -> subprocess.CompletedProcess[str]:
-        """As ``docker exec`` and health checks: without the entry point."""
+        """Run a command without the entry point, like ``docker exec`` and health checks."""
         options: Any = {"cwd": self.root, "env": {**self.environ, **environ}, "stdin": subprocess.DEVNULL}
         words = self._words(command)
         return subprocess.run(words, capture_output=True, text=True, timeout=PATIENCE, **options)
 
     def run(self, *command: str) -> subprocess.CompletedProcess[str]:
-        """As ``docker run`` with a command that ends."""
+        """Run a command that ends, like ``docker run``."""
         return self.execute(*self._with_entry_point(command))
 
     def _with_entry_point(self, command: Sequence[str]) -> list[str]:
@@ -166,7 +166,7 @@ class Container:
     def serving(
         self, command: Sequence[str] = (), entrypoint: Sequence[str] = ()
     ) -> Iterator[subprocess.Popen[bytes]]:
-        """As ``docker run`` with a server. At the end, its processes are killed."""
+        """Run a server, like ``docker run``. At the end, its processes are killed."""
         words = [*entrypoint, *command] if entrypoint else self._with_entry_point(command)
         with self.stdout.open("w") as stdout, self.stderr.open("w") as stderr:
             options: Any = {"cwd": self.root, "env": self.environ, "stdout": stdout, "stderr": stderr}
@@ -203,6 +203,6 @@ class Container:
 
 
 def stop(process: subprocess.Popen[bytes]) -> int:
-    """As ``docker stop``: only the first process gets the signal."""
+    """Signal only the first process, like ``docker stop``."""
     process.terminate()
     return process.wait(PATIENCE)

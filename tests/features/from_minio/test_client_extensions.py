@@ -181,7 +181,7 @@ REQUESTS = {
     **{action: unsigned_sts(action) for action in (*ACTIONS, "AssumeRoleWithCustomToken")},
     "TokenRevokeType": [],  # test_session_with_revoke_type_is_issued
 }
-"""By the name in the table: method, target, body, headers, and the status if it is not 200 or 501."""
+"""Method, target, body, headers, and the status unless it is 200 or 501, by the name in the table."""
 
 
 def documented_results():

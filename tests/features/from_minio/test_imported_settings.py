@@ -134,7 +134,7 @@ CASES = {
     "cors": Case("cors", "", None),
     "replicated": Case("replication", "", None, "not copied: replication: MinIO's targets are not imported"),
 }
-"""By the name of the bucket."""
+"""The cases by the name of their bucket."""
 
 
 def write_settings(s3: Clients, mc: Mc, remote_url: str) -> None:

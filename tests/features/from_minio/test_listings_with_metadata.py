@@ -77,7 +77,7 @@ def listed(url, bucket, pair=FIRST, **options):
 
 
 def listed_versions(url, bucket, pair=FIRST):
-    """The same for versions, for which minio-go asks and minio-py does not."""
+    """Metadata and tags in a listing of versions, which minio-go requests and minio-py does not."""
     request = AWSRequest("GET", f"{url}/{bucket}?versions&metadata=true&prefix=a")
     S3SigV4Auth(Credentials(pair.access_key, pair.secret_key), "s3", "us-east-1").add_auth(request)
     page = fromstring(httpx.get(request.url, headers=dict(request.headers)).content)

@@ -72,7 +72,7 @@ KILL = "os.kill(os.getpid(), signal.SIGKILL)"
 class Volume:
     path: Path
     objects: dict[str, list[dict[str, Any]]]
-    """As MinIO served them, like ``settings``."""
+    """The objects as MinIO served them. The same is true of ``settings``."""
     settings: dict[str, Any]
 
     def copy(self, folder: Path) -> Path:

@@ -112,7 +112,7 @@ class Clients:
 
 
 def write_objects(s3: Clients, count: int) -> None:
-    """At least ``count`` versions, and the settings. The large objects do not depend on ``count``."""
+    """Write the settings and at least ``count`` versions. The large objects do not depend on ``count``."""
     for bucket in BUCKETS:
         s3.ask(
             "PUT", f"/{bucket}", b"", {"x-amz-bucket-object-lock-enabled": str(bucket == "locked").lower()}
@@ -174,7 +174,7 @@ def versions(s3: Clients, bucket: str) -> Iterator[Element]:
 
 
 def read_objects(s3: Clients) -> dict[str, list[dict[str, Any]]]:
-    """For each ``bucket/key``, its versions from the newest to the oldest."""
+    """The versions of each ``bucket/key``, the newest first."""
     result: dict[str, list[dict[str, Any]]] = {}
     entries = [(bucket, entry) for bucket in BUCKETS for entry in versions(s3, bucket)]
     for path, version in s3.each(lambda pair: _read_version(s3, *pair), entries):

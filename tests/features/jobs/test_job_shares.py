@@ -42,7 +42,7 @@ ENDLESS = {
 
 
 def check_other_account(server):
-    """Its job with the lowest priority is prepared, runs and writes its report."""
+    """The other account's job with the lowest priority is prepared, runs and writes its report."""
     other_s3, other_control = server.client(SECOND), server.jobs.control_client(SECOND)
     if not other_s3.list_buckets()["Buckets"]:
         other_s3.create_bucket(Bucket="other")

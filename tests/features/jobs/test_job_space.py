@@ -14,7 +14,7 @@ from tests.support.waiting import wait_for
 pytestmark = pytest.mark.full
 
 FITTING = MIB // (TASK_BYTES + 20)
-"""About as many tasks with short keys fit into the limit."""
+"""The approximate number of tasks with short keys that fit into the limit."""
 
 
 @pytest.fixture(scope="module")

@@ -195,7 +195,7 @@ class MixedFeatures:
             self.s3.delete_bucket_encryption(Bucket="main")
 
     def import_files(self):
-        """With dates long before the first moment, or a little before this one."""
+        """Import files that are dated long before the first moment, or a little before this one."""
         folder = self.server.directory / f"files-{len(self.done)}"
         files = {key: self._body() for key in self.chance.sample(KEYS, 2)}
         for key, body in files.items():
@@ -333,7 +333,7 @@ class MixedFeatures:
         return {entry["Key"]: entry["VersionId"] for entry in versions if entry["IsLatest"]}
 
     def _latest_ids(self):
-        """Also of delete markers."""
+        """The result includes the ids of delete markers."""
         listing = self.s3.list_object_versions(Bucket="main")
         entries = [*listing.get("Versions", ()), *listing.get("DeleteMarkers", ())]
         return {entry["Key"]: entry["VersionId"] for entry in entries if entry["IsLatest"]}

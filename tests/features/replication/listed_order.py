@@ -7,7 +7,7 @@ EVENT = "after-call.s3.ListObjectVersions"
 
 
 def listed_histories(s3, bucket):
-    """For each key the ETags of its versions, or ``marker``, the latest first."""
+    """The ETags of each key's versions, or ``marker``, the latest first."""
     by_key = {}
 
     def read(http_response, **_):

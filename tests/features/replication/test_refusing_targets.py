@@ -115,7 +115,7 @@ def target_row(source):
 
 
 def check_one_request_per_interval(source, bucket, proxy):
-    """While versions wait and arrive. Requests that were under way at the first refusal do not count."""
+    """Versions wait and arrive during the check. Requests in flight at the first refusal do not count."""
     times = []
     wait_for(lambda: target_row(source)[0] == "refusing")
     settled = len(proxy.seen) + 1

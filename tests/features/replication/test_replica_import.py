@@ -38,7 +38,7 @@ class Move:
     url: str
     old: Any
     faults: Faults
-    """Between the server and its target."""
+    """The faults between the server and its target."""
 
     @property
     def new(self):

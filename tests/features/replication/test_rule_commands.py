@@ -15,7 +15,7 @@ from tests.support.replication import replicating_server, target, versioned_buck
 
 @pytest.fixture(scope="module")
 def source(server, tmp_path_factory):
-    """Its target ``remote`` is a bucket without versioning on another server."""
+    """A server whose target ``remote`` is a bucket without versioning on another server."""
     source = replicating_server(
         tmp_path_factory.mktemp("rules"), {"remote": target(server.url, plain_bucket(server))}
     )

@@ -73,7 +73,7 @@ def test_example_of_aws_cli_turns_the_log_on(server: Server, tmp_path: Path, num
 
 
 def test_goaccess_reads_all_lines(server: Server, tmp_path: Path) -> None:
-    """Also lines with texts of hostile clients."""
+    """Some lines have texts of hostile clients."""
     assert GOACCESS.exists(), f"{GOACCESS} is missing: make system-tools"
     s3 = boto3.client(
         "s3",

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.full
 
 
 def tiering_bucket(server, *keys, **more):
-    """Its objects are older than its default."""
+    """A bucket whose objects are older than its default class."""
     bucket = server.bucket(*keys, **more)
     set_default(server.s3, bucket)
     return bucket

@@ -25,12 +25,12 @@ SIZES = (100, 100, 1000, 40_000, 300_000)
 PART = 5 * 1024 * 1024
 """Bytes of the first part where there are two."""
 CLIENTS = 2
-"""For each node."""
+"""The number of clients for each node."""
 STRONG = {"x-bleepstore-consistency": "strong"}
 EXPECTED = ("", "NoSuchKey", "PreconditionFailed", "SlowDown", "ServiceUnavailable", "InsufficientStorage")
 """Codes of errors that clients may see."""
 NOT_SENT, LOST = 0, 1
-"""In place of a status: it was never sent, or nobody knows what became of it."""
+"""These values replace a status if the request was never sent, or if its result is unknown."""
 
 
 def _document(answer: Answer) -> ET.Element:

@@ -74,12 +74,12 @@ def kill_one(scene: Scene) -> AbstractContextManager[str]:
 
 
 def kill_leader(scene: Scene) -> AbstractContextManager[str]:
-    """The same to the one that leads the log."""
+    """Kill the node that leads the log."""
     return _killed([scene.leader()])
 
 
 def kill_all(scene: Scene) -> AbstractContextManager[str]:
-    """The same to all at once."""
+    """Kill all nodes at once."""
     return _killed(scene.nodes)
 
 

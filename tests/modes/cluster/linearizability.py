@@ -40,7 +40,7 @@ class Operation:
     refused: bool = False
     """The precondition was not met."""
     promise: Promise = "strong"
-    """Of a read, what it sees of earlier writes: all, and what other reads saw; all; or what it likes."""
+    """What a read must see: all earlier writes and what other reads saw, all earlier writes, or nothing."""
     client: str = ""
     """Who asked, and which node."""
 
@@ -187,7 +187,7 @@ class _Unanswered:
             if one.end == inf
         }
         self._begun: dict[tuple[Value, Value], list[int]] = defaultdict(list)
-        """By value and precondition, the oldest first."""
+        """The operations by value and precondition, the oldest first."""
 
     def begin(self, number: int) -> bool:
         """Take note that an operation begins; whether it is one of them."""

@@ -45,7 +45,7 @@ class Recording:
     """What the servers did."""
 
     disks: list[list[tuple[float, Entry]]]
-    """Of each server, by time."""
+    """The entries of each server, ordered by time."""
     entries: dict[int, bytes]
     """What the log held in the end."""
 

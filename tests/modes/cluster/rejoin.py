@@ -56,7 +56,7 @@ def begin(folder: Path, count: int) -> None:
 
 
 def put(nodes: list[Node], count: int) -> None:
-    """So many files, through all nodes."""
+    """Write ``count`` files through all nodes."""
 
     def work(client: int) -> None:
         with S3Client(nodes[client % len(nodes)].port) as s3:

@@ -40,7 +40,7 @@ from tests.support.waiting import PATIENCE, wait_for
 pytestmark = pytest.mark.system
 
 ATTEMPTS = 20
-"""Of a request, which may arrive during an election."""
+"""Maximum attempts of a request, which may arrive during an election."""
 WEBSITE = "www.site.example"
 
 

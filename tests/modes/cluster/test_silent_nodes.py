@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.system, pytest.mark.full]
 SECONDS = 20.0
 """Minimum length of a silence. It includes an election."""
 WRITES = 100
-"""Through each other node during a silence. They exceed the timeout if they wait for the silent node."""
+"""Writes through each other node during a silence. They time out if they wait for the silent node."""
 
 
 @pytest.mark.parametrize("kind", KINDS)

@@ -18,7 +18,7 @@ from tests.support.cluster.virtual_network import make_network
 
 pytestmark = pytest.mark.system
 SHORT = tuple(fault for fault in NODES if fault not in (kill_one, restart))
-"""Of those, one is a part of the others, and boto3 sees the other in ``test_sdk_through_failures.py``."""
+"""``kill_one`` is a part of other faults, and ``test_sdk_through_failures.py`` covers ``restart``."""
 
 
 @pytest.mark.parametrize(

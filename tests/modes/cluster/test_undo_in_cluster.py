@@ -80,7 +80,7 @@ def test_undo_on_one_node_restores_a_folder_on_all_nodes(tmp_path: Path) -> None
 
 
 def test_write_times_are_recorded_when_the_last_node_is_upgraded(tmp_path: Path) -> None:
-    """Only they show when an empty file was imported."""
+    """Only the write times show when an empty file was imported."""
     with running(tmp_path, None, codes=[environment_of("d012972", tmp_path / "code")]) as nodes:
         old, new = nodes[:2]
         s3 = client(new)

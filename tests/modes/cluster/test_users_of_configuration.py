@@ -15,7 +15,7 @@ from tests.support.waiting import wait_for
 pytestmark = pytest.mark.system
 
 USERS = {"BLEEPSTORE_USERS": "app:app-secret:read-only"}
-"""As a variable, because an older release refuses a file with unknown settings."""
+"""The users are in a variable, because an older release refuses a file with unknown settings."""
 SESSION = boto3.session.Session(region_name="us-east-1")
 
 

@@ -147,7 +147,7 @@ def test_each_zone_is_stopped_in_turn_and_all_objects_are_read_and_written(tmp_p
 
 
 def test_writes_continue_without_half_of_the_nodes_if_the_log_has_a_majority(tmp_path: Path) -> None:
-    """So it is if the larger of three zones fails. NATS then has a leader of the log, but none of its own."""
+    """This happens if the largest of three zones fails. NATS then has a leader only for the log."""
     with running(tmp_path, None, count=4, cluster=FILES) as nodes:
         wait_until_green(nodes[0])
         client(nodes[0]).create_bucket(Bucket="bucket")

@@ -20,14 +20,14 @@ class Report:
 
     history: Sequence[Operation] = ()
     answers: Mapping[str, int] = field(default_factory=dict)
-    """By method and status."""
+    """The number of replies by method and status."""
     pauses: dict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
-    """By fault: for how long no write was acknowledged by any node."""
+    """The times in which no node acknowledged a write, by fault."""
     remedies: Mapping[str, int] = field(default_factory=dict)
     """The steps that an operator had to take."""
     violations: list[Violation] = field(default_factory=list)
     verdicts: Mapping[str, Verdict] = field(default_factory=dict)
-    """Of Porcupine, by key."""
+    """Porcupine's verdicts by key."""
     faults: list[str] = field(default_factory=list)
     """All other failures."""
     is_safe: bool = False

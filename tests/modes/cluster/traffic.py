@@ -35,7 +35,7 @@ class Traffic:
 
     history: list[Operation] = field(default_factory=list)
     answers: Counter[str] = field(default_factory=Counter)
-    """By method and status; what never was answered as 'lost'."""
+    """The number of replies by method and status. A request without a reply counts as 'lost'."""
     keys: list[str] = field(default_factory=lambda: [f"key-{n:06}" for n in range(KEYS)])
     uses: Counter[str] = field(default_factory=Counter)
     values: dict[str, str] = field(default_factory=dict)

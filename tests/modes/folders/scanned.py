@@ -30,7 +30,7 @@ async def held_scan(self, bucket):
         await asyncio.sleep(0.01)
 FilesBackend.scan = held_scan
 """
-"""After QUICK_ROUNDS: the scan of a bucket does not end while ``hold-BUCKET`` is next to the folder."""
+"""Use it after QUICK_ROUNDS. A bucket's scan does not end while ``hold-BUCKET`` is next to the folder."""
 
 
 def listed(server: ServerProcess, bucket: str) -> dict[str, str] | None:

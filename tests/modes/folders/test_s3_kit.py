@@ -23,7 +23,7 @@ SAMPLE = "test_any_key_is_put or are_separate_objects or test_another_account_co
     ],
 )
 def test_s3_kit_fails_only_in_the_listed_tests(tmp_path: Path, expression: str | None) -> None:
-    """Without an expression, the smoke test of the AWS CLI also runs."""
+    """The smoke test of the AWS CLI also runs if there is no expression."""
     verdict = run("files", tmp_path, expression)
     assert not verdict.red, "\n".join(reasons(verdict))
     assert len(verdict.results) > 10

@@ -41,7 +41,7 @@ class Cloud(ABC):
         """Remove one."""
 
     def etag(self, name: str) -> str | None:
-        """Its ETag, where that is one of S3's."""
+        """The object's ETag, if the cloud has the ETags of S3."""
         return None
 
 

@@ -36,7 +36,7 @@ KEPT = {
     "photos/a/b/c.txt": Held(b"text", "text/plain"),
     "music/song": Held(b"la", "audio/x-song"),
 }
-"""By bucket and key."""
+"""The objects by bucket and key."""
 TREE = {"notes/a.txt": b"a note", "notes/deep/er/b.json": b"{}", "notes/big": BIG}
 
 

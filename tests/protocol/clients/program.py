@@ -23,7 +23,7 @@ PATIENCE = 600.0
 MIB = 1024 * 1024
 SMALL = bytes(range(256)) * 4
 LARGE = hashlib.shake_256(b"large").digest(18 * MIB) + b"the end"
-"""Above the size from which these clients upload in parts by default."""
+"""The content is larger than the size from which these clients upload in parts by default."""
 AWKWARD_NAMES = [
     "with space",
     "a+b",

@@ -27,7 +27,7 @@ RIGHTS = {
     f"write-only:{FOLDER}": None,
     "write-only": None,
 }
-"""With a name that the first listing shows."""
+"""The rights, each with a name that the first listing shows."""
 
 
 @pytest.fixture(scope="module")
@@ -58,7 +58,7 @@ def shell(server: ServerProcess, tmp_path: Path) -> Tool:
 
 
 def page_of_new_user(server: ServerProcess, rights: str) -> dict[str, list[str]]:
-    """By program: the settings, and the command after them if there is one."""
+    """The settings of each program, and the command after them if there is one."""
     name, _, place = rights.partition(":")
     with httpx.Client(
         base_url=server.console, headers={"Origin": server.console}, trust_env=False

@@ -38,8 +38,8 @@ AT_ONCE = 16
 GROWTH = 16 * MIB
 """Bytes that a process may have more after one of the rounds than before it."""
 ROUNDS = 4
-"""At most. Allocators keep what was the most at once, and how much comes together is for the machine's load
-to say: the first round may raise it, and the next as well. What leaks makes every round grow."""
+"""Maximum rounds. Allocators keep their peak memory, which depends on the machine's load, so the first rounds
+may raise it. A leak makes every round grow."""
 SIZES = {"empty": 0, "inline": 20 * KIB, "one-piece": 300 * KIB, "large": 5 * MIB, "overwritten": 2 * MIB}
 SIGNER = Signer(FIRST.access_key, FIRST.secret_key)
 
@@ -66,7 +66,7 @@ def server(request: pytest.FixtureRequest, tmp_path: Path, authority: Authority)
 
 
 def body_of(name: str, size: int) -> bytes:
-    """The same bytes for the same name, each time."""
+    """A name always gets the same bytes."""
     return random.Random(name).randbytes(size)
 
 
@@ -248,7 +248,7 @@ def test_thousands_of_cut_off_transfers_leave_nothing_behind(
     blobs = watch.blobs()
 
     async def overwrite(ended: asyncio.Event) -> None:
-        """While others read it: what they read goes when they have gone."""
+        """Overwrite an object while others read it. The old data is removed when they have finished."""
         while not ended.is_set():
             body = kept["overwritten"]
             await asyncio.to_thread(s3.put_object, Bucket=BUCKET, Key="overwritten", Body=body)

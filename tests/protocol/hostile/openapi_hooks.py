@@ -63,7 +63,7 @@ def before_call(context: Any, case: Any, kwargs: dict[str, Any]) -> None:
 
 @schemathesis.hook
 def filter_failure(context: Any, failure: Any, case: Any, response: Any) -> bool:
-    """Without what makes it one, query or header, a request is not of the operation it was made from."""
+    """A request that lacks a required query name or header belongs to another operation."""
     query = [item.name for item in case.operation.query if item.is_required]
     headers = [item.name for item in case.operation.headers if item.is_required]
     request = response.request

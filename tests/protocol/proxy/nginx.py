@@ -49,7 +49,7 @@ class Nginx:
     forwarding_port: int
     """Says it in ``X-Forwarded-Host``."""
     careless_port: int
-    """Has no TLS, and changes requests so that their signatures are wrong."""
+    """This port has no TLS, and changes requests so that their signatures are wrong."""
 
     @classmethod
     def start(cls, folder: Path, authority: Authority, upstream: int) -> Nginx:

@@ -1,4 +1,4 @@
-"""Behind a reverse proxy that ends TLS: wire trap 13, and what S3 promises beyond one hop."""
+"""Tests through a reverse proxy that ends TLS: wire trap 13, and what S3 promises beyond one hop."""
 
 import contextlib
 import hashlib

@@ -193,7 +193,7 @@ EARLY = {
     "unknown class": ("{}/k", {"x_amz_storage_class": "BRASS"}, (400, "InvalidStorageClass")),
 }
 REFUSED_AT_ONCE = ["no such bucket", "no digest", "no such upload", "not built", "unknown class"]
-"""Those for which nobody needs to see the body."""
+"""The cases that are refused without a look at the body."""
 
 
 @pytest.mark.parametrize("size", [1, 60 * KIB], ids=["1 byte", "60 KiB"])

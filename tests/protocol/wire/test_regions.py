@@ -1,4 +1,4 @@
-"""Without ``server.region`` signatures may name any region, and a bucket has the one it was made for.
+"""If ``server.region`` is not set, signatures may name any region, and a bucket keeps its own.
 
 Wire trap 16. With a region configured, which every other test of this folder does, another one is refused.
 """
@@ -131,7 +131,7 @@ def test_location_constraint_that_is_no_name_is_refused(client, name):
 
 
 def test_bucket_that_is_created_again_elsewhere_is_refused(client, name):
-    """As on AWS, where this succeeds in us-east-1 alone."""
+    """On AWS, a second creation also succeeds only in us-east-1."""
     s3, elsewhere = client("us-east-1"), {"CreateBucketConfiguration": {"LocationConstraint": "eu-west-1"}}
     s3.create_bucket(Bucket=name)
     s3.create_bucket(Bucket=name)

@@ -121,7 +121,7 @@ def test_parameter_added_to_a_header_signed_query_is_refused(wire, stored):
 
 
 def test_headers_in_the_query_count_only_where_the_query_is_signed(wire, bucket):
-    """Beside a signature in headers they are names that nobody knows, and ignored."""
+    """If the signature is in the headers, they are unknown query names, and are ignored."""
     target = f"{bucket}/k?x-amz-acl=public-read&x-amz-copy-source={bucket}/none"
     assert wire.ask("PUT", target, b"x").status == 200
     assert send(wire, "GET", f"{bucket}/k", {"Host": wire.host}).error() == (403, "AccessDenied")
@@ -249,7 +249,7 @@ def test_a_presigned_path_is_no_key_of_a_bucket_in_the_host(wire, stored):
 
 
 def test_the_host_of_an_absolute_target_counts(wire, stored):
-    """Not the Host header, with which it could be led past whoever looks at one of the two."""
+    """If the Host header counted, a request could bypass a proxy that checks only one of the two."""
     name = stored.split("/")[1]
     host = f"{name}.localhost:{wire.server.port}"
     signed = wire.signer.sign("GET", "/k", {"Host": host})

@@ -22,7 +22,7 @@ from tests.release.helm.kubernetes_api import Namespace, api_server
 pytestmark = [pytest.mark.system, pytest.mark.full]
 
 CLUSTER = {**FULL, "serviceMonitor": {"enabled": False}}
-"""Without the operator, the API server does not know a ServiceMonitor."""
+"""The API server does not know a ServiceMonitor, because it lacks the operator."""
 UNUSUAL = {
     **MINIMAL,
     "replicas": 5,

@@ -75,12 +75,12 @@ def build_distributions(folder: Path, *options: str) -> None:
 
 
 def wheels_in(folder: Path) -> dict[str, Path]:
-    """By distribution."""
+    """The wheels by distribution."""
     return _by_distribution(folder.glob("*.whl"))
 
 
 def source_distributions_in(folder: Path) -> dict[str, Path]:
-    """By distribution."""
+    """The archives by distribution."""
     return _by_distribution(folder.glob("*.tar.gz"))
 
 

@@ -1,4 +1,4 @@
-"""From source to a server that answers, as ``pip`` does it: wheels of all distributions, an empty venv.
+"""The wheels of all distributions are built and installed in an empty venv, and the server answers.
 
 Needs pip's package index, for hatchling and for what the core depends on.
 """

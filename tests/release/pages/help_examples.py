@@ -24,7 +24,7 @@ PROGRAMS = Path(sys.executable).parent
 
 @cache
 def parsers() -> dict[str, Parser]:
-    """Of all commands and actions, by name: ``user``, ``user add``."""
+    """The parsers of all commands and actions, by name: ``user``, ``user add``."""
 
     def below(parser: Parser) -> Iterator[Parser]:
         for child in parser.subcommands.values():

@@ -27,7 +27,7 @@ WITH_SERVER = (
     *("scrub", "backup", "restore", "backups", "export", "import"),
     "disks",
 )
-"""In the order in which they run."""
+"""The commands run in this order."""
 WITHOUT_SERVER = ("compact", "salvage")
 OBJECTS = ("photos/2026/cat.jpg", "photos/drafts/a.jpg", "photos/tmp/a", "contracts/2026/a.pdf")
 

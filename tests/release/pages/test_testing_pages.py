@@ -178,7 +178,7 @@ def test_failed_tests_print_the_output_on_the_page(tmp_path):
 @pytest.mark.system
 @pytest.mark.parametrize("start", ["serve.sh", "compose.yaml"])
 def test_curl_sets_a_fault_and_lists_its_request(tmp_path, start):
-    """For the compose file, the server gets its variables and runs without a container."""
+    """The server gets the variables of the compose file, but runs without a container."""
     page = files("testing/other-languages.md")
     script, environ = page["serve.sh"], {}
     if start == "compose.yaml":

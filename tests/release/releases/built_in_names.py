@@ -28,7 +28,7 @@ HOOKS = {
     "commands": ("command", ""),
     "notification_targets": ("kind of notification target", ""),
 }
-"""For each hook, the kind of its names, and the class of settings whose keys are taken too."""
+"""The kind of each hook's names, and the class of settings whose keys are also taken."""
 
 
 def current_names() -> dict[str, Any]:

@@ -28,7 +28,7 @@ class Opened(NamedTuple):
     manifest: dict[str, Any]
     database: Path
     feature_level: int
-    """Of the database before this server started. Releases that know a lower one cannot open the store."""
+    """The database's level before this server started. Releases that know a lower one cannot open it."""
 
 
 @pytest.fixture(params=RELEASES)

@@ -31,7 +31,7 @@ USER_READS = (
     "list_groups_for_user",
 )
 MOST_IN_DETAIL = 500
-"""Of buckets with more objects only the objects are read, not all that is known of them."""
+"""If a bucket has more objects, only the objects are read, without their details."""
 
 
 def read_facts(endpoint: str, manifest: Mapping[str, Any]) -> Facts:

@@ -34,7 +34,7 @@ COMPATIBLE = {
         r"OperationTable\.rows": "it has the same type, without an annotation",
     },
 }
-"""By release, differences that break no plugin, and why. ``core/tests/test_version_1.py`` tests them."""
+"""Each release's differences that break no plugin, and why. ``core/tests/test_version_1.py`` tests them."""
 
 
 def test_published_modules_of_all_releases_are_compatible(monkeypatch):
@@ -70,7 +70,7 @@ def documents(schema: dict[str, Any]) -> Iterator[Any]:
 
 
 def test_configuration_of_a_release_is_valid(release):
-    """Also with each value that a setting could have."""
+    """Each value that a setting could have is tried."""
     old = read_json(release, "bleepstore.schema.json")
     new = json.loads((ROOT / "schemas" / "bleepstore.schema.json").read_text())
     samples = [sample for sample in documents(old) if Draft202012Validator(old).is_valid(sample)]
@@ -80,7 +80,7 @@ def test_configuration_of_a_release_is_valid(release):
 
 
 def test_routes_of_a_release_are_there(release):
-    """With the parameters, answers and fields that they had, and no parameter that is newly required."""
+    """The routes keep their parameters, answers and fields, and require no new parameter."""
     old, new = (
         yaml.load(text, yaml.CSafeLoader)
         for text in (

@@ -12,7 +12,7 @@ from tests.support.releases.archives import feature_level_of, unpack
 from tests.support.releases.store_clients import client
 
 CORRECTED: dict[str, dict[str, str]] = {}
-"""By release, patterns of lines about facts that it had wrong, with what is right."""
+"""Patterns of lines about facts that each release had wrong, with the right values."""
 ADMINISTRATOR = {"f5aed7d": ("rights of first in ", "bucket acls / object 'written by alice'")}
 """Access that f5aed7d denied: since then the first account administers the server."""
 

@@ -44,7 +44,7 @@ def run_release(
 
 @pytest.fixture
 def server(tmp_path: Path) -> ServerProcess:
-    """With a root key, on the store of the release. Not started."""
+    """A server with a root key on the store of the release. It is not started."""
     folder = unpack(archive_of(RELEASE), tmp_path / "store", "data", "data.key")
     settings = {**SETTINGS, "encryption": {"root_key_file": str(key_file(tmp_path / "root.key"))}}
     return ServerProcess(folder, accounts=(FIRST, *OTHERS), settings=settings)

@@ -1,4 +1,4 @@
-"""Without different weights and shared zones, files stay where release 0.3 has put them."""
+"""Files stay where release 0.3 has put them, unless weights differ or zones are shared."""
 
 from __future__ import annotations
 

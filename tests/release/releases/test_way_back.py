@@ -59,7 +59,7 @@ def level_of(folder: Path) -> int:
 
 
 def test_release_opens_its_store_after_a_start_of_this_one(release: str, tmp_path: Path) -> None:
-    """With users and buckets in the configuration, and quotas that a store has had before."""
+    """The configuration has users and buckets, and quotas that a store has had before."""
     folder = unpack(archive_of(release), tmp_path / "store", "data", "data.key", "manifest.json")
     level = level_of(folder)
     buckets = ["configured", {"shared": {"public": "read", "cors": "*", "quota": None}}]

@@ -103,7 +103,7 @@ def stored_facts(server: ServerProcess) -> Facts:
 
 
 def rights(server: ServerProcess, access_key: str) -> list[str]:
-    """For each of ``PROBES``, ``ok`` or the code of the error."""
+    """The result of each of ``PROBES``: ``ok`` or the code of the error."""
     s3 = server.client(Account(access_key, f"secret-of-{access_key}"))
     return [ask(s3, "get_object", Bucket=bucket, Key=key).get("code", "ok") for bucket, key in PROBES]
 

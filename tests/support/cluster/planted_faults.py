@@ -86,7 +86,7 @@ class PlantedFaults:
 
     @hookimpl
     def bleepstore_start(self, services: Services) -> None:
-        """Before the first request."""
+        """Plant the fault before the first request."""
         if chosen := os.environ.get(VARIABLE):
             FAULTS[chosen]()
 

@@ -21,7 +21,7 @@ class ShiftedClock:
 
     @hookimpl
     def bleepstore_start(self, services: Services) -> None:
-        """Before the first request."""
+        """Shift the clock before the first request."""
         file, real = Path(os.environ[VARIABLE]), time.time_ns
 
         def time_ns() -> int:

@@ -18,7 +18,7 @@ from tests.support.ports import free_port
 from tests.support.waiting import wait_for
 
 PASSWORD = "pass-word@"
-"""Of the user ``kit``. URLs must escape it."""
+"""The password of the user ``kit``. URLs must escape it."""
 
 
 def _has_running_threads(group: int) -> bool:
@@ -84,7 +84,7 @@ class BrokerProcess:
 
     @contextmanager
     def hanging(self) -> Iterator[None]:
-        """Its connections stay open, but it does not answer."""
+        """The broker's connections stay open, but it does not answer."""
         assert self._process is not None
         os.killpg(self._process.pid, signal.SIGSTOP)
         os.waitid(os.P_PID, self._process.pid, os.WSTOPPED)  # until then some of its threads may still run

@@ -22,7 +22,7 @@ MEMORY = (HERE / "memory_plugin", ROOT / "core" / "tests" / "storage")
 """Folders of the native backend in memory: its plugin, and itself."""
 BUCKET = "upstream"
 PREFIX = "gate/"
-"""Before every name of the gateway's upstream."""
+"""Each name in the gateway's upstream has this prefix."""
 SLOW = {"timeout": 60}
 """Settings of each cloud's backend: emulators fall silent for longer than clouds do."""
 
@@ -34,7 +34,7 @@ class Upstream:
     storage: Mapping[str, object]
     """The section ``storage`` of the gateway's configuration."""
     environ: Mapping[str, str] = field(default_factory=dict)
-    """Its credentials, where the cloud's own tools look for them."""
+    """The gateway's credentials, in the variables that the cloud's own tools read."""
     cloud: Callable[[], AbstractContextManager[Cloud]] | None = None
     """What others use of it."""
 
@@ -126,7 +126,7 @@ UPSTREAMS: dict[str, Callable[[Path], AbstractContextManager[Upstream]]] = {
     "gcp(strict)": gcp_strict,
     "azure(azurite)": azure,
 }
-"""By the name of the gateway."""
+"""The upstreams by the name of the gateway."""
 CLOUDS = ("aws", "gcp", "azure")
 
 

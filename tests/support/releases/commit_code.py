@@ -50,7 +50,7 @@ def sources_of(commit: str) -> Path | None:
 
 
 def _git(*arguments: str) -> str | None:
-    """Its output, or ``None`` if it fails."""
+    """The output of git, or ``None`` if it fails."""
     if not shutil.which("git"):
         return None
     done = subprocess.run(["git", *arguments], cwd=ROOT, capture_output=True, text=True)

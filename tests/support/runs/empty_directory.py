@@ -17,7 +17,7 @@ import pytest
 
 @pytest.fixture(scope="session", autouse=True)
 def _session_directory(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
-    """The same for all tests of a process, because shared servers keep it as their current directory."""
+    """All tests of a process share it, because shared servers keep it as their current directory."""
     directory = tmp_path_factory.mktemp("current")
     with contextlib.chdir(directory):
         yield directory

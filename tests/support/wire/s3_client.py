@@ -40,12 +40,12 @@ class Answer:
 
     @property
     def etag(self) -> str:
-        """Without quotes."""
+        """The ETag without quotes."""
         return self.headers["etag"].strip('"')
 
     @property
     def request_id(self) -> str:
-        """By which the server named the request."""
+        """The id that the server gave the request."""
         return self.headers["x-amz-request-id"]
 
 

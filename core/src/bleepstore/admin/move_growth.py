@@ -54,7 +54,7 @@ class MoveGrowth:
         self._versioning: dict[int, bytes | None] = {}
         self._usages: list[Usage] = []
         self.quotas: dict[int, QuotaGrowth] = {}
-        """By the id of the bucket; 0 for the account."""
+        """The growth by bucket id. The id 0 stands for the account."""
         self.taken: list[str] = []
         """The old keys of the objects whose new keys exist."""
         self.may_write = False

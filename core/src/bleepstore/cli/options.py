@@ -287,7 +287,7 @@ def _other_endpoint(settings: Settings) -> str:
 
 
 def completed_by_options(text: str, options: Namespace) -> str:
-    """Like :func:`completed`, with what the command line says about the store or its server."""
+    """Complete a text like :func:`completed`, with the store or server that the command line names."""
     from bleepstore.monitoring.printed_commands import PrintedCommands
 
     if "settings" in options:

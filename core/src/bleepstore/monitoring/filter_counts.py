@@ -37,7 +37,7 @@ FIELDS = STATUSES + 6
 Counts = Mapping[tuple[str, str], Sequence[int]]
 """The numbers by the name of the bucket and the id of the configuration."""
 _Key = tuple[str, str, str]
-"""The same, after the number of the bucket's account."""
+"""The number of the bucket's account, the name of the bucket and the id of the configuration."""
 
 log = logging.getLogger("bleepstore.monitoring")
 
@@ -72,7 +72,7 @@ class FilterCounts:
         self._area = SharedMemory.of(services).area("filters", 512 * 1024)
         self._waiting: list[tuple[BucketRecord, str | None, str, int, int, int]] = []
         self._filters: dict[int, tuple[int | None, Filters]] = {}
-        """For each bucket ``iam_seq`` when its configurations were read, and their filters."""
+        """The filters of each bucket, with the ``iam_seq`` at which its configurations were read."""
         self._task: asyncio.Task[None] | None = None
 
     def __call__(self, reply: EndedReply) -> None:

@@ -15,7 +15,7 @@ from bleepstore.http.forwarded import PROXY_HEADERS, read_address
 from bleepstore.monitoring.reply_batches import CONSOLE
 
 MAX_ISSUED_KEYS = 100_000
-"""With more access keys, the oldest are forgotten. They take about 15 MB."""
+"""If there are more access keys, the oldest are forgotten. They take about 15 MB."""
 
 
 @dataclass(slots=True)

@@ -49,7 +49,7 @@ class RehearsalPlugin(Feature):
 
     @hookimpl
     def bleepstore_operations(self, context: Context) -> Iterable[Operation]:  # type: ignore[override]
-        """Unlike the base class, it needs the settings. pluggy passes the arguments that a hook names."""
+        """This override needs the settings, unlike the base class."""
         if not _archives(context.settings):
             return ()
         from bleepstore.rehearsal.cold.restore_object import ROW

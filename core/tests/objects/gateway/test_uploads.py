@@ -221,7 +221,7 @@ async def test_concurrent_parts_with_one_number_can_be_completed(server):
 
 
 class OneOfANumber(dict[str, bytes]):
-    """As on AWS, the last part that was sent with a number is valid."""
+    """The last part that was sent with a number is valid, as on AWS."""
 
     def __setitem__(self, name: str, data: bytes) -> None:
         for other in [other for other in self if other.rpartition("-")[0] == name.rpartition("-")[0]]:

@@ -1,4 +1,4 @@
-"""With several writers of one key, the last one wins as on S3, and no client gets an error for a conflict."""
+"""If several clients write one key, the last wins as on S3, and none gets an error for a conflict."""
 
 import asyncio
 from typing import Any
@@ -173,7 +173,7 @@ async def test_client_that_hangs_up_after_reserve_changes_nothing(server, point)
 
 
 async def test_caller_that_is_cancelled_cancels_nothing(server):
-    """For example, the server stops, or the client of a copy disconnects."""
+    """A caller is cancelled if the server stops, or if the client of a copy disconnects."""
     await server.put("/bucket/key", b"old")
     pause = server.upstream.pause("delete")
     bucket = await server.bucket()

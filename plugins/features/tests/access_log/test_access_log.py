@@ -287,7 +287,7 @@ def test_target_of_another_account_is_refused(s3: Any, server: Server) -> None:
 
 
 def test_user_needs_the_right_to_write_into_the_target(s3: Any, server: Server) -> None:
-    """Otherwise users could fill buckets that they cannot use."""
+    """Users must not be able to fill buckets that they cannot use."""
     iam = client(server, "iam")
     iam.create_user(UserName="ann")
     key = iam.create_access_key(UserName="ann")["AccessKey"]

@@ -124,7 +124,7 @@ def test_lines_of_several_processes_are_in_order_of_time(tmp_path: Path) -> None
 
 
 def test_each_file_names_its_targets(tmp_path: Path) -> None:
-    """Also if the file system gives a new file the inode of a deleted one."""
+    """The file system may give a new file the inode of a deleted one."""
     log = files(tmp_path, file_bytes=10)
     for text in ("one", "two", "three"):
         log.append([Line(1, "a", text)], TARGETS, 5)

@@ -55,7 +55,7 @@ async def test_transition_to_an_archive_needs_the_setting(house, storage_class):
     ],
 )
 async def test_rule_of_minio_that_s3_does_not_know_is_not_implemented(house, element):
-    """Without this element the rule would delete fewer objects than configured."""
+    """If the element were ignored, the rule would delete fewer objects than configured."""
     document = RULE.replace(b"<Expiration><Days>1</Days></Expiration>", element)
     assert (await put(house, document)).status == 501
     if b">true<" in document:
@@ -73,7 +73,7 @@ async def test_rule_of_minio_that_s3_does_not_know_is_not_implemented(house, ele
     ],
 )
 async def test_rule_with_a_misspelt_filter_is_refused(house, filtered):
-    """Without this element the rule would delete all objects."""
+    """If the element were ignored, the rule would delete all objects."""
     answer = await put(house, RULE.replace(b"<Filter/>", filtered))
     assert (answer.status, b"MalformedXML" in answer.body) == (400, True)
     assert (await house.send("GET", "/bucket?lifecycle")).status == 404

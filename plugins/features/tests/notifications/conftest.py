@@ -49,7 +49,7 @@ class Recorder(NotificationTarget):
         self.accepted.append(notification)
 
     async def check(self) -> None:
-        """Always works."""
+        """The check always succeeds."""
 
     async def close(self) -> None:
         self.closed = True

@@ -98,7 +98,7 @@ async def queue(server: BrokerProcess) -> AsyncIterator[Queue]:
 
 
 async def deliver(settings: AmqpSettings, *, check: bool = False) -> None:
-    """To a target that is made for it."""
+    """Build a target, and deliver one notification to it or check it."""
     target = AMQP.build(settings)
     try:
         await (target.check() if check else target.deliver(new_notification()))

@@ -151,7 +151,7 @@ async def test_event_bridge_is_not_implemented(house: Any) -> None:
 
 
 async def test_misspelled_filter_is_refused(house: Any, targets: RecordingTargets) -> None:
-    """Otherwise the target would receive the events of all objects."""
+    """If the filter were ignored, the target would receive the events of all objects."""
     more = "<Filters><S3Key><FilterRule><Name>prefix</Name><Value>a</Value></FilterRule></S3Key></Filters>"
     assert (await put(house, rule(more=more))).status == 400
 

@@ -58,7 +58,7 @@ def test_created_object_has_the_message_of_aws() -> None:
 
 
 def test_version_of_a_bucket_with_suspended_versioning_is_null() -> None:
-    """Its creation must name the same version as its removal."""
+    """The creation of a version must name the same id as its removal."""
     event = Event(name="s3:ObjectCreated:Put", bucket="photos", key="key", seq=1, size=0, etag=ETAG, at=AT)
     for documents, version in ((frozenset({"versioning"}), "null"), (frozenset[str](), None)):
         bucket = replace(BUCKET, documents=documents)

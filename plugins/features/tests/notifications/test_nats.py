@@ -146,7 +146,7 @@ async def stream(server: BrokerProcess) -> AsyncIterator[Stream]:
 
 
 async def deliver(settings: NatsSettings) -> None:
-    """To a target that is made for it."""
+    """Build a target, and deliver one notification to it."""
     target = NATS.build(settings)
     try:
         await target.deliver(new_notification())

@@ -249,7 +249,7 @@ async def test_invalid_undo_is_refused_with_the_reason(client: Client) -> None:
 
 
 async def changed_since_snapshot(client: Client, bucket: str = "plain") -> None:
-    """In the snapshot monday the bucket has ``a``. Now it has another ``a``, and ``b``."""
+    """Create a bucket with ``a`` and the snapshot monday. Then replace ``a``, and add ``b``."""
     await client.send("PUT", f"/{bucket}")
     await client.s3("PUT", f"/{bucket}/a", "old")
     await client.s3("POST", f"{PREFIX}/buckets/{bucket}/snapshots", '{"name": "monday"}')

@@ -241,7 +241,7 @@ async def test_object_written_before_versioning_may_have_replaced_another(store,
 
 
 async def test_import_with_an_old_date_is_undone(store, bucket, undo, contents, contents_at):
-    """Its version has the date of the file, and only the name of its blob shows when it was written."""
+    """The version has the date of the file. Only the name of its blob shows when it was written."""
     kept = await store.put(bucket, "replaced")
     time = store.now
     for key in ("replaced", "new"):

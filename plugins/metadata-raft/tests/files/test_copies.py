@@ -55,7 +55,7 @@ async def test_write_is_answered_after_two_holders_have_it(cluster, put, read):
 
 
 async def test_copy_is_sent_while_the_client_sends(cluster):
-    """So nodes hold only one piece in memory, and both have the last byte at almost the same time."""
+    """Nodes hold only one piece in memory, and both have the last byte at almost the same time."""
     node = cluster["a"]
     staged = await node.files.stage(node.files.new_name("0" * 32))
     (other,) = set(node.files.copies.placement.holders(staged.name)) - {"a"}
@@ -217,7 +217,7 @@ async def test_copy_received_by_dead_process_is_kept_while_its_writer_lives(clus
 
 
 async def test_interrupted_write_of_dead_processes_is_resolved_by_any_node(cluster, put):
-    """Otherwise each node would wait for the other forever."""
+    """The nodes must not wait for each other forever."""
     blob = await put(cluster["a"], b"x" * 100)
     nodes = [cluster[id] for id in cluster.having(blob)]
     for node in nodes:
@@ -228,7 +228,7 @@ async def test_interrupted_write_of_dead_processes_is_resolved_by_any_node(clust
 
 
 async def test_interrupted_writes_are_kept_while_a_node_does_not_answer(cluster, put):
-    """That node may be writing a blob whose copy a dead process has left here."""
+    """The silent node may be writing a blob whose copy a dead process has left here."""
     blob = await put(cluster["a"], b"x" * 100)
     (cluster["a"].root / "journal" / "dead").write_text(blob.name + "\n")
     await cluster["b"].kill()
@@ -239,7 +239,7 @@ async def test_interrupted_writes_are_kept_while_a_node_does_not_answer(cluster,
 
 @pytest.mark.parametrize("anyio_backend", [("asyncio", {"use_uvloop": True})], ids=["uvloop"])
 async def test_request_on_closed_connection_raises_unavailable(cluster):
-    """Otherwise the write would fail with status 500, without trying another node."""
+    """Another error would fail the write with status 500, without an attempt on another node."""
     call = await cluster["a"].files.client.call(
         cluster["b"].membership.me, "PUT", f"/blobs/{0:032x}", body=True
     )

@@ -24,7 +24,7 @@ def test_holders_do_not_depend_on_the_order_of_members(members, replicas, random
 @pytest.mark.full
 @given(members, st.integers(1, 3))
 def test_only_slices_of_the_new_member_move(members, replicas):
-    """For the removal of a member this is the same in reverse."""
+    """The removal of a member moves the same slices in reverse."""
     *others, new = members
     for before, after in zip(
         holders(Placement(others, replicas)), holders(Placement(members, replicas)), strict=True

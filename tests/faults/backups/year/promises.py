@@ -22,7 +22,7 @@ class Backup:
     time: int
     """The right time."""
     skew: int
-    """By how much the clock of the store was ahead."""
+    """How far the clock of the store was ahead."""
     takes_over: bool
 
     @property

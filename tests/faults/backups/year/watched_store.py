@@ -39,7 +39,7 @@ class WatchedStore(AgingStore):
         self.server = ServerProcess(folder, settings={"metadata": {"durability": "relaxed"}})
         self.contents, self.promises = dict(FILES), Promises(keep_days)
         self.used_files: dict[int, dict[str, object]] = {}
-        """For each backup that was restored, the state of the files that its restore has read."""
+        """The state of the files that the restore of each backup has read."""
         self.was_green: list[bool] = []
         """The verdict of ``status`` after each run."""
         self._listed_with_newest: list[Path] = []

@@ -153,7 +153,7 @@ def _condition(random: Random, key: str) -> tuple[str, Any]:
 
 
 def smaller(policies: Policies) -> Iterator[Policies]:
-    """The same policies without one holder, statement, condition or item of a list."""
+    """Variants of the policies that lack one holder, statement, condition or item of a list."""
     for holder in policies:
         yield {name: other for name, other in policies.items() if name != holder}
     for holder, policy in policies.items():

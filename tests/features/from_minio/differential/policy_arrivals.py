@@ -28,7 +28,7 @@ _ADMIN = "/minio/admin/v3"
 _UNRELATED = {**EVERYTHING, "Action": ["s3:GetBucketTagging"], "Resource": ["arn:aws:s3:::unrelated"]}
 _ONLY_MINIO = {"${aws:userid}": "${aws:username}"}
 _KMS = {"MINIO_KMS_SECRET_KEY": "test:MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="}
-"""Without a key, MinIO refuses uploads that ask for encryption."""
+"""MinIO needs a key for uploads that ask for encryption."""
 
 
 class Refused(Exception):

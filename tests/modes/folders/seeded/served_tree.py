@@ -66,7 +66,7 @@ def require(condition: object, message: str) -> None:
 
 
 class File:
-    """Its bytes begin with its number. A large one is sent in several pieces."""
+    """A file whose bytes begin with its number. A large one is sent in several pieces."""
 
     def __init__(self, number: int, *, is_large: bool, is_upload: bool) -> None:
         self.number, self.is_upload = number, is_upload
@@ -79,7 +79,7 @@ class File:
 
     @property
     def headers(self) -> dict[str, str]:
-        """Those of its upload."""
+        """The headers of the file's upload."""
         return {"x-amz-meta-file": str(self.number), "cache-control": f"max-age={self.number}"}
 
 

@@ -34,7 +34,7 @@ POLICY = os.environ["BLEEPSTORE_TEST_POLICY"]
 MIB = 1024 * 1024
 SMALL = bytes(range(256)) * 4
 LARGE = hashlib.shake_256(b"large").digest(18 * MIB) + b"the end"
-"""Over every client's limit for multipart uploads by default, unless a script says otherwise."""
+"""Each client uploads this much in parts by default, unless a script changes its limit."""
 AWKWARD_KEYS = {
     "space": "odd/with space",
     "plus": "odd/a+b",

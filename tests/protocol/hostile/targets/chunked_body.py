@@ -28,7 +28,7 @@ WORDS = (
 )
 LENGTH = 1024
 LARGEST = 2048
-"""As much as can be read byte by byte in no time."""
+"""Input of this size is still read quickly byte by byte."""
 _schemes = tuple(SCHEMES.items())
 
 

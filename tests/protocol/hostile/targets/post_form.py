@@ -36,7 +36,7 @@ WORDS = (
     *(b'name="x-amz-signature"', b'name="x-amz-credential"', b'name="x-amz-date"', b'name="x-amz-algorithm"'),
 )
 LARGEST = 4096
-"""As much as can be read byte by byte in no time."""
+"""Input of this size is still read quickly byte by byte."""
 logging.getLogger("python_multipart").setLevel(logging.ERROR)  # as bleepstore.server.logs does
 authenticator = SignatureV4(ACCOUNTS, "us-east-1")
 

@@ -50,7 +50,7 @@ UpdateObjectEncryption
 LISTEN = "s3:ListenBucketNotification"
 """The right to watch the events of a bucket. AWS does not have it. ``s3:List*`` includes it."""
 ACTIONS = frozenset({LISTEN.lower(), *(f"s3:{name.lower()}" for name in _NAMES.split())})
-"""In lower case, because IAM ignores the case of action names."""
+"""The names are in lower case, because IAM ignores the case of actions."""
 _WITHOUT_THE_WORD = frozenset(
     {
         "s3:abortmultipartupload",

@@ -57,7 +57,7 @@ class _Listeners:
     def __init__(self) -> None:
         self.limit = ListenerLimit()
         self.feeds: dict[int, EventFeed] = {}
-        """By the id of the bucket."""
+        """The feeds by bucket id."""
         self.pages: Pages = {}
         self.timer: FeedTimer | None = None
 
