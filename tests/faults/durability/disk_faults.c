@@ -2,7 +2,8 @@
  *
  * Preloaded into a server (LD_PRELOAD). DISK_ROOT is the folder, DISK_FAULTS a file that is mapped: four
  * numbers, with which writes, the making of files and folders, all syncs, and the syncs of folders fail; zero
- * where they do not. Two counters follow: the direct writes (O_DIRECT) that succeeded, and those that failed.
+ * where they do not. With the number UNTIL_RELIEVED, writes find a full disk until the reserve of the database is
+ * deleted. Two counters follow: the direct writes (O_DIRECT) that succeeded, and those that failed.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -20,6 +21,7 @@
 #include <unistd.h>
 
 enum { WRITES, MAKES, SYNCS, FOLDER_SYNCS, DIRECT_WRITES, FAILED_DIRECT_WRITES, NUMBERS };
+enum { UNTIL_RELIEVED = -1 };
 
 static volatile int32_t *faults;
 static char root[PATH_MAX];
@@ -48,10 +50,18 @@ static int below(const char *path) {
     return !strncmp(path, root, root_length) && path[root_length] == '/';
 }
 
+static int is_next_to_reserve(const char *path) {
+    char reserve[PATH_MAX];
+    snprintf(reserve, sizeof reserve, "%.*s/metadata.db-reserve", (int)(strrchr(path, '/') - path), path);
+    return !access(reserve, F_OK);
+}
+
 static int fails(int what, const char *path) {
     if (!faults || !faults[what] || !below(path))
         return 0;
-    errno = faults[what];
+    if (faults[what] == UNTIL_RELIEVED && !is_next_to_reserve(path))
+        return 0;
+    errno = faults[what] == UNTIL_RELIEVED ? ENOSPC : faults[what];
     return 1;
 }
 

@@ -15,9 +15,7 @@ pytestmark = pytest.mark.system
 
 
 @pytest.mark.parametrize("workers", [1, 2])
-def test_everything_acknowledged_survives_rounds_of_kills_and_no_orphan_does(
-    workers: int, tmp_path: Path
-) -> None:
+def test_kills_lose_no_acknowledged_write_and_leave_no_partial_one(workers: int, tmp_path: Path) -> None:
     """Wire traps 33, 39, 40, 44"""
     assert run(tmp_path / "server", workers=workers, rounds=8, seed="tests").acknowledged > 0
 

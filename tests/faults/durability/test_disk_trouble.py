@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from tests.faults.durability.blob_files import check_whole, swept
-from tests.faults.durability.disk_faults import DiskFaults
+from tests.faults.durability.disk_faults import UNTIL_RELIEVED, DiskFaults
 from tests.faults.durability.store_model import Model, object_of, survey
 from tests.faults.durability.upload_styles import LOW_DIRECT_SIZE
 from tests.support.commands import run_command
@@ -152,6 +152,17 @@ def test_a_full_disk_is_answered_507_and_keeps_the_connection(store: Store, faul
         assert refusal(store.client.ask("POST", "/kept/large?uploads")) == FULL
         assert (store.get("large").status, store.get("small").status) == (200, 200)
     assert store.client.address == address
+    store.end()
+
+
+@pytest.mark.sample(2)
+def test_full_disk_refuses_writes_and_allows_reads_and_deletes(store: Store, faults: DiskFaults) -> None:
+    """Unlike the tests with real disks, it needs no root."""
+    with faults.failing(writes=UNTIL_RELIEVED, makes=errno.ENOSPC):
+        assert [refusal(store.put("new", size)) for size in (LARGE, SMALL)] == [FULL, FULL]
+        for key in ("large", "small"):
+            assert [step(key).status for step in (store.get, store.delete, store.get)] == [200, 204, 404]
+        assert refusal(store.put("new", SMALL)) == FULL
     store.end()
 
 

@@ -45,7 +45,6 @@ def test_hundred_flips_are_harmless_or_reported(flips: Flips, first: int) -> Non
     assert flips.counts[CHANGED] > 25
 
 
-@pytest.mark.full
 @pytest.mark.parametrize(
     ("table", "data", "offset", "fault"),
     [

@@ -195,8 +195,7 @@ def test_damaged_blob_is_found_and_told_with_its_objects(store: Store, harm: str
     assert line.startswith(f"damaged {blob.name} of {BUCKET}/copy\\nof one, {BUCKET}/one: ")
 
 
-@pytest.mark.full
-def test_quarantined_blob_is_kept_and_its_object_is_an_error_until_it_comes_back(store: Store) -> None:
+def test_damaged_file_is_never_read_and_stays_in_quarantine(store: Store) -> None:
     """Never wrong bytes: before, after, and of a part that was whole."""
     blob = store.blob_of("large")
     whole = blob.read_bytes()
@@ -235,8 +234,8 @@ def test_missing_blob_is_told_with_the_object_it_is_a_part_of(store: Store) -> N
         assert summary["missing"] == 1
 
 
-@pytest.mark.full
-@pytest.mark.parametrize("change", ["UPDATE inline SET data = zeroblob(length(data))", "DELETE FROM inline"])
+@pytest.mark.sample(2)
+@pytest.mark.parametrize("change", ["DELETE FROM inline", "UPDATE inline SET data = zeroblob(length(data))"])
 def test_damaged_inline_object_is_found_and_never_read(store: Store, change: str) -> None:
     database = sqlite3.connect(store.data / "metadata.db")
     database.execute(change)

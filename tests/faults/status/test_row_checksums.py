@@ -54,6 +54,8 @@ def change(server, statement, *, is_old=False):
         assert database.execute(statement).rowcount
 
 
+@pytest.mark.ci
+@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     "damage",
     [
@@ -74,6 +76,7 @@ def test_server_with_damaged_row_starts_and_serves_the_others(server, damage):
     assert status_command(server).returncode == 1
 
 
+@pytest.mark.ci
 def test_read_records_the_problem_and_scrub_ends_it(server):
     change(server, "UPDATE current SET modified = modified + 1")
     with pytest.raises(ClientError, match="InternalError"):

@@ -9,8 +9,6 @@ from tests.features.jobs.test_job_statuses import confirm, suspended
 from tests.support.jobs import TAGGING, generated, job_server
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.full
-
 
 @pytest.fixture
 def server(tmp_path):
@@ -37,6 +35,7 @@ def test_job_with_damaged_task_waits_and_other_jobs_run(server):
     assert [server.tags(bucket, key) for key in "abc"] == [{}, {"seen": "yes"}, {}]
 
 
+@pytest.mark.full
 def test_task_of_damaged_object_fails_and_the_others_succeed(server):
     bucket = server.bucket("a", "b", "c")
     damage(server, "UPDATE current SET modified = 1 WHERE key = x'62'")

@@ -23,7 +23,6 @@ from tests.support.wire.signed_wire import Wire
 pytestmark = pytest.mark.system
 
 
-@pytest.mark.full
 def test_nodes_with_short_log_stop_until_the_command_restarts_it(tmp_path: Path) -> None:
     with damaged_cluster(tmp_path, "cut") as nodes:
         intact, damaged, behind = nodes.values()

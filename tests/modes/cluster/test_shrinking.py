@@ -136,6 +136,7 @@ def test_nodes_leave_one_at_a_time_after_a_green_status(tmp_path: Path) -> None:
         assert [node.tracebacks for node in nodes] == [[]] * 5
 
 
+@pytest.mark.ci
 def test_last_copies_are_removed_only_by_force_and_return_with_their_node(tmp_path: Path) -> None:
     with running(tmp_path, None, storage={"replicas": 1, "sync": 1}) as nodes:
         first, _, third = nodes

@@ -10,6 +10,8 @@ from __future__ import annotations
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
+from tests.support.runs.promises import NAMED_TESTS
+
 
 class Skip(NamedTuple):
     """Both patterns are those of a shell."""
@@ -78,4 +80,7 @@ ALLOWED = (
 
 
 def is_allowed(test: str, message: str) -> bool:
+    """The tests of the promises in ``docs/reference/reliability.md`` may never be skipped."""
+    if test.partition("[")[0] in NAMED_TESTS:
+        return False
     return any(fnmatchcase(test, skip.test) and fnmatchcase(message, skip.message) for skip in ALLOWED)

@@ -116,7 +116,7 @@ def test_each_feature_and_mode_has_a_quick_test(group):
     assert {suite.name for suite in suites if "mark.quick" not in texts_of(suite)} <= exceptions
 
 
-def test_no_test_of_the_promises_is_left_to_the_full_run():
+def test_no_test_of_earlier_releases_is_left_to_the_full_run():
     marked = re.findall(
         r"mark\.(?:full|sample)\b.*?def (\w+)", texts_of(ROOT / "tests/release/releases"), re.DOTALL
     )

@@ -2,6 +2,8 @@
 
 import asyncio
 import json
+import sqlite3
+from contextlib import closing
 from dataclasses import replace
 from typing import Any
 
@@ -38,6 +40,25 @@ async def test_matching_events_arrive_and_the_cursor_passes_all(
     assert record["eventName"] == "ObjectCreated:Put"
     assert record["s3"]["configurationId"] == "everything"
     assert recorder.closed
+
+
+@pytest.mark.parametrize(
+    "damage", ["bucket_documents SET body = body || ' ' WHERE bucket_id", "buckets SET region = 'x' WHERE id"]
+)
+async def test_damaged_bucket_sends_no_messages_and_delays_no_other(
+    services, store, target, recorder, make_bucket, tmp_path, damage
+):
+    damaged, intact = [await make_bucket(name) for name in ("damaged", "intact")]
+    for bucket in (damaged, intact):
+        await store.put(bucket, bucket.name)
+    await store.close()
+    with closing(sqlite3.connect(tmp_path / "metadata.db")) as database, database:
+        assert database.execute(f"UPDATE {damage} = {damaged.id}").rowcount
+    await store.open()
+    services.metadata = store.engine
+    async with delivering(services, target):
+        await wait_for_empty_backlog(services)
+    assert recorder.keys == ["intact"]
 
 
 async def test_message_ids_differ_from_those_of_other_stores(services, store, target, recorder, make_bucket):

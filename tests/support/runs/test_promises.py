@@ -1,0 +1,42 @@
+"""Each promise of ``docs/reference/reliability.md`` names a test that ``.ci/run`` runs."""
+
+import re
+import subprocess
+import sys
+
+import pytest
+
+from tests.support.repository import ROOT
+from tests.support.runs import promises
+from tests.support.runs.allowed_skips import is_allowed
+
+
+def test_each_promise_names_a_test():
+    page = promises.PAGE.read_text(encoding="utf-8")
+    named = promises.tests_by_promise(page)
+    assert len(named) >= 20
+    assert [promise for promise, tests in named.items() if not tests] == []
+
+
+@pytest.mark.ci
+def test_named_tests_exist_and_are_quick_or_ci():
+    """A failure lists tests that are missing, `full`, marked as skipped, or defined only for root."""
+    options = ("-p", promises.__name__, "-p", "no:cacheprovider", "--collect-only", "--levels=quick,ci")
+    done = subprocess.run(
+        [sys.executable, "-m", "pytest", *options], cwd=ROOT, capture_output=True, text=True
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert promises.NAMED_TESTS - set(re.findall("^runs: (.*)", done.stdout, re.MULTILINE)) == set()
+
+
+def test_no_skip_of_a_named_test_is_allowed():
+    assert is_allowed("tests/test_other.py::test_other", "no /proc")
+    assert not any(is_allowed(f"{test}[case]", "no /proc") for test in promises.NAMED_TESTS)
+
+
+def test_ci_runs_both_levels_without_a_filter():
+    script, makefile = ((ROOT / name).read_text(encoding="utf-8") for name in (".ci/run", "Makefile"))
+    assert script.endswith(" ISOLATED_TARGETS=test test-ci\n")
+    assert "OPTIONS" not in script
+    recipes = re.findall(r"^(test|test-ci): \$.*\n\t.* \$\(PARALLEL\) (.*)", makefile, re.MULTILINE)
+    assert recipes == [("test", "--levels=quick $(OPTIONS)"), ("test-ci", "--levels=ci $(OPTIONS)")]
