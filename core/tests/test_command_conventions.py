@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 import yaml
-from bleepstore.arguments.bucket_addresses import Address, address, merge_prefixes
-from bleepstore.arguments.time_arguments import seconds, whole_days, whole_seconds
 from bleepstore.cli.main import parser_of
 from bleepstore.terminal import NO_STORE, CommandFailed
+from bleepstore.user_input.bucket_addresses import Address, address, merge_prefixes
+from bleepstore.user_input.time_arguments import seconds, whole_days, whole_seconds
 
 ROOT = Path(__file__).parents[2]
 WITHOUT_JSON = {

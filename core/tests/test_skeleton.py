@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 from bleepstore.cli.main import main
-from bleepstore.skeleton import distribution
-from bleepstore.skeleton.distribution import MAX_NAME_LENGTH, Skeleton
+from bleepstore.cli.skeleton import distribution
+from bleepstore.cli.skeleton.distribution import MAX_NAME_LENGTH, Skeleton
 
 KINDS = pytest.mark.parametrize("kind", [(), ("--native",)], ids=["opaque", "native"])
 

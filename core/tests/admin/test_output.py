@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from contextlib import nullcontext
 
 import pytest
-from bleepstore.arguments.bucket_addresses import address
 from bleepstore.cli.admin import output, uploads_command
+from bleepstore.user_input.bucket_addresses import address
 
 UPLOAD = {
     "bucket": "b",

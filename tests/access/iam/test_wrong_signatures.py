@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 import pytest
 import requests
 from bleepstore.admin.request_tracer import GUESSED, MAX_GUESSED
-from bleepstore.tracing.wrong_signatures import NOT_EXAMINED, NOTHING_FITS
+from bleepstore.admin.tracing.wrong_signatures import NOT_EXAMINED, NOTHING_FITS
 
 from tests.support import query_calls
 from tests.support.accounts import FIRST, Account

@@ -9,7 +9,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from bleepstore.skeleton.distribution import Skeleton
+from bleepstore.cli.skeleton.distribution import Skeleton
 from bleepstore.testing.storage import damage_file
 from botocore.exceptions import BotoCoreError, ClientError
 

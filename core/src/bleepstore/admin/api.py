@@ -38,7 +38,7 @@ from bleepstore.metadata import (
 )
 from bleepstore.optional.parts import FEATURES
 from bleepstore.storage import StorageFault
-from bleepstore.text.strict_json import read_json
+from bleepstore.user_input.strict_json import read_json
 
 PREFIX = "/_bleepstore/v1"
 MAX_BODY_BYTES = 64 * 1024

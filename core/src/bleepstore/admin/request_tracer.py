@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 
 from bleepstore.admin.processes import CAUSES, DETAILS, REFUSAL_DETAILS, Processes
+from bleepstore.admin.tracing.causes import cause_of
+from bleepstore.admin.tracing.details import headers_of, request_details
+from bleepstore.admin.tracing.wrong_signatures import NOTHING_FITS
 from bleepstore.exchange import EndedReply
-from bleepstore.tracing.causes import cause_of
-from bleepstore.tracing.details import headers_of, request_details
-from bleepstore.tracing.wrong_signatures import NOTHING_FITS
 
 WATCHED, UNWATCHED = 500, 50
 """Refusals that a worker explains per second while a client polls, and at other times. The first number is

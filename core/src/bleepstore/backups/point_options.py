@@ -8,10 +8,10 @@ from datetime import datetime
 from itertools import chain
 from pathlib import Path
 
-from bleepstore.arguments.time_arguments import PAST_TIMES, read_time
 from bleepstore.exchange import Services
 from bleepstore.storage.folder_urls import folder_of
 from bleepstore.terminal import CommandFailed, format_time
+from bleepstore.user_input.time_arguments import PAST_TIMES, read_time
 
 
 def add_point_options(parser: ArgumentParser) -> None:

@@ -8,7 +8,6 @@ from itertools import chain, islice
 from operator import itemgetter
 
 from bleepstore.admin_calls import Json
-from bleepstore.arguments.bucket_addresses import address
 from bleepstore.cli.options import add_server_options, admin_client
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.terminal import (
@@ -20,6 +19,7 @@ from bleepstore.terminal import (
     print_json_list,
     print_result,
 )
+from bleepstore.user_input.bucket_addresses import address
 
 MEASURES = {"newest": "modified", "biggest": "size"}
 """The orders besides that by key, and the members of an object that they compare."""

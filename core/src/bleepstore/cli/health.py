@@ -15,7 +15,6 @@ from urllib.error import HTTPError, URLError
 from urllib.parse import urlsplit
 from urllib.request import HTTPSHandler, OpenerDirector, ProxyHandler, build_opener
 
-from bleepstore.arguments.time_arguments import seconds
 from bleepstore.cli.options import add_config_option, configuration, local_endpoint
 from bleepstore.config.run_file import read_run_file, server_at
 from bleepstore.http.outgoing_tls import connection_fault
@@ -29,6 +28,7 @@ from bleepstore.terminal import (
     print_error,
     print_outcome,
 )
+from bleepstore.user_input.time_arguments import seconds
 
 TIMEOUT = 10.0
 """Seconds."""

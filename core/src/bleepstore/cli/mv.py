@@ -6,7 +6,6 @@ import asyncio
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 
-from bleepstore.arguments.bucket_addresses import address
 from bleepstore.cli.options import add_server_options, s3_client
 from bleepstore.cli.prefix_renamer import Outcome, Renamer
 from bleepstore.client.signed_client import Client
@@ -20,6 +19,7 @@ from bleepstore.terminal import (
     print_json_list,
     print_result,
 )
+from bleepstore.user_input.bucket_addresses import address
 
 
 def configure(parser: ArgumentParser) -> None:

@@ -38,7 +38,7 @@ COMMANDS = {
     ),
     "Tools": (
         ("plugins", "list the installed plugins", "bleepstore.cli.plugins"),
-        ("plugin", "create the source code of a new plugin", "bleepstore.skeleton.command"),
+        ("plugin", "create the source code of a new plugin", "bleepstore.cli.skeleton.command"),
         (
             "conformance",
             "run the S3 conformance kit against any server",

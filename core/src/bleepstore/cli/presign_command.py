@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
 
-from bleepstore.arguments.bucket_addresses import Address, address
-from bleepstore.arguments.time_arguments import whole_seconds
 from bleepstore.auth.regions import default_region
 from bleepstore.auth.signatures.presign import presign
 from bleepstore.cli.options import add_server_options, server_address, session_token, signing_settings
 from bleepstore.terminal import DONE, CommandFailed, add_json_option, print_json, print_result
+from bleepstore.user_input.bucket_addresses import Address, address
+from bleepstore.user_input.time_arguments import whole_seconds
 
 METHODS = ("get", "put")
 

@@ -8,8 +8,6 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Sequence
 from dataclasses import replace
 
-from bleepstore.arguments.abbreviations import keep_abbreviations
-from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.auth.regions import default_region
 from bleepstore.cli.console_port import OPTION
 from bleepstore.cli.launcher import Launcher, Sources, run_server
@@ -19,6 +17,8 @@ from bleepstore.config.data_directory import FILES
 from bleepstore.config.setting_values import Place, bucket
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.terminal import print_result
+from bleepstore.user_input.abbreviations import keep_abbreviations
+from bleepstore.user_input.bucket_addresses import whole_bucket
 
 OPTIONS = ("host", "port", "workers")
 """Options that override the setting with the same name in ``server``."""

@@ -11,8 +11,6 @@ from contextlib import aclosing
 from http import HTTPStatus
 from typing import Literal
 
-from bleepstore.arguments.abbreviations import keep_abbreviations
-from bleepstore.arguments.bucket_addresses import address
 from bleepstore.cli.options import add_server_options, s3_client
 from bleepstore.client import (
     Client,
@@ -24,6 +22,8 @@ from bleepstore.client import (
     result_rows,
 )
 from bleepstore.terminal import DONE, CommandFailed, print_error, print_result, table
+from bleepstore.user_input.abbreviations import keep_abbreviations
+from bleepstore.user_input.bucket_addresses import address
 
 FIRST_ROWS = 20
 START = 64 * 1024

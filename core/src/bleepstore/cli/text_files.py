@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 from bleepstore.terminal import CommandFailed
-from bleepstore.text.byte_order_marks import decode_text
+from bleepstore.user_input.byte_order_marks import decode_text
 
 STANDARD_INPUT = "-"
 MAX_BYTES = 256 * 1024

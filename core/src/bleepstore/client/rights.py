@@ -10,7 +10,7 @@ from bleepstore.auth.users.built_in_policies import (
 )
 from bleepstore.client._similar_folders import MissingFolder, missing_folder
 from bleepstore.http.wildcards import matching_names
-from bleepstore.text.strict_json import InvalidJson, is_nested_too_deeply, read_json
+from bleepstore.user_input.strict_json import InvalidJson, is_nested_too_deeply, read_json
 
 __all__ = [
     "RIGHTS",

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from bleepstore.settings import ConfigError
-from bleepstore.text.byte_order_marks import decode_text
+from bleepstore.user_input.byte_order_marks import decode_text
 
 KeyPath = tuple[str, ...]
 COMMENT_LINES = re.compile(r"[ \t]*#")

@@ -13,7 +13,7 @@ from bleepstore.auth.policies.policy_users import Binding, find_users
 from bleepstore.auth.users.attached_policies import only_denies
 from bleepstore.exchange import Access, Services
 from bleepstore.metadata import BucketRecord
-from bleepstore.text.byte_order_marks import without_mark
+from bleepstore.user_input.byte_order_marks import without_mark
 
 
 def with_draft(user: User, draft: PolicyText) -> User:

@@ -8,7 +8,7 @@ from bleepstore.auth.policies.user_policy import check_user_policy
 from bleepstore.auth.users.iam_records import Entity, GroupRecord, UserRecord
 from bleepstore.iam.call import Action, Call, Result
 from bleepstore.iam.iam_errors import IamError
-from bleepstore.text.byte_order_marks import without_mark
+from bleepstore.user_input.byte_order_marks import without_mark
 
 MAX_DOCUMENT = 20 * 1024
 """Maximum length of all inline policies of a user or a group together, in characters."""

@@ -28,7 +28,7 @@ from bleepstore.iam.call import Action, Call, Result, new_id
 from bleepstore.iam.configured_users import is_listed
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.iam.iam_tags import remove_tags, set_tags, tag_list, tag_page
-from bleepstore.text.byte_order_marks import without_mark
+from bleepstore.user_input.byte_order_marks import without_mark
 
 ARN = re.compile(r"arn:[!-~]{1,2044}")
 PATH = re.compile(r"(/[A-Za-z0-9.,+@=_-]+)*/")

@@ -36,8 +36,8 @@ from bleepstore.iam.fixed_rules import ALSO_DENIED_BY, ALSO_NEEDS, fixed_refusal
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.iam.simulated_callers import SimulatedCaller, simulated_caller
 from bleepstore.metadata.version_ids import NULL_VERSION
-from bleepstore.text.byte_order_marks import without_mark
 from bleepstore.turns import next_turn
+from bleepstore.user_input.byte_order_marks import without_mark
 
 MAX_PAIRS = 1000
 """Maximum number of pairs of an action and a resource in one call."""

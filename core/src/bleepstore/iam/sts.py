@@ -22,7 +22,7 @@ from bleepstore.iam.call import Action, Call, Result
 from bleepstore.iam.catalog_policies import adapted
 from bleepstore.iam.iam_errors import IamError
 from bleepstore.iam.managed_policies import policy_with_arn
-from bleepstore.text.byte_order_marks import without_mark
+from bleepstore.user_input.byte_order_marks import without_mark
 
 MIN_SECONDS = 900
 ROLE_SECONDS = 3600, 604_800

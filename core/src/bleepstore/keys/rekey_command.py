@@ -12,7 +12,6 @@ from argparse import ArgumentParser, Namespace
 from collections import Counter
 from collections.abc import Sequence
 
-from bleepstore.arguments.bucket_addresses import address, merge_prefixes
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.keys.backup_key import has_target
@@ -43,6 +42,7 @@ from bleepstore.terminal import (
     print_outcome,
 )
 from bleepstore.upkeep.store_listing import all_buckets
+from bleepstore.user_input.bucket_addresses import address, merge_prefixes
 
 PAGE = 1000
 AT_ONCE = 8

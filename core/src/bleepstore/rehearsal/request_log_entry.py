@@ -6,6 +6,7 @@ import json
 
 from bleepstore.access import ANONYMOUS
 from bleepstore.admin.processes import Processes
+from bleepstore.admin.tracing.details import headers_of, request_details
 from bleepstore.admin_calls import Json
 from bleepstore.errors import CODES, S3Error
 from bleepstore.exchange import Exchange, Reply
@@ -14,7 +15,6 @@ from bleepstore.http.cycle import RequestCycle
 from bleepstore.http.reply_writer import ReplyWriter
 from bleepstore.monitoring.link_secrets import redacted
 from bleepstore.rehearsal.client_requests import user_name
-from bleepstore.tracing.details import headers_of, request_details
 
 MAX_TEXT = 1024
 """Characters that are kept of a text that the client chooses. No valid key is longer."""
@@ -102,7 +102,7 @@ class LogEntry:
 
 def _cause(x: Exchange) -> tuple[str, str] | None:
     """Unlike the recorder, this examines every refusal, so that a test always gets the same result."""
-    from bleepstore.tracing.causes import cause_of
+    from bleepstore.admin.tracing.causes import cause_of
 
     processes = x.services.shared.get(Processes)
     cause = cause_of(x, processes.hosts_of) if processes else cause_of(x)

@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
-from bleepstore.arguments.time_arguments import seconds
 from bleepstore.terminal import DONE, FOUND, CommandFailed, Line, print_json, print_result
 from bleepstore.testing.s3.target import DOCUMENTED, Account, Target
+from bleepstore.user_input.time_arguments import seconds
 
 if TYPE_CHECKING:
     from bleepstore.testing.s3.report import Report, Result

@@ -6,9 +6,9 @@ from datetime import datetime, timedelta
 
 import boto3
 import pytest
-from bleepstore.arguments.time_arguments import FUTURE, read_time, utc_moment, whole_seconds
 from bleepstore.terminal import CommandFailed, format_duration, format_time
 from bleepstore.testing import Server
+from bleepstore.user_input.time_arguments import FUTURE, read_time, utc_moment, whole_seconds
 
 from tests.support.waiting import wait_for
 

@@ -11,11 +11,11 @@ from contextlib import AbstractAsyncContextManager
 from functools import partial
 from typing import TypeVar
 
-from bleepstore.arguments.bucket_addresses import address, whole_bucket
 from bleepstore.interprocess import system
 from bleepstore.sqlite.files.private_folder import end_process
 from bleepstore.storage import StorageFault
 from bleepstore.terminal import CommandFailed, Line, print_error
+from bleepstore.user_input.bucket_addresses import address, whole_bucket
 
 from bleepstore_transfer.run_report import Report
 

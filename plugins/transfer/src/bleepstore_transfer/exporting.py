@@ -13,7 +13,6 @@ from contextlib import aclosing, nullcontext, suppress
 from functools import partial
 from pathlib import Path
 
-from bleepstore.arguments.bucket_addresses import merge_prefixes
 from bleepstore.backups.folder_records import check_outside
 from bleepstore.backups.point_options import add_point_options, check_apart, open_backup, refuse_point_options
 from bleepstore.exchange import Services
@@ -28,6 +27,7 @@ from bleepstore.terminal import CommandFailed
 from bleepstore.upkeep.rescanning.parallel_work import for_each
 from bleepstore.upkeep.rescanning.upstream_listing import gateway_of, is_same
 from bleepstore.upkeep.store_listing import PAGE, all_buckets, all_rows, older_versions
+from bleepstore.user_input.bucket_addresses import merge_prefixes
 
 from bleepstore_transfer import s3_endpoint
 from bleepstore_transfer.command_runner import CircuitBreaker, add_options, counting, run_on_store

@@ -15,8 +15,6 @@ from functools import partial
 from itertools import islice
 from pathlib import Path
 
-from bleepstore.arguments.abbreviations import keep_abbreviations
-from bleepstore.arguments.bucket_addresses import merge_prefixes, whole_bucket
 from bleepstore.config import minio_volumes
 from bleepstore.config.data_directory import check_writable, local_objects, missing_database
 from bleepstore.exchange import Services
@@ -29,6 +27,8 @@ from bleepstore.terminal import NO_STORE, CommandFailed, Line, print_error
 from bleepstore.upkeep.missing_buckets import find_bucket
 from bleepstore.upkeep.rescanning.parallel_work import for_each
 from bleepstore.upkeep.rescanning.upstream_listing import Upstream, gateway_of, is_same, upstream_of
+from bleepstore.user_input.abbreviations import keep_abbreviations
+from bleepstore.user_input.bucket_addresses import merge_prefixes, whole_bucket
 
 from bleepstore_transfer import s3_endpoint
 from bleepstore_transfer.command_runner import add_options, counting, run_on_store

@@ -14,9 +14,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
-from bleepstore.arguments.bucket_addresses import SCHEME as SCHEME
-from bleepstore.arguments.bucket_addresses import split_address
 from bleepstore.terminal import CommandFailed
+from bleepstore.user_input.bucket_addresses import SCHEME as SCHEME
+from bleepstore.user_input.bucket_addresses import split_address
 
 from bleepstore_transfer.run_report import ObjectFault
 

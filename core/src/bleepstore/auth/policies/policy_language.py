@@ -19,7 +19,7 @@ from bleepstore.auth.policy_terms import ARN
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access
 from bleepstore.http.wildcards import MarkedWildcard, Wildcard
-from bleepstore.text.strict_json import InvalidJson, read_json
+from bleepstore.user_input.strict_json import InvalidJson, read_json
 
 VERSIONS = ("2008-10-17", "2012-10-17")
 EVERYONE = "*"

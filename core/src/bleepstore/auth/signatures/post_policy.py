@@ -17,7 +17,7 @@ from typing import Any
 
 from bleepstore.errors import S3Error
 from bleepstore.secret import without_secrets
-from bleepstore.text.strict_json import InvalidJson, read_json
+from bleepstore.user_input.strict_json import InvalidJson, read_json
 
 UNCOVERED = frozenset({"x-amz-signature", "policy", "file", "awsaccesskeyid", "signature"})
 """Fields that need no condition."""

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING
 
 from bleepstore.secret import Secret
 from bleepstore.storage.disk_files import is_present, write_file
-from bleepstore.text.byte_order_marks import decode_text
+from bleepstore.user_input.byte_order_marks import decode_text
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM

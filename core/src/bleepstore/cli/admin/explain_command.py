@@ -6,13 +6,13 @@ import os
 import re
 from argparse import ArgumentParser, Namespace
 
-from bleepstore.arguments.bucket_addresses import SCHEME
 from bleepstore.auth.policy_terms import ARN
 from bleepstore.auth.users.session_tokens import PREFIX
 from bleepstore.cli.options import add_server_options, admin_client
 from bleepstore.cli.text_files import read_text
 from bleepstore.client.blocking import BlockingClient, Refusal, text
 from bleepstore.terminal import DONE, FOUND, CommandFailed, add_json_option, print_outcome
+from bleepstore.user_input.bucket_addresses import SCHEME
 
 
 def configure(parser: ArgumentParser) -> None:

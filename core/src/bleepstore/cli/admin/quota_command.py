@@ -5,13 +5,13 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 
-from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer, table
 from bleepstore.cli.admin.usage_command import HEAD, cells, objects
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.config.setting_values import Place, convert
 from bleepstore.settings import ByteSize
 from bleepstore.terminal import CommandFailed, counted, format_bytes
+from bleepstore.user_input.bucket_addresses import whole_bucket
 
 NONE = "none"
 

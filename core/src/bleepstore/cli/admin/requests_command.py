@@ -7,7 +7,6 @@ from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from time import sleep
 
-from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.backoff import Backoff
 from bleepstore.cli.admin.output import Json, Shown, add_options, print_shown, styled
 from bleepstore.cli.options import admin_client
@@ -23,6 +22,7 @@ from bleepstore.terminal import (
     print_error,
     print_json,
 )
+from bleepstore.user_input.bucket_addresses import whole_bucket
 
 LAST = 20
 """Default of ``--last``."""

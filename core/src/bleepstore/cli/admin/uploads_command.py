@@ -5,10 +5,10 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator, Sequence
 
-from bleepstore.arguments.bucket_addresses import Address, address
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer, answer_list, table
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.terminal import CommandFailed, format_bytes, format_time
+from bleepstore.user_input.bucket_addresses import Address, address
 
 
 def configure(parser: ArgumentParser) -> None:

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from argparse import ArgumentParser, Namespace
 
-from bleepstore.arguments.abbreviations import keep_abbreviations
 from bleepstore.cli.options import add_server_options, admin_client
 from bleepstore.cli.user import add_user, list_users, remove_user, user_key, user_session
 from bleepstore.terminal import DONE
+from bleepstore.user_input.abbreviations import keep_abbreviations
 
 _ACTIONS = (
     ("add", "create a user and print its keys", add_user),

@@ -6,7 +6,6 @@ import os
 from argparse import SUPPRESS, ArgumentParser, Namespace
 from getpass import getpass
 
-from bleepstore.arguments.time_arguments import FUTURE, utc_moment
 from bleepstore.auth.users.chosen_keys import check_access_key, check_secret_key
 from bleepstore.cli.text_files import STANDARD_INPUT, read_text
 from bleepstore.cli.user.printed_keys import Keys
@@ -14,6 +13,7 @@ from bleepstore.client.blocking import BlockingClient, Refusal, text
 from bleepstore.config.key_mistakes import key_mistakes
 from bleepstore.secret import Secret
 from bleepstore.terminal import CommandFailed, can_ask, print_error
+from bleepstore.user_input.time_arguments import FUTURE, utc_moment
 
 KEY_OPTIONS = ("access_key", "secret_key", "secret_file", "secret_env", "generate_secret", "expires")
 

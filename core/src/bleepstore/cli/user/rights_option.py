@@ -8,7 +8,6 @@ from argparse import ArgumentParser
 from collections.abc import Sequence
 from typing import Any
 
-from bleepstore.arguments.bucket_addresses import SCHEME
 from bleepstore.auth.users.built_in_policies import (
     MANAGED,
     MANAGED_ARN,
@@ -21,6 +20,7 @@ from bleepstore.auth.users.built_in_policies import (
 from bleepstore.cli.text_files import STANDARD_INPUT, read_text
 from bleepstore.client.blocking import BlockingClient, text
 from bleepstore.terminal import CommandFailed, print_error
+from bleepstore.user_input.bucket_addresses import SCHEME
 
 RIGHTS_HELP = (
     f"comma-separated: {', '.join(RIGHTS)} for all buckets, or for one bucket (read-write:lake) or a folder "

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from argparse import ArgumentParser, Namespace
 
-from bleepstore.arguments.abbreviations import keep_abbreviations
 from bleepstore.auth.users.built_in_policies import RIGHTS
 from bleepstore.cli.action_aliases import VERBS
 from bleepstore.cli.user.new_keys import KEY_OPTIONS, add_key_options, create_key, requested_key
@@ -14,6 +13,7 @@ from bleepstore.cli.user.remove_user import RETURNS, configured_keys
 from bleepstore.cli.user.rights_option import add_limit_options, limiting_policy
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.terminal import CommandFailed, print_error, print_outcome
+from bleepstore.user_input.abbreviations import keep_abbreviations
 
 _CHANGES = ("disable", "enable", "remove")
 

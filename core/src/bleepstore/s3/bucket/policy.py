@@ -15,7 +15,7 @@ from bleepstore.http.rehearsal_hooks import is_lenient
 from bleepstore.metadata.commands import PutIamDocuments
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.s3.documents import document, read_body
-from bleepstore.text.byte_order_marks import decode_text
+from bleepstore.user_input.byte_order_marks import decode_text
 from bleepstore.xml.shapes import PolicyStatus
 
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 
-from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer, table
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.terminal import DONE, FAILED, format_bytes
+from bleepstore.user_input.bucket_addresses import whole_bucket
 
 TIMEOUT = 3600.0
 """Seconds that the command waits for the exports."""

@@ -7,8 +7,6 @@ from collections.abc import Iterator
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 
-from bleepstore.arguments.bucket_addresses import address
-from bleepstore.arguments.time_arguments import PAST_TIMES, read_time
 from bleepstore.backups.point_options import requested_time
 from bleepstore.cli.admin.output import Json, Shown, add_options, facts, print_shown
 from bleepstore.cli.options import admin_client
@@ -22,6 +20,8 @@ from bleepstore.terminal import (
     print_error,
     print_json,
 )
+from bleepstore.user_input.bucket_addresses import address
+from bleepstore.user_input.time_arguments import PAST_TIMES, read_time
 
 TIMEOUT = 24 * 3600.0
 """Seconds that the command waits for the server."""

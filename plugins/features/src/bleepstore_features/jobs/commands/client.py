@@ -7,13 +7,13 @@ from collections.abc import Coroutine, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any, TypeVar
 
-from bleepstore.arguments.bucket_addresses import Address
 from bleepstore.cli.options import admin_client
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.client.http_transport import TIMEOUT
 from bleepstore.client.jobs import JobCalls, Task
 from bleepstore.client.transport import ClientError
 from bleepstore.terminal import CommandFailed
+from bleepstore.user_input.bucket_addresses import Address
 from bleepstore.xml import job_shapes as shapes
 
 BEGINNING = 8192

@@ -6,11 +6,11 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Callable
 from typing import NamedTuple
 
-from bleepstore.arguments.abbreviations import keep_abbreviations
 from bleepstore.client import job_requests
 from bleepstore.client.job_requests import ACLS
 from bleepstore.kms import UnknownKey
 from bleepstore.terminal import CommandFailed, format_time
+from bleepstore.user_input.abbreviations import keep_abbreviations
 from bleepstore.xml.job_shapes import JobOperation
 
 from bleepstore_features.jobs.commands import values

@@ -13,10 +13,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from statistics import mode
 
-from bleepstore.arguments.bucket_addresses import Address
 from bleepstore.client.job_requests import uploaded_keys
 from bleepstore.objects.name_rules import MAX_KEY_BYTES, is_bucket_name
 from bleepstore.terminal import CommandFailed, print_error
+from bleepstore.user_input.bucket_addresses import Address
 from bleepstore.xml import job_shapes as shapes
 
 from bleepstore_features.jobs.commands import values

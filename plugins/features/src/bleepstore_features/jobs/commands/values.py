@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from argparse import ArgumentTypeError
 
-from bleepstore.arguments import bucket_addresses
-from bleepstore.arguments.bucket_addresses import Address
-from bleepstore.arguments.time_arguments import FUTURE, PAST, utc_moment
 from bleepstore.settings import ByteSize
+from bleepstore.user_input import bucket_addresses
+from bleepstore.user_input.bucket_addresses import Address
+from bleepstore.user_input.time_arguments import FUTURE, PAST, utc_moment
 from bleepstore.xml.job_shapes import S3Tag
 
 

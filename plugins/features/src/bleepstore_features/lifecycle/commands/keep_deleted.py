@@ -5,12 +5,12 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 
-from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.config.setting_values import Place, convert
 from bleepstore.settings import BucketSettings, Duration
 from bleepstore.terminal import CommandFailed
+from bleepstore.user_input.bucket_addresses import whole_bucket
 
 OFF = "off"
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 
-from bleepstore.arguments.bucket_addresses import address
-from bleepstore.arguments.time_arguments import whole_days
 from bleepstore.cli.admin.output import Json, Shown, add_options, answer, facts, table
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.terminal import format_bytes, format_time
+from bleepstore.user_input.bucket_addresses import address
+from bleepstore.user_input.time_arguments import whole_days
 
 SHOWN = 3
 """Number of keys that are shown for each rule."""

@@ -6,10 +6,10 @@ import re
 from argparse import ArgumentParser, Namespace
 
 from bleepstore import xml
-from bleepstore.arguments.bucket_addresses import address
 from bleepstore.cli.options import add_server_options, admin_client
 from bleepstore.client.blocking import BlockingClient, Refusal
 from bleepstore.terminal import DONE, CommandFailed, add_json_option, print_outcome
+from bleepstore.user_input.bucket_addresses import address
 
 from bleepstore_features.replication.commands import stored_rules
 from bleepstore_features.replication.commands.versioning_offer import lacks_versioning, offer_versioning

@@ -9,12 +9,12 @@ import base64
 import hashlib
 
 from bleepstore import xml
-from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.client.blocking import BlockingClient, Refusal
 from bleepstore.client.replication import NO_RULES, ReplicationRules
 from bleepstore.errors import S3Error
 from bleepstore.metadata.replication_rules import target_name
 from bleepstore.terminal import CommandFailed
+from bleepstore.user_input.bucket_addresses import whole_bucket
 from bleepstore.xml import shapes
 from defusedxml.ElementTree import fromstring
 

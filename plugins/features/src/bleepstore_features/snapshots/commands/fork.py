@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from argparse import ArgumentParser, Namespace
 
-from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.cli.admin.output import Json, add_options, answer
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.terminal import print_error
+from bleepstore.user_input.bucket_addresses import whole_bucket
 
 from bleepstore_features.snapshots.commands.progress import contents, wait_until_ready
 

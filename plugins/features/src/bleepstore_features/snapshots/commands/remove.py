@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from argparse import ArgumentParser, Namespace
 
-from bleepstore.arguments.bucket_addresses import whole_bucket
 from bleepstore.cli.admin.output import add_options
 from bleepstore.cli.options import admin_client
 from bleepstore.terminal import DONE, FOUND, confirm, print_error, print_outcome
+from bleepstore.user_input.bucket_addresses import whole_bucket
 
 
 def configure(parser: ArgumentParser) -> None:

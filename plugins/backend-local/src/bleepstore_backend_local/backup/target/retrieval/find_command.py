@@ -7,8 +7,8 @@ import json
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from datetime import UTC, datetime
 
-from bleepstore.arguments.bucket_addresses import Address
 from bleepstore.terminal import counted, format_bytes, format_time
+from bleepstore.user_input.bucket_addresses import Address
 
 from bleepstore_backend_local.backup.target.retrieval.object_arguments import (
     add_object_arguments,

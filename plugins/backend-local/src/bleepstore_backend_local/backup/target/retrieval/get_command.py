@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 from argparse import ArgumentParser, Namespace
 
-from bleepstore.arguments.bucket_addresses import Address, address
 from bleepstore.exchange import Services
 from bleepstore.objects.name_rules import stored_key
 from bleepstore.terminal import CommandFailed, counted, format_bytes
+from bleepstore.user_input.bucket_addresses import Address, address
 
 from bleepstore_backend_local.backup.target.retrieval.object_arguments import (
     add_object_arguments,

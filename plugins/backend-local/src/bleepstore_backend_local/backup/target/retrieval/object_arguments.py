@@ -6,7 +6,6 @@ import shlex
 from argparse import SUPPRESS, ArgumentParser, ArgumentTypeError, Namespace
 from pathlib import Path
 
-from bleepstore.arguments.bucket_addresses import Address, address
 from bleepstore.backups.point_options import add_point_options
 from bleepstore.errors import S3Error
 from bleepstore.metadata.bucket_copies import HIDDEN
@@ -15,6 +14,7 @@ from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.storage.disk_files import is_present
 from bleepstore.storage.folder_urls import folder_of
 from bleepstore.terminal import CommandFailed
+from bleepstore.user_input.bucket_addresses import Address, address
 
 from bleepstore_backend_local.backup.folder import DATABASE
 from bleepstore_backend_local.backup.target.upkeep.target_arguments import add_target_arguments, arrange

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from bleepstore.arguments.bucket_addresses import Address
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
 from bleepstore.terminal import CommandFailed
 from bleepstore.upkeep.store_listing import all_rows
+from bleepstore.user_input.bucket_addresses import Address
 
 from bleepstore_backend_local.backup.target.choosing import describe_point
 from bleepstore_backend_local.backup.target.points import Point

@@ -13,12 +13,12 @@ from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from bleepstore.arguments.bucket_addresses import Address
 from bleepstore.metadata import MetadataFailed
 from bleepstore.sqlite.file_uri import file_uri
 from bleepstore.sqlite.files.private_folder import private_folder
 from bleepstore.sqlite.schema import connect
 from bleepstore.terminal import CommandFailed, counted, format_bytes
+from bleepstore.user_input.bucket_addresses import Address
 
 from bleepstore_backend_local.backup.folder import failures
 from bleepstore_backend_local.backup.target.choosing import chosen_point

@@ -11,12 +11,12 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from bleepstore.arguments.bucket_addresses import Address
 from bleepstore.config.data_directory import database_path
 from bleepstore.metadata.bucket_copies import HIDDEN
 from bleepstore.sqlite.directory_locks import has_writer
 from bleepstore.sqlite.file_uri import file_uri
 from bleepstore.sqlite.schema import connect
+from bleepstore.user_input.bucket_addresses import Address
 
 from bleepstore_backend_local.backup.target.retrieval.point_search import WANTED, key_range
 from bleepstore_backend_local.backup.target.retrieval.retrieval_report import RetrievalReport

@@ -8,7 +8,6 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
 from functools import partial
 
-from bleepstore.arguments.bucket_addresses import Address
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, ObjectEntry, ObjectRecord, Reason, Refused
@@ -20,6 +19,7 @@ from bleepstore.storage.disk_files import write_file
 from bleepstore.terminal import CommandFailed, counted, format_bytes
 from bleepstore.upkeep.rescanning.parallel_work import for_each
 from bleepstore.upkeep.store_listing import all_rows
+from bleepstore.user_input.bucket_addresses import Address
 
 from bleepstore_backend_local.backup.target.choosing import describe_point
 from bleepstore_backend_local.backup.target.downloading import PointBlobs

@@ -6,6 +6,14 @@ import re
 from dataclasses import astuple, replace
 
 from bleepstore.access import Identity
+from bleepstore.admin.tracing.nearest_right import (
+    LISTINGS,
+    nearest_rights,
+    requested_prefix,
+    statements_about,
+)
+from bleepstore.admin.tracing.right_probes import Probes, without_waiting
+from bleepstore.admin.tracing.sentences import Cause, command, joined, listed, plain, quoted
 from bleepstore.auth.policies.actions import CHANGING_ACTIONS, OF_VERSIONS, OWN_SERVICE, POLICY_ACTIONS
 from bleepstore.auth.policies.condition_keys import value_of
 from bleepstore.auth.policies.decision import RefusedAccess
@@ -15,9 +23,6 @@ from bleepstore.auth.policy_terms import ARN, NO_LISTING
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange
 from bleepstore.http.address import parse_copy_source
-from bleepstore.tracing.nearest_right import LISTINGS, nearest_rights, requested_prefix, statements_about
-from bleepstore.tracing.right_probes import Probes, without_waiting
-from bleepstore.tracing.sentences import Cause, command, joined, listed, plain, quoted
 
 _DENY = re.compile(r"(.*) denies (\S+)", re.DOTALL)
 _OBSTACLE = re.compile(r", but (?!nothing allows)")

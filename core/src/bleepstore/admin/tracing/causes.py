@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
+from bleepstore.admin.tracing.access_denied import batch_delete_cause, denial_cause
+from bleepstore.admin.tracing.damaged_link import damaged_link
+from bleepstore.admin.tracing.refused_preflight import refused_preflight
+from bleepstore.admin.tracing.sentences import MAX_CAUSE, Cause, plain
+from bleepstore.admin.tracing.unknown_key import unknown_key
+from bleepstore.admin.tracing.wrong_signatures import HostsOfKey, signature_cause
 from bleepstore.auth.refusal_reasons import evidence_of
 from bleepstore.exchange import Exchange
-from bleepstore.tracing.access_denied import batch_delete_cause, denial_cause
-from bleepstore.tracing.damaged_link import damaged_link
-from bleepstore.tracing.refused_preflight import refused_preflight
-from bleepstore.tracing.sentences import MAX_CAUSE, Cause, plain
-from bleepstore.tracing.unknown_key import unknown_key
-from bleepstore.tracing.wrong_signatures import HostsOfKey, signature_cause
 
 _BY_ERROR: Mapping[str, Callable[[Exchange], str]] = {
     "AccessForbidden": refused_preflight,

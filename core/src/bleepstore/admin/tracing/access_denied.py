@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from bleepstore.admin.tracing.missing_right import missing_right
+from bleepstore.admin.tracing.sentences import Cause, listed
 from bleepstore.auth.policies.decision import RefusedAccess
 from bleepstore.auth.refusal_reasons import evidence_of
 from bleepstore.exchange import Exchange
 from bleepstore.terminal import format_time
-from bleepstore.tracing.missing_right import missing_right
-from bleepstore.tracing.sentences import Cause, listed
 
 _MISSING = {"": "", "the object does not exist, and ": "object", "the source does not exist, and ": "source"}
 """The object that does not exist, by the words before the rule in ``Exchange.refusal``."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Protocol
 
+from bleepstore.admin.tracing.right_probes import without_waiting
+from bleepstore.admin.tracing.sentences import joined, listed, quoted
 from bleepstore.auth.refusal_reasons import evidence_of
 from bleepstore.exchange import Exchange
-from bleepstore.tracing.right_probes import without_waiting
-from bleepstore.tracing.sentences import joined, listed, quoted
 
 
 class _Patterns(Protocol):

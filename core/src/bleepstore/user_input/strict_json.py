@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from bleepstore.text.byte_order_marks import decode_text
+from bleepstore.user_input.byte_order_marks import decode_text
 
 MAX_DEPTH = 16
 """A policy has 6 levels of objects and lists."""

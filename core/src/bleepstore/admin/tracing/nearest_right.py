@@ -12,6 +12,8 @@ from os.path import commonprefix
 from typing import NamedTuple
 
 from bleepstore.access import AclRight, Permission, Scope
+from bleepstore.admin.tracing.right_probes import MAX_PROBES, Probes, without_waiting
+from bleepstore.admin.tracing.sentences import quoted
 from bleepstore.auth.policies.condition_keys import value_of
 from bleepstore.auth.policies.decision import implied_request
 from bleepstore.auth.policies.named_folders import listed_prefixes, literal_start
@@ -20,8 +22,6 @@ from bleepstore.auth.policies.policy_language import Policy, Statement
 from bleepstore.auth.policy_terms import ARN
 from bleepstore.exchange import Access
 from bleepstore.http.wildcards import wildcard
-from bleepstore.tracing.right_probes import MAX_PROBES, Probes, without_waiting
-from bleepstore.tracing.sentences import quoted
 
 MAX_STATEMENTS = MAX_PATTERNS = 500
 """Maximum statements, and maximum patterns of them, that are searched for candidates."""

@@ -5,6 +5,9 @@ People swap access key and secret key, so the key is shown only as :func:`~.deta
 
 from __future__ import annotations
 
+from bleepstore.admin.tracing.details import shown_key
+from bleepstore.admin.tracing.right_probes import without_waiting
+from bleepstore.admin.tracing.sentences import command, joined, quoted
 from bleepstore.auth.refusal_reasons import evidence_of
 from bleepstore.auth.users.chosen_keys import ACCESS_KEY
 from bleepstore.auth.users.iam_records import UserRecord, key_document
@@ -12,9 +15,6 @@ from bleepstore.auth.users.permanent_keys import RefusedKey
 from bleepstore.auth.users.session_tokens import PREFIX
 from bleepstore.exchange import Exchange
 from bleepstore.terminal import format_time
-from bleepstore.tracing.details import shown_key
-from bleepstore.tracing.right_probes import without_waiting
-from bleepstore.tracing.sentences import command, joined, quoted
 
 _TEMPORARY_LENGTH = 20
 _PADDING = " \t\r\n\"'"

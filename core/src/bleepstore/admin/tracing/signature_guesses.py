@@ -11,11 +11,11 @@ from posixpath import splitext
 from typing import TypeAlias
 from urllib.parse import unquote, urlsplit
 
+from bleepstore.admin.tracing.sentences import listed, quoted
 from bleepstore.auth.signatures.canonical import canonical_path
 from bleepstore.exchange import Exchange
 from bleepstore.http.address import hostname
 from bleepstore.secret import Secret
-from bleepstore.tracing.sentences import listed, quoted
 
 MAX_HOSTS = 14
 USUAL_TYPES = (

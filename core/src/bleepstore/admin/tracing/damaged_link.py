@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
+from bleepstore.admin.tracing.sentences import listed
 from bleepstore.exchange import Exchange
-from bleepstore.tracing.sentences import listed
 
 _REQUIRED = (
     tuple(

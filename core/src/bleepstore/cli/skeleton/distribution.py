@@ -94,7 +94,7 @@ class Skeleton:
                 text = text.replace(mark, value)
             return text
 
-        folder = files("bleepstore.skeleton")
+        folder = files("bleepstore.cli.skeleton")
         templates = _COMMON | (_NATIVE if self.native else _OPAQUE)
         return {
             named(path): named((folder / f"{source}.in").read_text(encoding="utf-8"))

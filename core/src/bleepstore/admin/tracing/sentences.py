@@ -6,12 +6,12 @@ import shlex
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from bleepstore.admin.tracing.details import shortened
 from bleepstore.exchange import Exchange
 from bleepstore.monitoring.client_text import BACKTICK
 from bleepstore.monitoring.link_secrets import redacted
 from bleepstore.monitoring.printed_commands import PROGRAM, PrintedCommands
 from bleepstore.terminal import printable
-from bleepstore.tracing.details import shortened
 
 MAX_CAUSE, MAX_QUOTE = 1000, 200
 """Characters of a cause, and of a client's text in it."""

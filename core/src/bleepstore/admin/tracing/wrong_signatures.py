@@ -11,13 +11,13 @@ from functools import lru_cache
 from itertools import islice, product
 from typing import TypeAlias
 
+from bleepstore.admin.tracing.details import header, shortened
+from bleepstore.admin.tracing.sentences import Cause, quoted
+from bleepstore.admin.tracing.signature_guesses import Guess, Signed, guesses, secret_guesses
 from bleepstore.auth.refusal_reasons import evidence_of
 from bleepstore.auth.signatures import canonical, sigv2
 from bleepstore.auth.signatures.sigv4_verification import Claim, FormClaim
 from bleepstore.exchange import Exchange
-from bleepstore.tracing.details import header, shortened
-from bleepstore.tracing.sentences import Cause, quoted
-from bleepstore.tracing.signature_guesses import Guess, Signed, guesses, secret_guesses
 
 HostsOfKey: TypeAlias = Callable[[str], Sequence[str]]
 Check: TypeAlias = Callable[[Signed], bool]

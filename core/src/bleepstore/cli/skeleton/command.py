@@ -23,7 +23,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    from bleepstore.skeleton.distribution import Skeleton
+    from bleepstore.cli.skeleton.distribution import Skeleton
 
     skeleton = Skeleton(options.name, native=options.native)
     folder = options.directory or Path(skeleton.distribution)

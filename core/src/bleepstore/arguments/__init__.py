@@ -1,1 +1,0 @@
-"""Arguments that mean the same in all commands: buckets and keys, times, and abbreviations of options."""

@@ -1,0 +1,1 @@
+"""Reads what people type or save: the arguments that commands share, text files, and JSON."""
