@@ -52,7 +52,7 @@ class User:
 
     name: str
     id: str
-    """Unique, also if a user is deleted and created again with the same name."""
+    """Unique, even if a user is deleted and created again with the same name."""
     arn: str
     policies: tuple[PolicyText, ...] = ()
     """They grant the user rights of the account."""

@@ -52,7 +52,7 @@ class LoadedCertificates:
     def problems(self, now: int, section: str, reload: str, *, serves_clients: bool) -> Iterator[Problem]:
         """The problem of the certificate that ends first, if it has one.
 
-        ``now``: milliseconds since 1970. ``section``: of the settings. ``reload``: the step that makes the
+        ``now``: milliseconds since 1970. ``section``: its settings. ``reload``: the step that makes the
         server read the file again. ``serves_clients``: requests of clients fail without the certificate.
         """
         time = datetime.fromtimestamp(now / 1000, UTC)

@@ -12,9 +12,9 @@ from bleepstore.shares import Slots
 from bleepstore.turns import MAX_TURN
 
 REQUEST_COST = 0.001
-"""Seconds that a request counts in addition to its duration, which lacks its wait for the event loop."""
+"""Seconds that are added to each request's duration, because that omits the wait for the event loop."""
 LIGHT_USE, HEAVY_USE = 0.1, 0.3
-"""Seconds of requests per second at which the load is 0 and 1. A client that only polls stays below both."""
+"""The load is 0 and 1 at these seconds of request time per second. A polling client stays below both."""
 MEASURE_INTERVAL = 0.25
 """Seconds."""
 SHARE = 0.25

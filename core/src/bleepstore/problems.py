@@ -127,7 +127,7 @@ class BackupSchedule:
     mark: str | None = None
     """A text that is equal on the nodes of a cluster that see the same backup folder."""
     confirmed: int = 0
-    """When the server has last found the store unchanged since its newest backup, without a run."""
+    """When the server last found the store unchanged since its newest backup, without a run."""
     sent_bytes: int = 0
     """The bytes that the run in progress has sent."""
     at: str = ""
@@ -136,7 +136,7 @@ class BackupSchedule:
     """When the next run is due; 0 during a run, and if another node has the task. Since API 2.7."""
 
     def pause_after(self, run: BackupRun | None) -> int:
-        """``every``, but at least 20 times as long as the run took to copy and hash the database."""
+        """The pause is ``every``, or 20 times the run's time to copy and hash the database if longer."""
         return max(self.every, 0 if run is None else 20 * run.copy_time)
 
 
@@ -147,7 +147,7 @@ class NodeStatus:
     node: str = ""
     """Empty without a cluster."""
     answers: bool = True
-    """If not, ``problems`` has the reason and the other values are unknown."""
+    """Whether the node answers. If not, ``problems`` has the reason and the other values are unknown."""
     problems: Sequence[Problem] = ()
     disk_bytes: int | None = None
     """The size of the metadata's disk or of all disks for objects, whichever has less free space."""
@@ -177,7 +177,7 @@ class NodeStatus:
     backup_schedule: BackupSchedule | None = None
     """The node's schedule of backups. Since API 2.6."""
     last_alert: int = 0
-    """When the node has last sent an alert or a test. 0: not since its start. Since API 2.7."""
+    """When the node last sent an alert or a test. 0: not since its start. Since API 2.7."""
     alert_failure: str = ""
     """Why that message did not arrive. Since API 2.7."""
     checksum_progress: float | None = None
@@ -236,7 +236,7 @@ class Problems:
     """The plugin that makes backups sets it, in the process with the writer role. Since API 2.6."""
 
     def __init__(self, directory: Path | None = None) -> None:
-        """``directory``: that of the database. Without one, the records are only in this process."""
+        """``directory`` contains the database. If it is ``None``, the records are only in this process."""
         self._directory = None if directory is None else directory / "status"
         self._unwritten: dict[str, Any] = {}
         """Documents that are not on the disk, by file name."""

@@ -343,7 +343,7 @@ def test_damaged_metadata_is_a_finding_that_names_salvage(store: Store) -> None:
 
 @pytest.mark.full
 def test_running_server_scrubs_overdue_slices_by_default(store: Store) -> None:
-    """And only tells: the log names the object, and every file is where it was."""
+    """The scrub only reports: the log names the object, and each file stays where it was."""
     ending = "c3"
     ScrubProgress(began=0, scheduled=0, worked=0, next_slice=int(ending, 16)).save(store.data)
     old = store.blob_of("large")

@@ -82,7 +82,7 @@ class Processes:
     def __init__(
         self, memory: SharedMemory, now: int, reports: Mapping[str, TaskReport] | None = None
     ) -> None:
-        """``now``: milliseconds since 1970. ``reports``: of this process. Needs a running event loop."""
+        """``now``: milliseconds since 1970. ``reports`` are from this process. Needs a running event loop."""
         self._area = area = memory.area("processes", SLOT_BYTES, SLOTS)
         self._slot = area.take_slot(first=1)
         self._own = area.view(self._slot)

@@ -1,6 +1,6 @@
 """Search for objects by a part of their keys, and for the newest and the biggest ones.
 
-These calls are for everybody who may list the objects. Each reply comes after a fraction of a second, also if
+These calls are for everybody who may list the objects. Each reply comes after a fraction of a second, even if
 nothing was found yet. So a search ends when its client has left, or its user types on.
 """
 

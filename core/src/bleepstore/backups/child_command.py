@@ -36,7 +36,7 @@ _OF_WORKERS = (directory_locks.TOKEN, directory_locks.RUNNING, shared_memory.VAR
 
 
 def settings_digest(sections: Iterable[Any]) -> bytes:
-    """A pickle has the fields of settings without their names, so both processes need the same classes."""
+    """A pickle stores the fields of settings without names, so both processes need the same classes."""
     classes = (*vars(settings_module).values(), *map(type, sections))
     return packing.digest(cls for cls in classes if isinstance(cls, type) and is_dataclass(cls))
 

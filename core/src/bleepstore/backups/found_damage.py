@@ -1,4 +1,4 @@
-"""Keeps the list of problems in step with the damage that a backup finds and a restore mends."""
+"""Updates the list of problems when a backup finds damage, or a restore mends it."""
 
 from __future__ import annotations
 

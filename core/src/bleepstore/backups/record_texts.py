@@ -28,7 +28,7 @@ def write_record(directory: Path, record: str) -> None:
 
 
 def restores_record(url: str, record: str, settings: Settings, database: Path) -> bool:
-    """``restores_folder`` for a backup at a URL, which has the text of the record or an empty one."""
+    """The result of ``restores_folder`` for a backup at a URL. The record's text may be empty."""
     if record:
         check_fits(url, folder_in(record.encode()), settings, database)
     else:

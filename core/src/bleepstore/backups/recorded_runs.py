@@ -117,7 +117,7 @@ def _finish(directory: Path, path: Path, run: BackupRun) -> None:
 
 
 def _shortened(failure: str) -> str:
-    """A part of a command could do something else than the whole."""
+    """Cut the text outside of commands, because a part of a command could have another effect."""
     text = failure[:MAX_FAILURE]
     return f"{text.rpartition('`')[0]}..." if text != failure and text.count("`") % 2 else text
 
@@ -137,7 +137,7 @@ def _write(path: Path, run: BackupRun) -> None:
 
 
 def _forget_runs_ahead_of(directory: Path, run: BackupRun) -> None:
-    """Earlier runs at the same URL with a clock that was ahead would hide this one when their time comes."""
+    """Delete earlier runs at the same place that are dated in the future. They would later hide this one."""
     for path, other in read_runs(directory).items():
         if other.place == run.place and other.finished and other.began > run.finished:
             with contextlib.suppress(OSError):

@@ -343,7 +343,7 @@ def _check_first(given: Sequence[str], parser: Parser) -> None:
 def _add(commands: Any, specs: Iterable[CommandSpec], given: Sequence[str] | None) -> None:
     """Add all commands, but import the module and add the options only of the command in ``given``.
 
-    ``None``: of all commands.
+    If ``given`` is ``None``, all commands get their options.
     """
     for spec in specs:
         if spec.name in commands.choices:

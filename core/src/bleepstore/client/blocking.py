@@ -159,7 +159,7 @@ class BlockingClient:
             raise self._failure(error, language) from error
 
     def _failure(self, error: ClientError, language: str) -> CommandFailed:
-        """``language``: that of the server's error documents."""
+        """``language`` is the format of the server's error documents."""
         if error.content.startswith(b"{") if language == "JSON" else b"<Code>" in error.content:
             text = f"{error.code}: {error.message}"
             if error.code in WRONG_KEYS:

@@ -63,7 +63,7 @@ def check_bucket_references(settings: Settings, where: Callable[..., str]) -> tu
 
 
 def check_buckets(settings: Settings, source: Callable[[int], str]) -> None:
-    """Raises ConfigError for an invalid entry of ``buckets``. ``source``: of the entry with this index."""
+    """Raises ConfigError for an invalid entry of ``buckets``. ``source`` maps an index to its origin."""
     accounts = ConfiguredAccounts(settings.auth)
     owners: dict[str, Account | None] = {}
     for n, configured in enumerate(settings.buckets):

@@ -101,7 +101,7 @@ def _temporary_folders() -> Iterator[Path]:
 
 
 def _files_of_sdks(settings: Settings, scheme: str) -> Iterator[ServerFile]:
-    """The credentials of the clouds that the store uses. ``scheme``: that of the target of its backups."""
+    """The credentials of the clouds that the store uses. ``scheme`` is from the URL of its backups."""
     replicas = getattr(settings.sections.get("replication"), "targets", {}).values()
     uses_aws = (
         settings.encryption.kms == "aws"

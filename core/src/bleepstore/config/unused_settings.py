@@ -15,7 +15,7 @@ from bleepstore.optional.parts import PARTS
 def unused_settings(
     features: Collection[str], places: Iterable[Place], environ: Mapping[str, str]
 ) -> Iterator[str]:
-    """One line for each such setting or section. ``places``: of all that the configuration has."""
+    """One line for each such setting or section. ``places`` locates all that the configuration has."""
     given = {dotted(place.at): str(place) for place in places}
     for variable, _ in minio_switches(environ):
         given.setdefault(dotted(TARGETS), variable)

@@ -87,7 +87,7 @@ class HolderRota(Generic[_T]):
         return holder, item
 
     def give_back(self, holder: Holder) -> None:
-        """If the user holds no slot, one of another user of the account is given back."""
+        """Free a slot of the user. If the user holds none, free a slot of another user of the account."""
         account, user = holder
         held = self._held[account]
         if user not in held:

@@ -65,7 +65,7 @@ class Call:
         operations: Sequence[Operation] = (),
         changes: Changes | None = None,
     ) -> None:
-        """``operations``: those of S3, with their permissions. ``changes``: those of earlier calls."""
+        """``operations``: S3's rows, with their permissions. ``changes``: the changes of earlier calls."""
         self.x = x
         self.operations = operations
         self.parameters = parameters

@@ -59,7 +59,7 @@ async def delete_group(call: Call) -> None:
 
 
 async def purge_group(call: Call) -> None:
-    """PurgeGroup: delete a group without users, also if it has policies."""
+    """PurgeGroup: delete a group without users, even if it has policies."""
     group = await call.change(GroupRecord)
     if await _members(call, group, "", 1):
         raise IamError("DeleteConflict", f"The group {group.name} is not empty: remove its users first.")

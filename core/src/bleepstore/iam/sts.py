@@ -28,11 +28,11 @@ MIN_SECONDS = 900
 ROLE_SECONDS = 3600, 604_800
 """Default and maximum lifetime for AssumeRole. AWS allows 12 hours, but clients of MinIO ask for 7 days."""
 TOKEN_SECONDS = 43_200, 129_600
-"""The same for GetSessionToken and GetFederationToken."""
+"""Default and maximum lifetime for GetSessionToken and GetFederationToken."""
 MAX_POLICY = 2048
 """Maximum length of a session policy in characters, without white space between its elements."""
 MAX_POLICY_TEXT = 16 * 1024
-"""The same with white space."""
+"""Maximum length of a session policy in characters, including white space."""
 MAX_POLICY_ARNS = 10
 DEFAULT_NAME = "session"
 DEFAULT_ROLE = "role"

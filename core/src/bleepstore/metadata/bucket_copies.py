@@ -115,7 +115,7 @@ class CopyOf(NamedTuple):
 
     kind: str
     source: str
-    """The name of the bucket, also if a fork was made from one of its snapshots."""
+    """The name of the bucket, even if a fork was made from one of its snapshots."""
     name: str
     label: str
     version: str

@@ -51,7 +51,7 @@ class RehearsalReads(ABC):
 
     @abstractmethod
     async def restore(self, bucket: int, key: str, seq: int | None) -> Restore | None:
-        """The restore of a version, also an expired one. Without ``seq``: of the current version."""
+        """The restore of a version, even an expired one. ``seq=None`` selects the current version."""
 
     @abstractmethod
     async def buckets_with_due_restores(self, now: int) -> Sequence[int]:

@@ -25,7 +25,7 @@ ALL_BUCKETS = 0
 BUCKET_CREATED, BUCKET_REMOVED = "s3:BucketCreated:*", "s3:BucketRemoved:*"
 """Names of the events without a key that are stored only for :data:`ALL_BUCKETS`."""
 MAX_WATCHED_EVENTS = 50_000
-"""Maximum number of stored events of a bucket. ``apply`` deletes older ones, also if they are unread."""
+"""Maximum number of stored events of a bucket. ``apply`` deletes older ones, even if they are unread."""
 
 
 @dataclass(slots=True, kw_only=True)

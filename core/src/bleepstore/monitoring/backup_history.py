@@ -19,7 +19,7 @@ from bleepstore.terminal import format_duration, format_time
 
 HOUR = 3_600_000
 MIN_INTERVAL = 20 * HOUR
-"""Backups that follow each other sooner count as one. So a few tries by hand are not a schedule."""
+"""Backups that are closer together count as one, so a few manual attempts are not taken for a schedule."""
 SERIES = 8
 """Number of backups from which the schedule is learned."""
 MAX_PLACES, MAX_FAILED, MAX_ENDED = 20, 10, 10
@@ -29,7 +29,7 @@ ROUNDING = 2000
 
 
 def now() -> int:
-    """The time of the system, which also the command ``backup`` uses."""
+    """The system time, which the command ``backup`` also uses."""
     return time.time_ns() // 1_000_000
 
 

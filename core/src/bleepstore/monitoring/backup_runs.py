@@ -1,6 +1,6 @@
 """Reads the record of backup runs: one file ``status/backup.TIME.RANDOM.json`` for each run.
 
-A run keeps its file locked. So a file without an outcome and without a lock is that of a run that was killed.
+A run keeps its file locked. So a file without an outcome and without a lock belongs to a run that was killed.
 :mod:`bleepstore.backups.recorded_runs` writes the files.
 """
 

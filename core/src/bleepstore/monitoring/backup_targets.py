@@ -48,7 +48,7 @@ class Target:
         return next((node.node for node in self._nodes if run in node.backups), min(self._schedules))
 
     def failure(self, first: BackupRun, last: BackupRun) -> Problem:
-        """``first``, ``last``: of the runs that have failed since the last complete one."""
+        """``first`` and ``last`` bound the runs that have failed since the last complete one."""
         state = "This server has made no backup there yet."
         if self.saved is not None:
             state = f"The newest backup there is of {format_time(self.saved.newest)}."

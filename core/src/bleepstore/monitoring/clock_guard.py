@@ -39,7 +39,7 @@ class ClockRecord(NamedTuple):
     time: int
     """The last time that the store has accepted."""
     behind: int | None = None
-    """The clock has jumped back, so writes may have wrong dates from this one on."""
+    """If the clock has jumped back, writes from this time on may have wrong dates."""
 
     @classmethod
     def read(cls, body: bytes) -> ClockRecord | None:
@@ -128,7 +128,7 @@ class ClockGuard:
         self._is_young = True
 
     async def _read(self) -> tuple[ClockRecord, int]:
-        """The record and the seq of its document. That is 0 if the store has no record."""
+        """The record and the seq of its document. The seq is 0 if the store has no record."""
         metadata = self._services.metadata
         document = await metadata.iam_document(DOCUMENT)
         if document is not None and (record := ClockRecord.read(document.body)) is not None:

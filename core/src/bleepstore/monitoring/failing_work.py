@@ -35,7 +35,7 @@ UNCONFIRMED = 600.0
 """Seconds after which a problem of the previous process ends, if its work has reported nothing."""
 SAVE_INTERVAL = 1.0
 MAX_ACCOUNTS, MAX_EXAMPLES, MAX_TEXT = 10, 3, 400
-"""Accounts with a problem of their own for each kind, cases that it names, and characters of a case."""
+"""Maximum accounts with their own problem of one kind, cases in a problem, and characters of a case."""
 DOCUMENT = "problems/failing"
 
 
@@ -183,7 +183,7 @@ class FailingWork:
 def report_crash(
     services: Services, task: str, error: Exception, *, ran: float, delay: float, per: str
 ) -> None:
-    """See :meth:`FailingWork.crashed`. ``per``: that of the ``BackgroundTask``."""
+    """See :meth:`FailingWork.crashed`. ``per`` is the field of the ``BackgroundTask``."""
     if is_outage(services, error):
         return
     cause: BaseException = error

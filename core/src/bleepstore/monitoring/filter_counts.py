@@ -26,8 +26,8 @@ from bleepstore.xml.object_filter import FilterIndex, ObjectFilter
 from bleepstore.xml.shapes import MetricsConfiguration
 
 MAX_FILTERS = 1000
-"""Maximum number of configurations of all buckets that are counted. Of each account, those with the last
-requests stay."""
+"""Maximum number of counted configurations in all buckets. Each account keeps the configurations that had the
+most recent requests."""
 INTERVAL = 1.0
 """Seconds between two counts."""
 RECEIVED, SENT, STATUSES = range(3)

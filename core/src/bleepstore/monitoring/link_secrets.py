@@ -1,6 +1,6 @@
 """Removes the secrets of a link from a client's text.
 
-If the ``?`` of a link is encoded, or a client takes a link for a name, bucket or key contain its signature.
+The bucket or the key has a link's signature if its ``?`` is encoded, or if a client uses it as a name.
 """
 
 from __future__ import annotations

@@ -13,4 +13,4 @@ class MetricRegistry(NamedTuple):
     """It is in ``Services.shared``. The function calls the hooks once, at its first call."""
 
     sources: Callable[[], Sequence[tuple[str, MetricSource]]]
-    """Each has the name of its plugin. Those of the core come first."""
+    """Each has the name of its plugin. The core's sources come first."""

@@ -104,7 +104,7 @@ class ProblemMonitor:
         return (own, *others)
 
     def worse_than_others(self) -> Sequence[str]:
-        """The kinds of problems that fail requests here, if another node serves all that this one serves."""
+        """The kinds of problems that fail requests here, if another node has only some of these problems."""
         own, *others = self.last()
         failing = _failing(own)
         is_worse = any(other.answers and _failing(other).keys() < failing.keys() for other in others)
@@ -264,7 +264,7 @@ class ProblemMonitor:
         return ()
 
     def _with_times(self, node: NodeStatus) -> NodeStatus:
-        """A node that does not answer cannot say since when. Its remedies are for this node."""
+        """Add the start times of problems. If the node does not answer, its remedies run on this node."""
         now = self._services.clock()
         problems = [
             replace(one, since=one.since or self._logged.get((node.node, one.id), one).since or now)

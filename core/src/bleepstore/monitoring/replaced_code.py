@@ -27,7 +27,7 @@ RESTART_NEEDED = Problem(
 
 
 def _stamp() -> tuple[int, int] | None:
-    """The time and size of one file. An installer writes all files again, also if the version is the same."""
+    """The time and size of one file. An installer writes all files again, even if the version is the same."""
     try:
         status = Path(bleepstore.__file__).stat()
     except OSError:

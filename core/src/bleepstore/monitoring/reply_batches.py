@@ -1,7 +1,7 @@
 """Collects replies into batches for the access log and the metrics.
 
-A request only adds a tuple. To process hundreds of tuples in one loop is faster than one after each request,
-because the code and its data stay in the cache of the processor.
+A request only adds a tuple. Processing hundreds of tuples in one loop is faster than processing one after
+each request, because the code and its data stay in the cache of the processor.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from bleepstore.access import Identity
 from bleepstore.exchange import EndedReply
 
 SIZE = 500
-"""Replies per batch. To wake the thread of the log and write costs as much as to format 200 lines."""
+"""Replies per batch. Waking the log's thread and writing costs as much as formatting 200 lines."""
 INTERVAL = 0.25
 """Seconds after which a smaller batch is processed."""
 CONSOLE = "BleepStore-Console"

@@ -59,7 +59,7 @@ def target_of_write(write: NewObject | NewPart, encryption: Encryption | None) -
 def labelled_target(
     bucket: str, key: str, attributes: Attributes, encryption: Encryption | None, part: Part | None = None
 ) -> Target:
-    """The argument of ``StorageBackend.stage`` for a new blob. ``encryption``: that of its bytes."""
+    """The argument of ``StorageBackend.stage`` for a new blob. ``encryption`` applies to its bytes."""
     content_type = attributes.headers.get("content-type", "")
     if content_type == DEFAULT_TYPE or not _fits(content_type, MAX_TYPE):
         content_type = ""

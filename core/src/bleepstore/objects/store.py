@@ -295,7 +295,7 @@ class ObjectStore(ABC):
         algorithm: str = DEFAULT_ALGORITHM,
         customer_key: CustomerKey | None = None,
     ) -> Received:
-        """Read a range of an object and store it again. ``customer_key``: that of an SSE-C source.
+        """Read a range of an object and store it again. ``customer_key`` decrypts an SSE-C source.
 
         Raises the errors of :meth:`open` and :meth:`receive`.
         """

@@ -29,7 +29,7 @@ async def open_object(
     length: int,
     key: ObjectKey | None = None,
 ) -> bytes | BodyStream:
-    """See :meth:`~bleepstore.objects.store.ObjectStore.open`. ``key``: that of an encrypted object."""
+    """See :meth:`~bleepstore.objects.store.ObjectStore.open`. ``key`` decrypts an encrypted object."""
     if length == 0:
         return b""
     if found.inline and found.data is not None:

@@ -44,7 +44,7 @@ def replica_id(store_id: str, bucket: int, seq: int, version: str | None) -> str
 
 
 def dump(replica: Replica, etag: str = "") -> str:
-    """The value of :data:`REPLICA` for a write. ``etag``: that of the source."""
+    """The value of :data:`REPLICA` for a write. ``etag`` is the ETag of the source."""
     value = f"{replica.version} {replica.modified}"
     return f"{value} {etag}" if MULTIPART_ETAG.fullmatch(etag) else value
 

@@ -413,7 +413,7 @@ class ClusterSettings:
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)
 class Settings:
-    """The whole configuration. ``sections``: those of plugins, by dotted path (``storage.local``)."""
+    """The whole configuration. ``sections`` has the plugins' sections, by dotted path (``storage.local``)."""
 
     data_dir: Path | None = setting(
         None,

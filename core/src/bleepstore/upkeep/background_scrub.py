@@ -57,7 +57,7 @@ def _paced_scrub(services: Services) -> Scrub:
 
 
 async def _end_lap(services: Services, scrub: Scrub, progress: ScrubProgress) -> None:
-    """Check the metadata, also if a missing disk keeps the round from ending."""
+    """Check the metadata, even if a missing disk keeps the round from ending."""
     from bleepstore.upkeep.damaged_objects import resolve_unnamed
     from bleepstore.upkeep.scrub_report import UNCHECKED_ROWS, summary
 

@@ -93,7 +93,7 @@ async def _counts(metadata: MetadataEngine, sink: str) -> Counter[str]:
 
 
 async def _counts_by_reading(metadata: MetadataEngine, sink: str) -> Counter[str]:
-    """Slower, but also right if buckets were deleted, and other accounts have taken their names."""
+    """This is slower, but stays right if buckets were deleted and other accounts have taken their names."""
     owners, counts, after = EventOwners(metadata), Counter[str](), 0
     while True:
         page = await metadata.later_events(sink, after, BATCH)

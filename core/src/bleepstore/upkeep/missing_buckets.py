@@ -23,8 +23,8 @@ async def find_bucket(
 ) -> BucketRecord | None:
     """Find a bucket. With ``make``, a missing one is created with ``documents``.
 
-    ``owner``: of a new bucket; by default the first account.
-    ``is_upstream``: the bucket was found in the storage, so nothing is created there.
+    ``owner`` gets a new bucket; the default is the first account. ``is_upstream``: the bucket was found in
+    the storage, so nothing is created there.
     """
     bucket = await services.metadata.bucket(name)
     if bucket is not None or not make:

@@ -111,7 +111,7 @@ def _is_scrubbed(settings: Settings) -> bool:
 
 
 def _scrub_task(upkeep: UpkeepSettings) -> BackgroundTask:
-    """It imports and reads nothing at the start, and in a new store nothing for the time of one slice."""
+    """The task imports and reads nothing at the start. In a new store, it waits for the time of one slice."""
     has_waited = False
 
     async def run(services: Services) -> None:

@@ -28,7 +28,7 @@ async def all_buckets(services: Services, only: Collection[str] = ()) -> AsyncIt
 
 
 async def readable_buckets(services: Services) -> AsyncIterator[BucketRecord]:
-    """:func:`all_buckets` for background tasks. If a damaged row ends the listing, it goes on behind it."""
+    """Yield :func:`all_buckets` for background tasks. The listing continues after a damaged row."""
     after, read = "", getattr(services.metadata, "intact_buckets", None)
     try:
         async for bucket in all_buckets(services):

@@ -126,7 +126,7 @@ def _facts(row: AgedVersion, *, since: int | None = None, newer: int = 0, alone:
 async def uploads(
     metadata: MetadataEngine, bucket: BucketRecord, *, prefix: str = ""
 ) -> AsyncIterator[UploadRecord]:
-    """Yield the unfinished multipart uploads of a bucket. They are not checked, but can all be read."""
+    """Yield the unfinished multipart uploads of a bucket, unchecked. Unreadable ones are left out."""
     after, last = ("", ""), ("", 0, "")
     while True:
         try:

@@ -1,9 +1,8 @@
 """Limits what the requests of one person use together: their number, their memory, and the event loop.
 
 The console has the event loop of the S3 server. The time of each step of a request, from one wait to the
-next, is added to its person. After a turn of ``MAX_TURN`` seconds, all requests of the
-person wait, so many of them delay others no more than one. Long loops only have to end their steps, with
-``in_turns``.
+next, is added to its person. After a turn of ``MAX_TURN`` seconds, all requests of the person wait. Many
+requests thus delay others no more than one does. Long loops only have to end their steps, with ``in_turns``.
 """
 
 from __future__ import annotations

@@ -86,7 +86,7 @@ def create_console(
 ) -> ASGIApp:
     """The console of a server.
 
-    ``names``: host names under which it may be opened, beside names that nobody can register.
+    ``names``: host names under which it may be opened, besides names that nobody can register.
     """
     application = Starlette(
         routes=[*(route for screen in SCREENS for route in screen.routes), *static_files.routes],

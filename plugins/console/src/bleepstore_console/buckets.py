@@ -51,7 +51,7 @@ async def usage(visitor: Visitor) -> dict[str, dict[str, Any]]:
 
 
 async def open_by_name(visitor: Visitor) -> Response:
-    """Open a typed ``BUCKET``, ``BUCKET/FOLDER/`` or ``BUCKET/OBJECT``, also if the visitor may not list it.
+    """Open a typed ``BUCKET``, ``BUCKET/FOLDER/`` or ``BUCKET/OBJECT``, even if the visitor may not list it.
 
     Without a slash at its end, the last name can be an object or a folder.
     """

@@ -38,7 +38,7 @@ class Banner(NamedTuple):
 
 
 async def banner(client: Client, notes: dict[str, object]) -> Banner:
-    """The result of the last checks. ``notes``: of the session, so that a refused call is not repeated."""
+    """The result of the last checks. The session's ``notes`` keep a refused call from being repeated."""
     if not notes.get(MAY_SEE_PROBLEMS, True):
         return Banner()
     try:

@@ -66,7 +66,7 @@ MAY_SEE_KEYS = "may see keys"
 
 
 async def places(server: ConsoleServer, client: Client, notes: dict[str, object]) -> Sequence[SidebarLink]:
-    """The links that a person may use. ``notes``: of the session, so that the server is asked once."""
+    """The links that a person may use. The session's ``notes`` keep them, so the server is asked once."""
     if not server.is_bleepstore:
         return ()
     await _may_administer(server, client, notes)
@@ -121,7 +121,7 @@ async def _is_allowed(call: Awaitable[object]) -> bool:
 
 
 async def frame(client: Client, part: str, links: Sequence[SidebarLink]) -> dict[str, Any]:
-    """The values for the templates. ``part``: of the names of the buckets that are shown."""
+    """The values for the templates. Only buckets with ``part`` in their names are shown."""
     found, listed = list[Bucket](), False
     with suppress_error(403):
         found, listed = await client.list_buckets(), True

@@ -81,7 +81,7 @@ class Visitor:
         return await page_response(template, status, visitor=self, server=self.server, **values)
 
     async def _shared_folders(self, values: dict[str, Any]) -> dict[str, Any]:
-        """The values for ``templates/shared_folders`` and the breadcrumbs. ``values``: those of the page."""
+        """The values for ``templates/shared_folders`` and the breadcrumbs. ``values`` are from the page."""
         bucket, parents = self.request.path_params.get("bucket"), values.get("parents")
         prefix = parents[-1][1] if parents else self.query.get("prefix", "")
         shared = Shared()

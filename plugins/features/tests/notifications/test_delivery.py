@@ -62,7 +62,7 @@ async def test_damaged_bucket_sends_no_messages_and_delays_no_other(
 
 
 async def test_message_ids_differ_from_those_of_other_stores(services, store, target, recorder, make_bucket):
-    """Otherwise a queue that drops repetitions would lose messages."""
+    """Equal ids would make a queue that drops repetitions lose messages."""
     bucket = await make_bucket()
     await store.put(bucket, "key")
     (event,) = await services.metadata.events("notifications.jobs", 10)

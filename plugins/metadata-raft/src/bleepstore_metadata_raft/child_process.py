@@ -1,4 +1,4 @@
-"""Child processes that end with their parent, also if it was killed: its next start needs their ports.
+"""Child processes that end with their parent, even if it was killed: its next start needs their ports.
 
 Linux sends the signal itself (prctl(2), ``PR_SET_PDEATHSIG``). On other systems the child has a small
 watcher process, which reads a pipe that closes when the parent ends.

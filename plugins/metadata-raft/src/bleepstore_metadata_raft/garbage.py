@@ -39,7 +39,7 @@ class GarbageProgress:
         return records[:limit]
 
     async def removed(self, blobs: Iterable[str], seq: int) -> None:
-        """Note that this node has deleted its copies. ``seq``: of the last command that it has applied."""
+        """Note that this node has deleted its copies. ``seq`` numbers the last command that it applied."""
         self._removed.update(blobs)
         while True:
             page = await self._reader.garbage(ALL, BATCH, self._done)

@@ -107,9 +107,9 @@ class LogWriter(CommandQueue):
         empty_log: Callable[[], None],
         failed: Callable[[], None],
     ) -> None:
-        """``address``, ``disk``: of this node, see ``node_identity``. ``report``: further values for its
-        heartbeats. ``fetch``: copies the database of another node. ``changed``: called when the members may
-        have changed, or which of them are in service.
+        """``address`` and ``disk`` identify this node, see ``node_identity``. ``report``: further values for
+        its heartbeats. ``fetch``: copies the database of another node. ``changed``: called when the members
+        may have changed, or which of them are in service.
 
         The last two: see ``sqlite.writer.Writer``.
         """

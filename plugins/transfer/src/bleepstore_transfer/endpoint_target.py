@@ -112,7 +112,7 @@ class EndpointTarget(Target):
             await self._put_parts(at, row, part, pieces)
 
     def _offers(self, row: ObjectRecord, *, parts: bool = False) -> Offers:
-        """Arguments for storage class and checksum. ``parts``: of a multipart upload."""
+        """Arguments for storage class and checksum. ``parts`` is set for a multipart upload."""
         offers: dict[str, Mapping[str, Any]] = {}
         label, checksum = row.properties.attributes.storage_class, row.properties.attributes.checksum
         if label != "STANDARD":

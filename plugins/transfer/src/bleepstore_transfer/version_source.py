@@ -69,7 +69,7 @@ class VersionSource(EndpointSource):
                 )
 
     async def _keys(self, there: str, prefix: str) -> AsyncIterator[tuple[str, list[dict[str, Any]]]]:
-        """Each key with its entries in the order of the listing, also if they are on several pages."""
+        """Each key with its entries in the order of the listing, even if they are on several pages."""
         client = self._endpoint.client
         client.meta.events.register("after-call.s3.ListObjectVersions", _add_order, unique_id=_ORDER)
         by_key: dict[str, list[dict[str, Any]]] = {}

@@ -78,7 +78,7 @@ def batch_delete_cause(x: Exchange) -> Cause:
 
 
 def _other_cause(x: Exchange, reason: str, elements: Mapping[str, str]) -> str:
-    """``elements``: those of the error document."""
+    """``elements`` are the elements of the error document."""
     if names := elements.get("HeadersNotSigned"):
         return (
             f"The signature does not cover these headers: {listed(names.split(', '))}. "

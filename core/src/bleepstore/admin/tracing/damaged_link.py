@@ -32,7 +32,7 @@ _SEARCHED = 8192
 
 
 def damaged_link(x: Exchange) -> str:
-    """It is empty if the request has a complete signature, or no part of a link."""
+    """The cause, or an empty text if the request has a complete signature or no part of a link."""
     query = getattr(x, "query", {})  # a request that could not be parsed has no query and no headers
     if getattr(x, "is_website", False) or "authorization" in getattr(x, "headers", ("authorization",)):
         return ""

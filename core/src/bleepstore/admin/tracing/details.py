@@ -99,7 +99,7 @@ def _is_public_of_aws(name: str) -> bool:
 
 
 def _authorization(x: Exchange, value: str) -> str | None:
-    """The header without its signature. Other schemes than that of Version 4 can have passwords."""
+    """The header without its signature. Schemes other than Version 4 can have passwords."""
     fields = re.match(f"{ALGORITHM} Credential=([^,]*), ?SignedHeaders=([a-z0-9;_-]*),", value)
     return fields and f"{ALGORITHM} Credential={_credential(x, fields[1])}, SignedHeaders={fields[2]}"
 

@@ -26,7 +26,7 @@ from bleepstore.http.address import parse_copy_source
 
 _DENY = re.compile(r"(.*) denies (\S+)", re.DOTALL)
 _OBSTACLE = re.compile(r", but (?!nothing allows)")
-"""In a rule: a statement allows the access, and something else prevents it."""
+"""A rule has these words if a statement allows the access and something else prevents it."""
 _SECRET_KEYS = ("aws:referer", "aws:useragent")
 """Policies use these as passwords, so their values are never shown."""
 _EXPLAINED = frozenset({*OF_VERSIONS, *OF_VERSIONS.values(), *LISTINGS, "s3:PutObject"})
@@ -88,7 +88,7 @@ def _reason(rule: str) -> str:
 def _for_missing_key(
     x: Exchange, probes: Probes, refused: RefusedAccess, missing: str
 ) -> tuple[Probes, RefusedAccess, str]:
-    """The right to list was refused. If the right to the key is also missing, it matters more."""
+    """The right to list was refused. If the right to the key is also missing, report that instead."""
     permission = x.operation.source if x.operation.source and missing == "object" else x.operation.permission
     key = requested_prefix(probes.access)
     version = None if x.operation.source else x.query.get("versionId")

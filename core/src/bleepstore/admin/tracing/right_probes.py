@@ -25,7 +25,7 @@ T = TypeVar("T")
 
 MAX_PROBES = 24
 MAX_WORK = 100_000
-"""All probes for one cause may take as long as so many comparisons with a plain pattern."""
+"""All probes for one cause may together cost this many comparisons with a plain pattern."""
 _EVERYTHING = PolicyText("", '{"Statement": {"Effect": "Allow", "Action": "*", "Resource": "*"}}')
 
 

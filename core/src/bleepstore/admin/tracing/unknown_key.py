@@ -21,7 +21,7 @@ _PADDING = " \t\r\n\"'"
 
 
 def unknown_key(x: Exchange) -> str:
-    """Empty if the request was refused for another reason, such as its session token."""
+    """The cause, or an empty text if the refusal has another reason, such as the session token."""
     refused = evidence_of(x)
     if not isinstance(refused, RefusedKey):
         return ""

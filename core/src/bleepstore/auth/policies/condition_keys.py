@@ -57,7 +57,7 @@ class Key:
     """The key has a set of values. ``ForAllValues:`` or ``ForAnyValue:`` says how many must match."""
 
     def is_in(self, action: str) -> bool:
-        """Whether requests for an action have the key. ``action``: of the operation, without a version."""
+        """Whether requests for an action have the key. ``action`` is the operation's, without a version."""
         return not self.actions or action in self.actions or OF_VERSIONS.get(action) in self.actions
 
 

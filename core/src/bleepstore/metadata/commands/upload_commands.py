@@ -75,11 +75,10 @@ class CopyPart(Command):
 class CompleteUpload(Command):
     """Make an object of the upload's parts, and delete the parts that are not in ``parts``.
 
-    ``parts`` has inclusive ranges of part numbers, ascending. Result: Committed, also if the upload was
-    completed before.
-    Refused: NO_SUCH_BUCKET, NO_SUCH_UPLOAD, UPLOAD_CHANGED, QUOTA_EXCEEDED, Condition's.
-    Native layout: the object is ``content``, the bytes of all parts are deleted, and with a
-    ``reservation`` (see :class:`CommitObject`) the generation is not checked again either.
+    ``parts`` has inclusive ranges of part numbers, ascending. Result: Committed, even if the upload was
+    completed before. Refused: NO_SUCH_BUCKET, NO_SUCH_UPLOAD, UPLOAD_CHANGED, QUOTA_EXCEEDED, Condition's.
+    Native layout: the object is ``content``, the bytes of all parts are deleted, and with a ``reservation``
+    (see :class:`CommitObject`) the generation is not checked again either.
     """
 
     is_short = True

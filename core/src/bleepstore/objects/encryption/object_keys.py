@@ -80,7 +80,7 @@ class ObjectKeys:
 
 
 def _invented_arn(name: str, bucket: BucketRecord) -> str:
-    """S3 answers with an ARN also if the request has the id of a key. The key behind an alias is unknown."""
+    """S3 answers with an ARN even if the request has the id of a key. The key behind an alias is unknown."""
     if name.startswith("arn:"):
         return name
     region = {ANY_REGION: "us-east-1", "EU": "eu-west-1"}.get(bucket.region, bucket.region)

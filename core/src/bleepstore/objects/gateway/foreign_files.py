@@ -31,7 +31,7 @@ MAX_HASHED = 8 * 1024**2
 MAX_COMPARED = 128 * 1024**2
 """Bytes of the largest file that is read to find out whether only its token has changed."""
 MAX_READS = 3
-"""A file that changes during so many reads gets no MD5."""
+"""A file that changes during this many reads gets no MD5."""
 MAX_BATCHED = 256 * 1024
 """Bytes of the largest file that the backend hashes together with others."""
 READERS = 4

@@ -293,7 +293,7 @@ class GatewayObjects(ObjectStore):
     async def open(
         self, found: ObjectRecord, start: int, length: int, customer_key: CustomerKey | None = None
     ) -> bytes | BodyStream:
-        """Asks the cloud also if the object is empty, as it may have changed. Verifies complete reads."""
+        """Asks the cloud even if the object is empty, as it may have changed. Verifies complete reads."""
         whole = length == found.size > 0
         checksum = await known_checksum(self.metadata, found) if whole else None
         body = UpstreamBody(

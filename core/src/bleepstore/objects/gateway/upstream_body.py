@@ -1,6 +1,6 @@
 """Reads objects from the cloud, and compares the bytes with the checksum in the metadata if all are read.
 
-This detects damage also if the ETag in the cloud is not a digest of the bytes. If only the parts of a
+This detects damage even if the ETag in the cloud is not a digest of the bytes. If only the parts of a
 multipart object have checksums, their CRCs are combined.
 """
 
@@ -43,7 +43,7 @@ class UpstreamBody:
     """A :class:`~bleepstore.objects.body.BodyStream` over one blob."""
 
     def __init__(self, name: str, reader: BlobReader, checksum: Checksum | None = None) -> None:
-        """``checksum``: that of all bytes that ``reader`` yields."""
+        """``checksum`` covers all bytes that ``reader`` yields."""
         self._name = name
         self._reader = reader
         self._checksum = checksum

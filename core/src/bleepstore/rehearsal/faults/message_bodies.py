@@ -15,7 +15,7 @@ Filter = Callable[[AsyncIterator[bytes]], AsyncIterator[bytes]]
 
 
 def connection_body(x: Exchange) -> RequestBody:
-    """The body of the request as it is read from the connection, also if it is a form."""
+    """The body of the request as it is read from the connection, even if it is a form."""
     body = x.body.raw if isinstance(x.body, FormFile) else x.body
     assert isinstance(body, RequestBody)
     return body

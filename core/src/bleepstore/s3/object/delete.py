@@ -54,7 +54,7 @@ DELETION_ID = "x-bleepstore-deletion-id"
 
 
 async def delete_object(x: Exchange) -> Reply:
-    """The status is 204 also if the object does not exist."""
+    """The status is 204 even if the object does not exist."""
     assert x.key is not None
     for name in UNSUPPORTED_CONDITIONS:
         if name in x.headers:

@@ -45,13 +45,13 @@ class NewKeys:
 
     def __init__(self) -> None:
         self._unlisted: set[int] = set()
-        """The present walk has seen these, and has not adopted them."""
+        """The traits of the keys that the present walk has seen and not adopted."""
         self._adopted: dict[int, float] = {}
         self._awaited: dict[int, float] = {}
         """The time since which rows have waited for each trait, as of the last round."""
         self._still_awaited: dict[int, float] = {}
         self.known_seq = 0
-        """Rows above it may be new. It lags by a round, as a walk misses the rows that appear behind it."""
+        """Rows with a higher seq may be new. It lags by a round, as a walk misses rows added behind it."""
         self._highest_seq = 0
         self._last_round_seq: int | None = None
 

@@ -19,8 +19,8 @@ FILE_COST, FAILURE_COST = 25e-6, 250e-6
 BUCKET_COST = 1e-3
 """Estimated seconds of processor time to scan an empty bucket."""
 SPARSE_FOLDERS, SPARSE_SHARE = 10, 1 / 8
-"""If a page has more folders for each file, only this share of its time lengthens the pause. Otherwise a few
-deep keys would delay the scans of all buckets."""
+"""If a page has more than SPARSE_FOLDERS folders per file, only SPARSE_SHARE of its time lengthens the pause.
+Otherwise a few deep keys would delay the scans of all buckets."""
 MAX_READ = 10**9
 """Bytes that a round reads for ETags."""
 STABLE_AGE = 1000
@@ -96,7 +96,7 @@ class Round:
         return any(map(path.startswith, (self._hidden, self._were_hidden)))
 
     def is_stable(self, path: str, seen: Seen, now: int) -> bool:
-        """Whether no program seems to write a file. Tokens are compared too, as its clock may be ahead."""
+        """Whether no program seems to write a file. An unchanged token counts, as its date may be ahead."""
         state = hash((path, seen.token))
         if now - seen.changed >= STABLE_AGE or state in self._were_unstable:
             return True

@@ -164,7 +164,7 @@ class Scanner(Scans):
                 await self._create(name)
 
     async def _create(self, name: str) -> None:
-        """DeleteBucket removes the folder before the row. So look for the folder after the row is missed."""
+        """DeleteBucket removes the folder before the row, so look for the row first and then the folder."""
         try:
             if await self._services.metadata.bucket(name) is None and await self._storage.has_bucket(name):
                 await find_bucket(self._services, name, make=True, is_upstream=True)

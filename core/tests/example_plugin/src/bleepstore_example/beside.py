@@ -1,4 +1,4 @@
-"""Work beside requests, and receivers of events."""
+"""Background tasks, and receivers of events."""
 
 from __future__ import annotations
 

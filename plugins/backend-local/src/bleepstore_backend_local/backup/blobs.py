@@ -199,7 +199,7 @@ class BlobCopy:
             await self._mend(blob)
 
     async def _mend(self, blob: Blob) -> None:
-        """Replace a damaged copy with an intact one. Other blocks may be damaged in a damaged source."""
+        """Replace a damaged copy. The source must be intact, or it could bring damage to other blocks."""
         if not await self._bring_again(blob):
             await self._fetch(blob)
         if blob.name not in self._faults:

@@ -25,7 +25,7 @@ _VERSIONS = f"""
 
 
 async def keep_good_data(folder: Path, new: Path, damaged: Sequence[Holder]) -> list[str]:
-    """Call this before the database ``new`` replaces that of the backup. Returns lines for the operator.
+    """Call this before the database ``new`` replaces the backup's. Returns lines for the operator.
 
     ``damaged``: the objects of ``new`` with damaged or missing data. Raises OSError, sqlite3.Error,
     MetadataUnavailable.

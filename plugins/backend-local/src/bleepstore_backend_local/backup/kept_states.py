@@ -1,7 +1,7 @@
 """Creates, lists and removes the folders ``earlier-TIME`` of a backup. Each is a complete backup.
 
-A state with the file ``expires`` is removed after the time in that file. All others stay. The caller has
-locked the backup.
+A state with the file ``expires`` is removed after the time in that file. All other states stay. The caller
+has locked the backup.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ async def keep_state(folder: Path, days: int | None) -> Path:
     """Keep the present state of a backup, with hard links if possible. Returns its folder.
 
     ``days``: ``None`` keeps it until the operator removes it. If a run has kept the same state already, the
-    longer period applies. Raises OSError, and then has kept nothing.
+    longer period applies. If it raises OSError, nothing was kept.
     """
     database = folder / DATABASE
     name = time.strftime("earlier-%Y%m%dT%H%M%SZ", time.gmtime(database.stat().st_mtime))

@@ -49,7 +49,7 @@ class RestoredDamage(NamedTuple):
     async def record(
         self, open_store: Callable[..., AbstractAsyncContextManager[Services]], backup: Sequence[str]
     ) -> None:
-        """``backup``: its arguments. The new store has made none, so its remedies could not name one."""
+        """``backup``: the arguments that name the backup in remedies. The new store knows no backup yet."""
         if not self.blobs:
             return
         async with open_store(shared=True) as services:

@@ -106,7 +106,7 @@ class Safeguards:
         self._has_outdated_state = False
 
     async def remove_expired_states(self, database: Path) -> None:
-        """This comes first, so that their space is free for the run. ``database``: that of the store."""
+        """This comes first, so that their space is free for the run. ``database`` is the store's."""
         await asyncio.to_thread(remove_unfinished_state, self._folder)
         for state in await asyncio.to_thread(kept_states, self._folder):
             if state.is_due and await asyncio.to_thread(has_clock_jumped, database):

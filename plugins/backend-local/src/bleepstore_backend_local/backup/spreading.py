@@ -21,7 +21,7 @@ BAD = (Damaged, BackendFailed)
 
 
 class SpreadingCopy(BlobCopy):
-    """Each file is checked, and written like that of an upload. :meth:`run` also raises StorageFault."""
+    """Each file is checked, and written like the file of an upload. :meth:`run` also raises StorageFault."""
 
     _restores = True
 
@@ -82,7 +82,7 @@ async def copy_from_backup(backup: StorageBackend, store: LocalBackend, blob: Bl
 
 
 async def replace_from_backup(backup: StorageBackend, store: LocalBackend, blob: Blob) -> str:
-    """:func:`copy_from_backup` for a damaged file. It is quarantined only if the backup has an intact one."""
+    """:func:`copy_from_backup` for a damaged file, which is quarantined only if the backup's is intact."""
     if fault := await _fault_in_backup(backup, blob):
         return fault
     await store.set_aside(blob.name, Aside.QUARANTINE)

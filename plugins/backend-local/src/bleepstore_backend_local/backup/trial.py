@@ -19,7 +19,7 @@ FREE_PORTS = " --port 0 --console-address 127.0.0.1:0"
 
 
 def is_trial_restore(database: Path, objects: Path | None, *, asked: bool) -> bool:
-    """Whether a restore creates a trial. It also does if it continues an interrupted one that did.
+    """Whether a restore creates a trial. Continuing an interrupted trial restore also creates one.
 
     Raises CommandFailed if the trial would use the files of its original.
     """

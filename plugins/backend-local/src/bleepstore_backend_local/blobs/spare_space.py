@@ -25,7 +25,7 @@ def pad_lock(lock: int) -> None:
 
 
 def replace_in_root(path: Path, text: str) -> None:
-    """Replace a small file in ``root_dir`` atomically, also if the disk is full. Raises OSError."""
+    """Replace a small file in ``root_dir`` atomically, even if the disk is full. Raises OSError."""
     while True:
         try:
             write_file(path, text.encode())

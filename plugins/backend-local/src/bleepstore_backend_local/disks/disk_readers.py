@@ -64,7 +64,7 @@ class ResumingReader(BlobReader):
     """Continues with another copy if a piece cannot be read. An interrupted move leaves two copies."""
 
     def __init__(self, reader: LocalReader, reopen: Callable[[int], Awaitable[LocalReader]]) -> None:
-        """``reopen``: opens the span without so many bytes at its start, and checks the first piece."""
+        """``reopen`` opens the span again at the given offset, and checks the first piece."""
         self._reader = reader
         self._reopen = reopen
 

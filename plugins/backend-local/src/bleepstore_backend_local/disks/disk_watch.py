@@ -38,7 +38,7 @@ log = logging.getLogger("bleepstore.local")
 
 class DiskWatch:
     def __init__(self, services: Services, store: LocalBackend, directory: Path) -> None:
-        """``directory``: that of the database. Raises StorageFault."""
+        """``directory`` contains the database. Raises StorageFault."""
         self._services, self._store, self._directory = services, store, directory
         self._record = StampRecord.load(directory)
         self._saved = self._record.encode()

@@ -57,7 +57,7 @@ class _Output:
         """Do nothing."""
 
     def take(self, minimum: int = 0) -> Iterator[bytes]:
-        """Yield all in one piece, if it has so many bytes."""
+        """Yield all in one piece, if it has at least ``minimum`` bytes."""
         if self._size > minimum:
             yield b"".join(self._pieces)
             self._pieces.clear()

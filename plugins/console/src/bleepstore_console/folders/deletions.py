@@ -55,7 +55,7 @@ async def _versioning_of_folder(client: Client, bucket: str, prefix: str) -> str
 
 
 async def has_history(client: Client, bucket: str, prefix: str, state: str) -> bool:
-    """Whether to offer the deleted objects and versions of a folder. ``state``: of :func:`versioning`."""
+    """Whether to offer the deleted objects and versions of a folder. ``state``: see :func:`versioning`."""
     if state != UNKNOWN:
         return state != ""
     with suppress_error(403, 501):
@@ -65,7 +65,7 @@ async def has_history(client: Client, bucket: str, prefix: str, state: str) -> b
 
 
 def deletion_path(state: str) -> str:
-    """Where a page sends the objects that are to be deleted. ``state``: of :func:`versioning`.
+    """Where a page sends the objects that are to be deleted. ``state``: see :func:`versioning`.
 
     If they could not be restored, the visitor is asked first.
     """

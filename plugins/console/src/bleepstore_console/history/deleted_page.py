@@ -107,7 +107,7 @@ async def restore(visitor: Visitor) -> Response:
 
 
 async def _restore(visitor: Visitor, selection: DeletedSelection, *, only_last: bool) -> None:
-    """``only_last``: of each folder, restore only the objects of its last deletion."""
+    """``only_last`` restores only the objects of the last deletion in each folder."""
     client, bucket, earlier = visitor.client, visitor.bucket, 0
 
     async def batches() -> AsyncIterator[list[Deleted]]:

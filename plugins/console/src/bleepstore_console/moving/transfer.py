@@ -40,7 +40,7 @@ MAX_COUNTED = 20_000
 
 class Transfer(Operation):
     def __init__(self, plan: Plan, open_folder: str = "") -> None:
-        """``open_folder``: of the visitor's page. It stays if all its entries are moved."""
+        """``open_folder`` is the folder on the visitor's page. It stays if all its entries are moved."""
         super().__init__(plan.action, plan.bucket, plan.destination.bucket)
         self.plan = plan
         self._open_folder = open_folder if is_parent(open_folder, [*plan.keys, *plan.folders]) else ""

@@ -63,7 +63,7 @@ async def read(client: Client, bucket: str) -> Website:
 
 
 async def links(client: Client, bucket: str, endpoint: str) -> list[Link]:
-    """The addresses of the website. ``endpoint``: that of the S3 API for this visitor."""
+    """The addresses of the website. ``endpoint`` is the address of the S3 API for this visitor."""
     reply, api = await client.admin("GET", "buckets", bucket, "website"), urlsplit(endpoint)
     port = f":{api.port}" if api.port else ""
     addresses = [Link(f"{api.scheme}://{host}{port}/", is_local=False) for host in reply["hosts"]]

@@ -120,7 +120,7 @@ async def with_use_of_keys(client: Client, users: Iterable[User]) -> list[User]:
 
 
 async def listed_keys(client: Client, user: str | None) -> list[Key]:
-    """The keys of a user, oldest first; ``None``: of the person who asks. Raises ClientError."""
+    """The keys of a user, or with ``None`` of the visitor, oldest first. Raises ClientError."""
     named = {"UserName": user} if user else {}
     keys = [
         read_key(member)

@@ -29,7 +29,7 @@ class Target:
     """The target of the log of one bucket."""
 
     def __init__(self, bucket: str, owner: str, region: str, enabled: LoggingEnabled) -> None:
-        """``bucket``, ``owner``, ``region``: of the bucket that is logged."""
+        """``bucket``, ``owner`` and ``region`` describe the bucket that is logged."""
         self.bucket, self.owner = enabled.target_bucket or "", owner
         self.source = bucket
         # Policies that were written for AWS name its service for logs.

@@ -34,7 +34,7 @@ async def account_limit(services: Services, owner: str) -> int:
 async def make_room(services: Services, owner: str, request: bytes) -> None:
     """Let ended jobs expire early if they take too much. The command CreateJob then deletes them.
 
-    ``request``: that of the new job. Raises S3Error TooManyRequestsException if the open jobs leave no room.
+    ``request`` creates the new job. Raises S3Error TooManyRequestsException if the open jobs leave no room.
     """
     limit = await account_limit(services, owner)
     jobs = await job_reads(services).sizes(owner, open_tasks=False)

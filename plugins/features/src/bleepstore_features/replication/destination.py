@@ -41,7 +41,7 @@ class Destination:
         keep_encryption: bool = True,
         headers: Mapping[str, str] | None = None,
     ) -> None:
-        """``source``: the identity of the bucket that is copied. ``headers``: those of all requests."""
+        """``source``: the identity of the bucket that is copied. All requests get ``headers``."""
         self.client = client
         self.bucket = bucket
         self.keep_encryption = keep_encryption

@@ -81,7 +81,7 @@ class ReplicaWatch:
             all_witnesses(self._services).clear()  # another node sends now
 
     async def _watch(self, name: str | None) -> None:
-        """``name``: of a target on another server; ``None`` for all buckets of this server."""
+        """``name`` names a target on another server. ``None`` stands for all buckets of this server."""
         while True:
             await asyncio.sleep(self._interval)
             begun = monotonic()

@@ -113,7 +113,7 @@ class Sender:
             self._reconfigured.set()
 
     def probe(self) -> None:
-        """Check the target now, also if there is nothing to send."""
+        """Check the target now, even if there is nothing to send."""
         self._must_probe = True
         self._has_work.set()
 

@@ -87,7 +87,7 @@ async def _load_object(x: Exchange, snapshot: BucketCopy) -> None:
 
 
 def _without_grants(record: ObjectRecord, owner: str) -> ObjectRecord:
-    """The owner cannot revoke an ACL in a snapshot, so it counts only in objects of other accounts."""
+    """The bucket's owner cannot revoke an ACL in a snapshot, so only other accounts' objects keep it."""
     properties = record.properties
     if properties.acl is None or properties.owner != owner:
         return record

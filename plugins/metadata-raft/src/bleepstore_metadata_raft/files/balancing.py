@@ -36,7 +36,7 @@ class Balancing:
         zones: Mapping[str, str],
         copies: int,
     ) -> None:
-        """``hashes``: of each member, for each slice. ``copies``: at most the number of members."""
+        """``hashes`` has each member's hash for each slice. ``copies`` is at most the number of members."""
         self._zones = zones
         self._limits = zone_limits(zones, copies)
         self._scores = [{member: row[member] // weights[member] + 1 for member in row} for row in hashes]

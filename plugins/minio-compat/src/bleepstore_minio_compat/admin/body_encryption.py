@@ -31,7 +31,7 @@ SALT, NONCE, TAG, PIECE = 32, 8, 16, 16 * 1024
 """Lengths in bytes."""
 HEADER = SALT + 1 + NONCE
 MAX_WAITING = 32
-"""If so many requests of a process wait for a key, only users without one of them can add another."""
+"""If this many requests of a process wait for a key, only users without one of them can add another."""
 
 
 @dataclass(frozen=True, slots=True)

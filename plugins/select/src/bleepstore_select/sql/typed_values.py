@@ -241,7 +241,7 @@ def _compare_json(left: Value, operator: str, right: Value) -> str:
 
 
 def member(sql: str, kind: str, text: str) -> str:
-    """A member or an element of a JSON value. ``kind``: that of a step of a path."""
+    """A member or an element of a JSON value. ``kind`` is the kind of a step in a path."""
     if kind == "index":
         return f"json_extract({sql}, '$[{int(text)}]')"
     pointer = quoted("/" + text.replace("~", "~0").replace("/", "~1"))

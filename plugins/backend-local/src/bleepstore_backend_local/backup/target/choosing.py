@@ -72,7 +72,7 @@ async def chosen_point(files: TargetFiles, options: Namespace) -> Point:
 
 
 async def _warn_of_wrong_times(files: TargetFiles, numbers: Sequence[int], chosen: Point) -> None:
-    """Numbers have the true order. A wrong time matters from the chosen point on."""
+    """The numbers of points have the true order. Warn of wrong times from the chosen point on."""
     latest = None
     for number in numbers:
         with contextlib.suppress(*FILE_FAULTS):

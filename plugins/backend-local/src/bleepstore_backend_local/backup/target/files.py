@@ -126,7 +126,7 @@ class TargetFiles:
         return True
 
     async def _begins_with(self, name: str, header: bytes) -> bool:
-        """If a response is lost, the next attempt finds the file of the first. The random salt shows that."""
+        """If a response is lost, the retry finds the first attempt's file. Its random salt identifies it."""
         return await self.header(name) == header
 
     async def header(self, name: str) -> bytes:

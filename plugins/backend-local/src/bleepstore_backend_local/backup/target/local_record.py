@@ -54,7 +54,7 @@ class LocalRecord:
         self.sent = Names(database, "sent")
         """The blobs that the target has."""
         self.vanished = Names(database, "vanished")
-        """The blobs that it had and has lost. If they are in ``sent`` again, the next check reports them."""
+        """The blobs that the target has lost. If they are in ``sent`` again, the next check reports them."""
         self.in_base = Names(database, "in_base")
         """The blobs of the base with the id in the fact ``base``."""
         self.in_copy = Names(database, "in_copy")
@@ -193,7 +193,7 @@ def _transaction(database: sqlite3.Connection) -> Iterator[None]:
 
 
 def folder_for(directory: Path, url: str) -> Path:
-    """All spellings of a URL have one record and one lock. So do all services: each run checks the record."""
+    """All spellings of a URL share one record and lock, even across services: each run checks the record."""
     folder = folder_of(url)
     return directory / FOLDER / _digest(spelling_of(url) if folder is None else os.path.realpath(folder))
 

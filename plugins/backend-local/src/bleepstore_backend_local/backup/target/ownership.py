@@ -69,7 +69,7 @@ async def claim(
     is_node: bool,
     take_over: bool,
 ) -> None:
-    """Check that the target is that of this store, and choose its key. Raises CommandFailed."""
+    """Check that the target belongs to this store, and choose its key. Raises CommandFailed."""
     owner, newest = await _owner(files, found), found.newest
     if (
         owner

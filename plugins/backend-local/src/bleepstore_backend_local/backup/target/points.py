@@ -24,7 +24,7 @@ from bleepstore_backend_local.backup.target.stray_files import Stray, files_belo
 
 MAX_DESCRIPTION = 16 * 1024 * 1024
 MAX_GAP = 10_000
-"""An unreadable file with the key's fingerprint may be a point if at most so many before it are lost."""
+"""An unreadable file with the key's fingerprint may be a point if at most this many before it are lost."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,7 +56,7 @@ class Point:
     """The stored size of the earlier points with this base."""
     added: int
     removed: int
-    """Numbers of the names of blobs that differ from the base."""
+    """``added`` and ``removed`` count the names of blobs that differ from the base."""
     pages: int
     """Number of the pages that differ from the base."""
     damaged: Sequence[str] = ()

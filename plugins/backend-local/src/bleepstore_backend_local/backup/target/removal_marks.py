@@ -31,7 +31,7 @@ async def mark_removed(files: TargetFiles, number: int) -> None:
 
 
 async def number_after(files: TargetFiles, number: int) -> int:
-    """The next one that no removed point had. Its mark would hide the loss of the new point."""
+    """The next number that no removed point had. An old mark would hide the loss of the new point."""
     while await is_removed(files, number := number + 1):
         pass
     return number

@@ -203,7 +203,7 @@ class Restore:
 
 
 def _has_only_own_files(objects: Path, mark: Path) -> bool:
-    """Whether an interrupted restore has begun with an empty folder. If this one does, it leaves the mark."""
+    """Whether an interrupted restore began with an empty folder. If it is empty now, write the mark."""
     if id_of_objects(objects) or any(objects.glob("blobs/*/*")):
         return is_present(mark)
     mark.touch()

@@ -38,9 +38,9 @@ from bleepstore_backend_local.backup.target.stray_files import files_below, numb
 from bleepstore_backend_local.backup.target.work_files import in_background, with_work_files
 
 MAX_PASSES, SHORT_PASS = 4, 60.0
-"""Blobs are sent before the copy until one pass takes less than these seconds. The last one holds garbage."""
+"""Blobs are sent before the copy until a pass is shorter than SHORT_PASS seconds. The last holds garbage."""
 MAX_STRAYS = 100
-"""A point records so many."""
+"""Maximum number of stray files that a point records."""
 
 T = TypeVar("T")
 

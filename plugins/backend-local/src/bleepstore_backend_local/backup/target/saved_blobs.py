@@ -77,7 +77,7 @@ class SavedBlobs(StorageBackend):
         """The target is already open."""
 
     async def stop(self) -> None:
-        """Whoever has opened the target closes it."""
+        """The code that has opened the target closes it."""
 
     async def stage(self, name: str, *, size: int | None = None, target: Target | None = None) -> StagedBlob:
         raise ReadOnly(f"{self._files.url}: a backup cannot be changed")

@@ -46,8 +46,8 @@ class Sending:
         """The number of blobs that were sent, and what all calls of :meth:`send` have found to send."""
         self._sample: dict[str, tuple[Blob, int]] = {}
         self.faults: dict[str, str] = {}
-        """Why the last call of :meth:`send` could not read a blob, by name. It has one more than
-        ``MAX_DAMAGED`` at most."""
+        """Why the last :meth:`send` could not read each blob, by name. It has at most ``MAX_DAMAGED`` + 1
+        entries."""
 
     def take_sample(self) -> dict[bytes, int]:
         """The stored sizes of the first, the largest and the last blob since the last call, by name."""
@@ -131,7 +131,7 @@ class Sending:
             sample["largest"] = blob, size
 
     def _check_room(self) -> None:
-        """A target on the disk of the database is full before the writes of clients fail."""
+        """A target on the disk of the database counts as full before the writes of clients would fail."""
         if self._shares_disk:
             disk = shutil.disk_usage(self._record.folder)
             if disk.free - self._unfinished < kept_for_database(disk.total):

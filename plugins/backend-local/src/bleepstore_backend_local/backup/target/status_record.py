@@ -20,7 +20,7 @@ from bleepstore_backend_local.backup.target.local_record import LocalRecord
 from bleepstore_backend_local.backup.target.points import Point
 
 SMALL_DATABASE = 16 * 2**20
-"""The time for copying a smaller one shows only how busy the machine was, and does not lengthen the pause."""
+"""Copying a smaller database only measures the machine's load, so its time does not lengthen the pause."""
 DAMAGED = "it lacks objects or keys that are damaged in the store, which `bleepstore scrub DIR` lists"
 
 

@@ -137,7 +137,7 @@ async def attached(root: Path) -> AsyncIterator[LocalBackend]:
 
 
 def find_disk(root: Path, disks: Sequence[ListedDisk], folder: Path) -> ListedDisk:
-    """The listed disk that a path names, also if it is missing or hangs. Raises CommandFailed."""
+    """The listed disk that a path names, even if it is missing or hangs. Raises CommandFailed."""
     paths = {disk: Path(disk.path or root) for disk in disks}
     for identify in (absolute, resolved):
         wanted = identify(folder)

@@ -14,7 +14,7 @@ from bleepstore.storage.disk_files import lock_folder
 
 _running_removals: set[Callable[[], None]] = set()
 _taken: set[str] = set()
-"""The folders that this process has locked. It keeps tasks apart also if locks do not work."""
+"""The folders that this process has locked. It keeps tasks apart even if locks do not work."""
 
 
 class _Lock:

@@ -10,7 +10,7 @@ from bleepstore.terminal import PROGRESS_INTERVAL, CommandFailed, Line, counted,
 
 
 def wait_until_ready(server: BlockingClient, copy: Json, noun: str, *path: str) -> Json:
-    """The finished copy. ``path``: of the call that describes it. Raises CommandFailed."""
+    """The finished copy. ``path`` is the path of the call that describes it. Raises CommandFailed."""
     line = Line()
     try:
         while copy["state"] != "ready":

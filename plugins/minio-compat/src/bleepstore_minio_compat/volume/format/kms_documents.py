@@ -26,7 +26,7 @@ def is_encrypted(data: bytes) -> bool:
 
 
 def decrypt(data: bytes, path: str, kms_key: bytes | None) -> bytes:
-    """`path`: of the document, from the root of the volume. Raises `UnreadableError`."""
+    """`path` is the document's path from the root of the volume. Raises `UnreadableError`."""
     if kms_key is None:
         raise UnreadableError(Reason.ENCRYPTED, "MinIO had a KMS")
     end = _START + int.from_bytes(data[1:_START], "little")

@@ -47,7 +47,7 @@ class NewKey:
     def of(
         cls, key: Key, groups: Collection[str] = (), *, has_dialect: bool, is_user_complete: bool = True
     ) -> NewKey:
-        """``groups``: those of its user."""
+        """``groups`` are the groups of the key's user."""
         if key.problem is not None:
             return cls.without_rights(key, f"its policy is unreadable ({key.problem})")
         if others := set(key.groups).difference(groups):

@@ -106,7 +106,7 @@ class StoreIam:
     def create_key_file(self) -> Path | None:
         """Create the key file as ``bleepstore server`` does, unless the store has one. Raises OSError.
 
-        Each command finds it in the data directory, also if that is later mounted in a container.
+        Each command finds it in the data directory, even if that is later mounted in a container.
         """
         services = self._services
         if self._dry_run or services is None or services.directory is None or services.settings.auth.key_file:

@@ -16,7 +16,7 @@ from bleepstore_backend_local.backup.target.admin import JOBS_AREA
 LIST, BACKUP, SEARCH, COPY = "list", "backup", "search", "copy"
 """The kinds of jobs."""
 RESULT_SIZE = 4 * 2**20
-"""The largest result fits, also if JSON escapes each character. Unused pages need no memory."""
+"""The largest result fits, even if JSON escapes each character. Unused pages need no memory."""
 MAX_TEXT = 500
 """Characters of a failure or another message. With longer ones, the jobs might not fit into their area."""
 
@@ -64,7 +64,7 @@ class SharedJobs:
         self._memory.area(f"{JOBS_AREA}: {kind}", RESULT_SIZE).write(result)
 
     def result(self, kind: str) -> Json | None:
-        """The last result that was written. It can be that of an earlier job."""
+        """The last result that was written. It can belong to an earlier job."""
         result: Json | None = self._memory.area(f"{JOBS_AREA}: {kind}", RESULT_SIZE).read(None)
         return result
 

@@ -21,7 +21,7 @@ from bleepstore_backend_local.backup.target.upkeep.target_arguments import add_t
 
 
 def add_object_arguments(parser: ArgumentParser, name: str, text: str) -> None:
-    """``name``: of the argument with the objects, which ``text`` explains."""
+    """``name`` is the name of the argument with the objects, and ``text`` explains it."""
     parser.usage = f"%(prog)s {name} [DIR] [URL] [OPTIONS]"
     parser.add_argument("objects", metavar=name, help=text)
     add_target_arguments(parser)

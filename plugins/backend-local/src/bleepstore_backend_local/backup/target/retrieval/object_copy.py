@@ -96,7 +96,7 @@ class ObjectCopy:
     async def copy(self, backup: Services, row: ObjectRecord, key: str) -> tuple[int, Encryption | None]:
         """Returns seq and encryption of the new version.
 
-        It has the present date. With its old one, a lifecycle rule could delete it again at once.
+        The version has the present date. With the old date, a lifecycle rule could delete it again at once.
         """
         store, bucket = self._store, self._bucket
         attributes = replace(row.attributes, encryption=await self._encryption(row.attributes.encryption))
@@ -119,7 +119,7 @@ class ObjectCopy:
         return committed.seq, received.encryption
 
     async def _encryption(self, former: Encryption | None) -> Encryption | None:
-        """``None`` is the bucket's default. Without one, an object keeps the encryption that it asked for."""
+        """``None`` selects the bucket's default. Without a default, the object keeps what it requested."""
         if former is None or former.by_default:
             return None
         has_rule = ENCRYPTION in self._bucket.documents

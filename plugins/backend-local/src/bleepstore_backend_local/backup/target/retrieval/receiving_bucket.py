@@ -23,7 +23,7 @@ PROTECTIONS = (ENCRYPTION, OWNERSHIP, PUBLIC_ACCESS)
 async def receiving_bucket(
     store: Services, name: str, backup: Services, saved: BucketRecord, report: RetrievalReport
 ) -> BucketRecord:
-    """A commit names the id of the result, which no later bucket gets. Raises CommandFailed."""
+    """Commits name the bucket by id, so they cannot reach a later one of that name. Raises CommandFailed."""
     if (bucket := await store.metadata.bucket(name)) is None:
         bucket = await _create(store, name, backup, saved)
         report.note(

@@ -35,7 +35,7 @@ class BackupTask:
         self._looking: threading.Thread | None = None
 
     async def problems(self, services: Services) -> Iterable[Problem]:
-        """The core judges the runs of all nodes by the schedule, so this check only announces that."""
+        """This check only announces the schedule, by which the core judges the runs of all nodes."""
         self._announce(services)
         if services.metadata.replicated and (folder := folder_of(self._url)) is not None:
             await self._look_at_folder(folder)

@@ -122,7 +122,7 @@ class Upkeep:
     async def _make_room(self) -> bool:
         """Prune a full target, which gets no new point. Returns whether anything was deleted.
 
-        Its times stand still, so the local clock must do. All blobs of the store stay in any case.
+        Its files get no new times, so the local clock is used. All blobs of the store stay.
         """
         with contextlib.suppress(*_FAULTS):  # the full target is the failure to report
             listing, known = await self._compare()

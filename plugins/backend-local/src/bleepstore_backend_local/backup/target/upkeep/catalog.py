@@ -36,7 +36,7 @@ class Listing(NamedTuple):
     async def of(
         cls, files: TargetFiles, newest: Point | None = None, judged: Mapping[Listed, bool] | None = None
     ) -> Listing:
-        """``judged``: that of an earlier listing. Its files are not read again."""
+        """The files in ``judged``, which is from an earlier listing, are not read again."""
         found = await survey_points(files, newest)  # first, because a base is written before its points
         bases, marks = await files_below(files, BASES), await files_below(files, REMOVED)
         belongs = {one: (judged or {}).get(one) for one in (*bases, *marks)}

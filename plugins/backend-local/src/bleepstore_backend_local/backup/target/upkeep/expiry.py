@@ -54,7 +54,7 @@ def expired(points: Sequence[Point], incomplete: Collection[int] = ()) -> list[P
 
 
 def _periods(points: Sequence[Point]) -> list[list[Point]]:
-    """A period ends with its day or its history, and before a loss."""
+    """A period ends at the end of a day, at a restore of the store, and before a loss."""
     periods = [[points[0]]]
     for point, later in pairwise(points):
         if (history_of(point), day_of(point)) != (history_of(later), day_of(later)) or is_loss(point, later):

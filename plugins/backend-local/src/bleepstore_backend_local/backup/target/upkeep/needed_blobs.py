@@ -62,7 +62,7 @@ def _by_base(points: Sequence[Point]) -> dict[str, list[Point]]:
 
 
 async def _names_of_point(files: TargetFiles, point: Point) -> AsyncIterator[tuple[bool, list[bytes]]]:
-    """Batches of names, each after whether the point adds them to its base or removes them."""
+    """Batches of names, each with whether the point adds them to its base or removes them."""
     if not (point.added or point.removed):
         return
     async with opened_point(files, point.number) as (_, rest):

@@ -18,7 +18,7 @@ INTACT = "intact"
 def report_files(folder: Path, names: Iterable[str]) -> None:
     """Make the next run check the target, and read these files. Raises OSError.
 
-    ``folder``: that of the record.
+    ``folder`` contains the record.
     """
     content = "".join(f"{name}\n" for name in names).encode()
     write_file(folder / f"reported.{secrets.token_hex(8)}.txt", content, replace=False)

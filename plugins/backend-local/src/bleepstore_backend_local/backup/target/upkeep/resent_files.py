@@ -8,7 +8,7 @@ from bleepstore_backend_local.backup.settings import DAY
 from bleepstore_backend_local.backup.target.local_record import LocalRecord
 
 QUIET = 3 * DAY
-"""A rule that runs on each working day keeps the problem on."""
+"""The problem stays this long, so it persists if a rule deletes files on each working day."""
 _MISSING = "a rule at the target that expires files, or a program that deletes them"
 _DAMAGED = "a failing disk at the target, or a program that changes its files"
 
