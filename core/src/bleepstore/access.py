@@ -52,7 +52,7 @@ class User:
 
     name: str
     id: str
-    """Unique, even if a user is deleted and created again with the same name."""
+    """The id is unique, even if a user is deleted and created again with the same name."""
     arn: str
     policies: tuple[PolicyText, ...] = ()
     """They grant the user rights of the account."""

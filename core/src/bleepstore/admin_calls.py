@@ -124,7 +124,7 @@ class CallSpec:
     query: tuple[str, ...] = ()
     """Allowed parameters."""
     content: tuple[str, ...] = ()
-    """Required members of the body. If it and ``optional`` are empty, the call has no body."""
+    """Required members of the body. If both this and ``optional`` are empty, the call has no body."""
     optional: tuple[str, ...] = ()
     """Members that the body may have in addition. Since API 2.5."""
     permission: Permission | None = None

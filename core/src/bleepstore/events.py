@@ -41,7 +41,7 @@ class Origin:
     target in the format ``minio``, and in a cluster from feature level 11 on. For temporary credentials: the
     key that requested them, ``:`` and the name of the session."""
     user_agent: str = ""
-    """Recorded together with ``access_key``."""
+    """The user agent is recorded together with ``access_key``."""
 
     def dump(self) -> str:
         """The form in which commands and the database contain it."""

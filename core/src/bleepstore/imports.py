@@ -102,7 +102,7 @@ class SourceDialect:
     name: str = ""
     """The value of ``server.dialect`` for these rules."""
     notice: str = ""
-    """Printed if the store does not have this dialect."""
+    """This text is printed if the store does not have this dialect."""
     server_signs: Collection[str] = ()
     """Identify a running server: the product in its header ``Server``, or the owner's id in ListBuckets."""
 

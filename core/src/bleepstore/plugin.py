@@ -133,7 +133,7 @@ class CommandSpec:
     work and returns the exit code, or raises :class:`bleepstore.terminal.CommandFailed`."""
     configure: Callable[[Any], None] | None = None
     run: Callable[[Any], int] | None = None
-    """Both functions themselves, instead of ``module``: plugins for version 1 of the contracts have them."""
+    """Plugins for version 1 of the contracts give both functions themselves, instead of ``module``."""
     store: bool = False
     """The command works on a store. It has the arguments ``DIR`` and ``--config`` of ``serve``, and the
     configuration is in ``options.settings``. ``options.complete(text)`` adds both to the commands that a

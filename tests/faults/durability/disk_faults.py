@@ -11,7 +11,7 @@ from tests.faults.durability.preloaded import compiled
 
 SOURCE = Path(__file__).with_name("disk_faults.c")
 UNTIL_RELIEVED = -1
-"""In place of an ``errno``: the disk is full until the server deletes the reserve of its database."""
+"""This value replaces an ``errno``: the disk is full until the server deletes its database's reserve."""
 _NUMBERS = struct.Struct("=iiii")
 _COUNTERS = struct.Struct("=ii")
 

@@ -103,7 +103,7 @@ class App:
     """The server as an ASGI application. One process can hold several."""
 
     services: Services
-    """Shared by all exchanges; set by :meth:`start`."""
+    """All exchanges share these services. :meth:`start` sets them."""
     console: Sequence[socket] = ()
     """Listening sockets of the console. ``bleepstore serve`` sets them; without them no console runs."""
     storage: StorageBackend | None = None

@@ -29,7 +29,7 @@ class Declared(NamedTuple):
     """The digests of the body according to the headers."""
 
     sha256: str | None = None
-    """Hex, from ``x-amz-content-sha256``."""
+    """The digest in ``x-amz-content-sha256``, in hex."""
     md5: bytes | None = None
     """The digest in ``Content-MD5``."""
     algorithm: str | None = None

@@ -129,7 +129,7 @@ class BucketCopy(NamedTuple):
     origin: CopyOf
     state: Literal["copying", "ready", "dropped"]
     remaining: int
-    """At most this many objects are left to copy. Older versions of the source may be counted."""
+    """The maximum number of objects that are left to copy. Older versions of the source may count."""
 
 
 class Difference(NamedTuple):

@@ -24,7 +24,7 @@ class Checksum:
     algorithm: str
     """CRC32, CRC32C, CRC64NVME, SHA1, SHA256, SHA512, MD5, XXHASH64, XXHASH3 or XXHASH128."""
     value: str
-    """Base64; COMPOSITE values end in ``-N``."""
+    """The value is in Base64. COMPOSITE values end in ``-N``."""
     type: str = "FULL_OBJECT"
     """FULL_OBJECT or COMPOSITE."""
 

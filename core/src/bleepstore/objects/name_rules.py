@@ -19,7 +19,7 @@ _ALPHANUMERIC = frozenset("abcdefghijklmnopqrstuvwxyz0123456789")
 _CHARACTERS = _ALPHANUMERIC | frozenset("-.")
 _PREFIXES = ("xn--", "sthree-", "amzn-s3-demo-")
 _SUFFIXES = ("-s3alias", "--ol-s3", ".mrap", "--x-s3", "--table-s3")
-"""Reserved for names that AWS assigns, for example to aliases, directory buckets and table buckets."""
+"""AWS reserves these for names that it assigns, such as aliases, directory buckets and table buckets."""
 MOCK_ACCOUNT = "123456789012"
 """The account number that tests take from moto and from the examples of AWS."""
 

@@ -213,8 +213,8 @@ class Target:
     """The requested encryption. Its algorithm is in
     :attr:`~bleepstore.storage.native.NativeBackend.encryption_algorithms`."""
     label: bytes | None = None
-    """Opaque layout: bytes to keep with the blob, if :attr:`StorageBackend.keeps_labels`. They name its
-    object, so that it can be found after the metadata was lost."""
+    """In the opaque layout, the bytes to keep with the blob, if :attr:`StorageBackend.keeps_labels`. They
+    name its object, so that it can be found after the metadata was lost."""
 
 
 class StagedBlob(ABC):

@@ -242,7 +242,7 @@ class NotificationTargetKit:
     async def test_target_works_again_after_broker_was_stopped(
         self, broker: Broker, target: NotificationTarget
     ) -> None:
-        """The same target must recover, because the server keeps each target until it stops."""
+        """The target itself must recover, because the server keeps each target until it stops."""
         await self.deliver(target, new_notification('"before"'))
         await broker.stop()
         notification = new_notification('"after"')

@@ -15,7 +15,7 @@ MAX_TAGS = 10
 
 @lru_cache(maxsize=16)
 def _pairs(tags: str) -> frozenset[tuple[str, str]]:
-    """Cached, because a thousand filters can ask for the tags of one object."""
+    """The result is cached, because a thousand filters can ask for the tags of one object."""
     first = islice(filter(None, tags.split("&")), MAX_TAGS)
     return frozenset(parse_qsl("&".join(first), keep_blank_values=True))
 

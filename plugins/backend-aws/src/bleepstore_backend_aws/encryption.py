@@ -18,7 +18,7 @@ from bleepstore_backend_aws.names import PROBES
 
 ALGORITHMS = frozenset(("AES256", "aws:kms", "aws:kms:dsse"))
 SSE_C = "SSE-C"
-"""Accepted only if the connection to the service has TLS."""
+"""This algorithm is accepted only if the connection to the service has TLS."""
 
 
 def customer_key_out(key: bytes | None) -> dict[str, Any]:

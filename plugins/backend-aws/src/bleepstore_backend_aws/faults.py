@@ -83,7 +83,7 @@ _STATUSES: dict[int, type[StorageFault]] = {
 }
 _ABOUT_ENCRYPTION = re.compile(r"\bKMS\b|\b[Ee]ncryption\b")
 _DENIED_ENCRYPTION = re.compile(r"\bkms:[A-Z]|\(SSE-C\)")
-"""Found in the message of a 403 about an action of KMS, or about a bucket that blocks SSE-C."""
+"""The message of a 403 has these words if it is about an action of KMS, or a bucket that blocks SSE-C."""
 ERRORS = (BotoCoreError, ClientError, HTTPError)
 """Errors of the SDK, and of reading its response bodies."""
 

@@ -89,7 +89,7 @@ class LocalBackend(BlobFolder, StorageBackend):
 
     capabilities = Capabilities(layout=Layout.OPAQUE, inline=True, scrub=True)
     takes_uploads = False
-    """Set for the folder of a store, but not for that of a backup, whose files are not written to ``tmp``."""
+    """This is true for a store's folder, but not for a backup's, whose files are not written to ``tmp``."""
     last_stop: bytes | None = None
     """The content of the file ``STOPPED``, if this process was the first to open the store after a stop."""
 

@@ -23,7 +23,7 @@ class ConsoleServer(ABC):
 
     region = "us-east-1"
     name = "BleepStore"
-    """Shown in titles."""
+    """The name in titles."""
     is_bleepstore = True
     """Whether the server has the admin API and the other calls of BleepStore."""
     checks_drafts = True

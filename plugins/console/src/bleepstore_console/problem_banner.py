@@ -13,7 +13,7 @@ from bleepstore.client import Client, ClientError
 from bleepstore_console.client_calls import suppress_error
 
 MAX_OPEN = 3
-"""Up to this many problems are shown at once. More are folded into one line."""
+"""Maximum number of problems that are shown at once. More are folded into one line."""
 MAX_SHOWN = 50
 MAY_SEE_PROBLEMS = "may see problems"
 """The note of a session whether the server answers GetStatus for this person."""

@@ -17,7 +17,7 @@ from bleepstore_metadata_raft.level_agreement import LevelAgreement
 
 
 class EventClients:
-    """Used while the level of the cluster is below ``CLIENT_LEVEL``."""
+    """The cluster uses this while its level is below ``CLIENT_LEVEL``."""
 
     def __init__(self, levels: LevelAgreement) -> None:
         self._levels = levels

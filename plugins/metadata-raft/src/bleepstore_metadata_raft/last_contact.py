@@ -19,7 +19,7 @@ from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.membership import Member
 
 ALONE = (1 << 64) - 1
-"""Used instead of a time if there are no other nodes."""
+"""This value replaces a time if there are no other nodes."""
 
 
 def is_recent(current_at: int) -> bool:

@@ -42,7 +42,7 @@ def large_zone_warnings(members: Collection[str], sites: Sites) -> list[str]:
 
 
 class LogZones:
-    """Used by the node that runs the tasks of the store."""
+    """The node that runs the tasks of the store uses this class."""
 
     def __init__(self) -> None:
         self._number = self._attempts = 0

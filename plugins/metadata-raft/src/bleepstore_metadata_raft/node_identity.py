@@ -33,7 +33,7 @@ class IdTaken(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """Created at the first start, and stored next to the database."""
+    """The identity is created at the first start, and stored next to the database."""
 
     id: str
     """Name for operators: ``cluster.node_id``, or the host name and six digits."""

@@ -18,7 +18,7 @@ from bleepstore_transfer.s3_endpoint import Failed
 _ELEMENT = re.compile(rb"<(Version|DeleteMarker)[\s>]")
 _MARKERS = ("KeyMarker", "VersionIdMarker")
 _ORDER = "BleepStoreOrder"
-"""Added to a parsed listing: for each entry of the reply, whether it is a delete marker."""
+"""A parsed listing gets this member, which says for each entry whether it is a delete marker."""
 
 
 class VersionSource(EndpointSource):

@@ -71,7 +71,7 @@ class Named:
 
     name: str
     id: str
-    """Unique: a new entity with the name of a deleted one gets another id."""
+    """The id is unique: a new entity with the name of a deleted one gets another id."""
     created: int
     path: str = "/"
 

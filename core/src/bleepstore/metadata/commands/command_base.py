@@ -61,7 +61,7 @@ class Command:
     False if the command leaves nothing in the store that such releases would handle wrongly."""
 
     id: str
-    """Unique; an engine that retries gives the recorded result for a repeated id."""
+    """The id is unique. An engine that retries gives the recorded result for a repeated id."""
     at: int
     """The time of the command, in milliseconds since 1970."""
 

@@ -110,7 +110,7 @@ class GatewayObjects(ObjectStore):
         super().__init__(engines.metadata, engines.storage)
         self._encrypted_at_rest = encrypted_at_rest
         self.gateway = Gateway(engines)
-        """Used by ``bleepstore rescan`` and by imports of objects that are already in the cloud."""
+        """``bleepstore rescan`` uses this, and so do imports of objects that are already in the cloud."""
         self._upstream = engines.storage
         self._new_id = engines.new_id
 

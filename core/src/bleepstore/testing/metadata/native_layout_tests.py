@@ -256,7 +256,7 @@ class NativeTests(KitBase):
         await reserve(store, a_put(store, bucket), "r-3")
 
     async def test_delete_of_what_is_not_there_reserves_nothing(self, store: Store) -> None:
-        """Neither for a missing key nor for a missing version."""
+        """No intent is made for a missing key or a missing version."""
         bucket = await store.make_bucket()
         await put(store, bucket, "other")
         for command in (a_delete(store, bucket), a_delete(store, bucket, "other", version="another")):

@@ -253,7 +253,7 @@ class UpkeepTests(KitBase):
         assert [event.seq for event in events] == sorted({event.seq for event in events})
 
     async def test_refused_and_empty_changes_write_no_event(self, store: Store) -> None:
-        """Neither a refused command nor the deletion of a missing object."""
+        """A refused command writes no event, and neither does the deletion of a missing object."""
         bucket = await store.make_bucket()
         await store.put(bucket, "k")
         await store.apply(c.FollowEvents, sinks=("kit",))
@@ -263,7 +263,7 @@ class UpkeepTests(KitBase):
         assert await store.engine.events("kit", 100) == []
 
     async def test_event_has_the_origin_of_its_command(self, store: Store) -> None:
-        """Who requested it, from where, and the id of the request."""
+        """The origin has the requester, the address, and the id of the request."""
         bucket = await store.make_bucket()
         await store.apply(c.FollowEvents, sinks=("kit",))
         upload = await store.begin_with_parts(bucket, "m")

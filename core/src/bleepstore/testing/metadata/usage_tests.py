@@ -179,7 +179,7 @@ class UsageTests(KitBase):
             await store.put(bucket, "c", size=0)
 
     async def test_writes_at_once_do_not_pass_a_quota(self, store: Store) -> None:
-        """Neither by one object nor by one byte."""
+        """The quota is not exceeded by one object or by one byte."""
         bucket = await store.make_bucket()
         await store.apply(c.SetQuota, bucket=bucket.id, max_objects=20)
         await store.put(bucket, "first", size=10)

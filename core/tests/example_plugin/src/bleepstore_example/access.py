@@ -1,4 +1,4 @@
-"""Who asks, and what they may."""
+"""Identifies the caller of a request, and decides about its rights."""
 
 from __future__ import annotations
 

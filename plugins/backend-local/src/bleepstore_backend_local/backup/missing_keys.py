@@ -26,7 +26,7 @@ NO_COPY = "this backup has no intact copy, so try another one"
 class RestoredKeys(NamedTuple):
     restored: list[str]
     lacking: list[str]
-    """Both are ids."""
+    """``restored`` and ``lacking`` have the ids of keys."""
     lines: list[str]
 
 

@@ -11,7 +11,7 @@ DISK_LIST = "disks.json"
 STAMP = "disk-id-stamp"
 """See ``rollback.stamps``. With this prefix, ``disks add`` of release 0.4 accepts a folder that has it."""
 STOPPED = Path("status", "disks-stamped")
-"""Next to the database: it exists from a stop that has stamped all writes until the store is opened again."""
+"""This file, next to the database, is written by a stop that stamped all writes. Opening removes it."""
 ONE_DISK, SEVERAL_DISKS = 1, 2
 """The formats. Releases that know only one disk refuse the second: they would take files for missing."""
 

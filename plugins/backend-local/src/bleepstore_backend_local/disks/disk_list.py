@@ -31,9 +31,9 @@ READ_SIZE = 16 * 1024
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ListedDisk:
     id: str
-    """Random, and also in the mark of the disk. :data:`FIRST` for ``root_dir``."""
+    """A random id, which is also in the mark of the disk. ``root_dir`` has :data:`FIRST`."""
     path: str = ""
-    """Absolute. Empty for ``root_dir``, which may be moved."""
+    """The absolute path. It is empty for ``root_dir``, which may be moved."""
     state: DiskState = "active"
 
 

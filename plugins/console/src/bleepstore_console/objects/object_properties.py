@@ -65,7 +65,7 @@ class Properties:
 
     @property
     def checksums(self) -> dict[str, str]:
-        """Base64 by algorithm."""
+        """The checksums in Base64, by algorithm."""
         return {
             name.removeprefix(CHECKSUM).upper(): text
             for name, text in self._headers.items()

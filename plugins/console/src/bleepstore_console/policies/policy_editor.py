@@ -28,7 +28,7 @@ from bleepstore_console.users.users_page import sentence_of
 from bleepstore_console.visitor import Visitor, screen
 
 FORM = FormLimits(fields=16, size=512 * KIB, field_size=480 * KIB)
-"""Much more than a policy can have, so that the server refuses a long text, and the page keeps it."""
+"""The limit is far above a policy's, so that the server refuses a long text and the page keeps it."""
 
 
 @dataclass

@@ -33,7 +33,7 @@ class PolicyPlace(NamedTuple):
     holder: str = ""
     """The user, the group or the bucket."""
     name: str = ""
-    """Empty for a new policy, and for that of a bucket."""
+    """The name is empty for a new policy, and for a bucket policy."""
     arn: str = ""
 
     @classmethod

@@ -197,7 +197,7 @@ def _add_functions(database: sqlite3.Connection, spec: ReportSpec) -> None:
 
 
 def _quoted(key: bytes) -> str:
-    """URL-encoded. A space is ``%20``, because some programs decode ``+`` and others do not."""
+    """The key is URL-encoded. A space is ``%20``, because some programs decode ``+`` and others do not."""
     return encoded_cell(key)
 
 

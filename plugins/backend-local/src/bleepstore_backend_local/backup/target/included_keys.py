@@ -30,7 +30,7 @@ _NAMES = {KEY_FILE: "the key file of the users", ROOT_KEY_FILE: "the root key", 
 class IncludedKeys(NamedTuple):
     secrets: dict[str, str]
     needed_files: dict[str, str]
-    """Both are members of ``Point``."""
+    """``secrets`` and ``needed_files`` are members of ``Point``."""
     lacking: list[str]
     """The settings of the keys that the store needs and the point lacks."""
     damaged: list[str]

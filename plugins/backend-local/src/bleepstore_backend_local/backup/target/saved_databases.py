@@ -20,7 +20,7 @@ from bleepstore_backend_local.backup.target.points import Point, listed_points, 
 async def rebuilt_databases(
     files: TargetFiles, new: NewStore, numbers: Sequence[int], is_wanted: Callable[[Point], bool]
 ) -> AsyncGenerator[tuple[Point, Path]]:
-    """Newest first, of ``numbers`` or else of all points. Each is removed before the next one."""
+    """Yield the databases of ``numbers`` or of all points, newest first. Each is removed before the next."""
     for number in numbers or [*await listed_points(files)][::-1]:
         with private_folder(f"{new.work_folder.name}-", new.directory) as folder:
             try:

@@ -20,7 +20,7 @@ from bleepstore_features.jobs.task_requests import chosen_operation
 class Task(Shape):
     bucket: str | None = None
     key: str | None = None
-    """URL-encoded."""
+    """The key is URL-encoded."""
     version_id: str | None = None
     task_status: str | None = None
     error_code: str | None = None

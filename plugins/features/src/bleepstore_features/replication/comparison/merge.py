@@ -39,7 +39,7 @@ PARALLEL = 8
 SECONDS, MAX_FINDINGS = 2.0, 1000
 """A call ends after this time or this number of findings, when the versions that it has begun are done."""
 _BEFORE_ALL = 1 << 63
-"""Higher than the seq of any version."""
+"""This number is higher than the seq of any version."""
 
 
 @dataclass(slots=True)

@@ -44,7 +44,7 @@ class Volume:
         return cls(root, format_json.require_single_drive(document))
 
     def bucket_names(self) -> list[str]:
-        """Sorted. A symbolic link is listed too, so that `objects` reports it."""
+        """The names are sorted. A symbolic link is listed too, so that `objects` reports it."""
         return sorted(
             name
             for name, file_type in entries(self.root, ())
@@ -92,7 +92,7 @@ class Volume:
         return Bucket(bucket, settings=documents, problem=unknown_settings(unknown))
 
     def objects(self, bucket: str) -> Generator[StoredObject, None, None]:
-        """Unsorted, with one `xl.meta` in memory at a time. Does not raise: see `StoredObject.problem`."""
+        """Yield unsorted, with one `xl.meta` in memory at a time. Errors are in `StoredObject.problem`."""
         walk = plain_objects.walk if self.has_plain_files else object_folders.walk
         return walk(self.root, bucket)
 

@@ -67,7 +67,7 @@ class Version:
     etag: str = ""
     """The ETag without quotes. In the format `fs`, it can be missing, outdated or random."""
     parts: tuple[Part, ...] = ()
-    """Ascending by number, possibly with gaps. A single PUT has one part, or none in a plain file."""
+    """The parts by ascending number, with possible gaps. A single PUT has one, or none in a plain file."""
     multipart: bool = False
     """Whether the ETag is made from the MD5s of the parts."""
     headers: Mapping[str, str] = field(default_factory=dict)
@@ -87,5 +87,5 @@ class StoredObject:
     key: str
     """With a `problem`, this can be the path of a file or folder in the bucket."""
     versions: tuple[Version, ...] = ()
-    """Oldest first. Empty if there is a `problem`."""
+    """The versions, oldest first. Empty if there is a `problem`."""
     problem: Problem | None = None

@@ -19,7 +19,7 @@ from bleepstore_minio_compat.volume.format.unpacking import Values, typed, unpac
 
 NAME = "xl.meta"
 MAX_SIZE = 256 << 20
-"""Enough for 10,000 versions with 16 KiB of inline data each."""
+"""The limit allows 10,000 versions with 16 KiB of inline data each."""
 _MAX_VERSIONS = 1_000_000
 
 _SMALL = 1 << 20
@@ -47,7 +47,7 @@ class Entry:
 @dataclass(frozen=True, slots=True)
 class XlMeta:
     entries: list[Entry]
-    """Newest first."""
+    """The entries, newest first."""
     inline: dict[str, bytes]
 
 
