@@ -30,7 +30,7 @@ class Origin:
 
     requester: str
     """Id of the user, or canonical id of the account, that signed the request; ``Anonymous`` without a
-    signature. For temporary credentials ``:`` and the name of the session follow. S3 calls it
+    signature. Temporary credentials add ``:`` and the name of the session. S3 calls it
     ``userIdentity.principalId``."""
     address: str
     """The IP address of the client."""

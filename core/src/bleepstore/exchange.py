@@ -316,7 +316,7 @@ class Services:
 
     @property
     def gateway(self) -> ObjectStore | None:
-        """``objects`` if the storage backend has native layout. For plugins of version 1 of the API."""
+        """``objects`` if the storage backend has native layout. Plugins of API version 1 use it."""
         return self.objects if self.storage.capabilities.shared else None
 
     def report(self, task: str, text: str, progress: float | None = None) -> None:

@@ -20,7 +20,7 @@ _NAMED = re.compile(
 
 
 class KeyUnavailable(StorageFault):
-    """A key cannot be used now. The message tells the operator why, and never contains a secret."""
+    """A key cannot be used now. The message gives the operator the reason, and never contains a secret."""
 
 
 class UnknownKey(KeyUnavailable):

@@ -32,7 +32,7 @@ class Notification:
 class MessageRefused(Exception):
     """The target refuses this message, and would probably refuse it again.
 
-    The server tries it a few more times, then logs it, counts it and goes on with the next one.
+    The server tries it a few more times, then logs it, counts it and continues with the next one.
     """
 
 

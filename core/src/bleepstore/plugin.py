@@ -60,7 +60,7 @@ class StorageUrl:
 
     scheme: str
     host: str = ""
-    """The setting that gets ``HOST``, such as ``bucket``. Empty if the URL is that of a local folder."""
+    """The setting that gets ``HOST``, such as ``bucket``. Empty if the URL names a local folder."""
     path: str
     """The setting that gets ``PATH``, such as ``prefix``."""
     read_only: str = ""
@@ -190,7 +190,7 @@ class BackgroundTask:
     run: Callable[[Services], Awaitable[None]]
     per: Literal["node", "store"] = "store"
     """``node``: one process of each node runs it, for work on the node's own disk. ``store``: one process of
-    the whole cluster runs it. Without a cluster both mean the process with the writer role."""
+    the whole cluster runs it. Without a cluster, both mean the process with the writer role."""
 
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)

@@ -25,8 +25,8 @@ from bleepstore.interprocess.status_files import write_status_file
 from bleepstore.storage.disks import DiskStatus
 
 Severity: TypeAlias = Literal["warning", "critical"]
-"""``critical``: data is lost or damaged, or requests fail. ``warning``: that will happen if nobody acts, or
-background work is not done."""
+"""``critical``: data is lost or damaged, or requests fail. ``warning``: that will happen unless an operator
+acts, or background work is not done."""
 FileState: TypeAlias = Literal["counting", "fetching", "complete", "incomplete"]
 """Whether a node has the files that it should have. ``incomplete``: copies are missing, and waiting does not
 help. Since API 2.6."""

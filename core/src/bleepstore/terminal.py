@@ -178,7 +178,7 @@ def table(rows: Sequence[Sequence[str]]) -> list[str]:
 
 
 class Line:
-    """A progress line on standard error. Without a terminal it is not shown."""
+    """A progress line on standard error. It is shown only on a terminal."""
 
     def __init__(self, *, as_json: bool = False) -> None:
         """``as_json``: standard output is for JSON, so :meth:`say` uses standard error. Since API 2.5."""

@@ -181,7 +181,7 @@ def admin_error(fault: Exception, x: Exchange) -> S3Error:
 
 
 def _refuse_missing_feature(segments: Sequence[str]) -> None:
-    """Raises AdminError NotImplemented if a path without a call is that of a feature."""
+    """Raises AdminError NotImplemented if a path without a call belongs to a feature."""
     for part in FEATURES:
         for path in (path.split("/") for path in part.admin_paths):
             if len(path) == len(segments) and all(a in ("*", b) for a, b in zip(path, segments, strict=True)):

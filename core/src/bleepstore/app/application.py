@@ -454,7 +454,7 @@ class App:
 def create_app(settings: Settings, plugins: Plugins | None = None, *, data: Path | str | None = None) -> App:
     """The application for a configuration. Without ``plugins``, all installed plugins are used.
 
-    ``data``: the data directory, as in ``bleepstore serve DIR``. Without it the settings must contain the
+    ``data``: the data directory, as in ``bleepstore serve DIR``. Without it, the settings must contain the
     paths of the data.
     """
     return App(settings, (plugins or discover(settings.plugins.disabled)).manager, data=data)

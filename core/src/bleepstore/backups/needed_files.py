@@ -23,8 +23,8 @@ def needed_files(
 ) -> dict[str, str]:
     """Paths by the names of their settings, for the store in ``directory``. Raises sqlite3.Error.
 
-    ``settings`` and ``configuration`` are those of the command, which often has only the data directory. So
-    the list that the server wrote at its last start has priority. ``database``: the copy in the backup.
+    ``settings`` and ``configuration`` come from the command, which often has only the data directory. So the
+    list that the server wrote at its last start has priority. ``database``: the copy in the backup.
     """
     files = configured_files(settings, configuration)
     with contextlib.suppress(OSError, ValueError, TypeError):

@@ -44,7 +44,7 @@ CONTINUE_TIMEOUT = 1.0
 MIN_EXPECTED = 64 * 1024
 """Size in bytes of the smallest body for which the server is asked first."""
 BUFFER = 256 * 1024
-"""Bytes of a reply that are received ahead. Also the maximum size of its headers."""
+"""Bytes of a reply that are received ahead. It also limits the size of its headers."""
 MAX_IDLE = 8
 """Default of the maximum number of idle connections."""
 MAX_IDLE_TIME = 10.0
@@ -285,7 +285,7 @@ class _Reader(asyncio.StreamReader):
         self._socket = socket.fromfd(connection.fileno(), connection.family, connection.type)
 
     def release(self) -> None:
-        """Close the copy of the socket. Without this the connection would stay open."""
+        """Close the copy of the socket. Otherwise the connection would stay open."""
         if self._socket is not None:
             self._socket.close()
             self._socket = None

@@ -98,7 +98,7 @@ def uploaded_keys(bucket: str) -> shapes.JobManifest:
 
 
 def below_prefixes(bucket: str, prefixes: Sequence[str]) -> shapes.JobManifestGenerator:
-    """The objects whose keys begin with one of the prefixes. Without prefixes: all objects."""
+    """The objects whose keys begin with one of the prefixes. If there are none, all objects match."""
     names = shapes.KeyNameConstraint(match_any_prefix=tuple(prefixes) or None)
     generator = shapes.S3JobManifestGenerator(
         source_bucket=ARN + bucket,

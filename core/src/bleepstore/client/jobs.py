@@ -146,7 +146,7 @@ def _paging(token: str, limit: int) -> dict[str, str]:
 
 
 def _pages(bucket: str, keys: Sequence[str]) -> Iterator[list[str]]:
-    """The lines of each request. Without keys there is one empty page."""
+    """The lines of each request. Without keys, there is one empty page."""
     lines: list[str] = []
     size = 0
     for key in keys:

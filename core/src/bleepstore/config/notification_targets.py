@@ -103,7 +103,7 @@ def minio_targets(
 ) -> Mapping[str, TargetSettings]:
     """The webhooks in MinIO's variables by name. Adds to ``warnings``. Raises ConfigError.
 
-    ``MINIO_NOTIFY_WEBHOOK_ENABLE_NAME=on`` enables a webhook with this name. Without a name it is ``_``.
+    ``MINIO_NOTIFY_WEBHOOK_ENABLE_NAME=on`` enables a webhook with this name. The default name is ``_``.
     """
     found: dict[str, TargetSettings] = {}
     for variable, given in minio_switches(environ) if "webhook" in kinds else ():

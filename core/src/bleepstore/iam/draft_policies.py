@@ -42,7 +42,7 @@ class _DraftAuthorizer(PolicyAuthorizer):
 
 
 class BucketDrafts:
-    """One document as the policy of each bucket in a call. An empty document is no policy."""
+    """One document as the policy of each bucket in a call. An empty document is not a policy."""
 
     def __init__(self, document: str) -> None:
         self._document = without_mark(document).encode()

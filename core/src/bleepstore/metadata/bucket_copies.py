@@ -82,8 +82,8 @@ class CopyRows(Command):
 class DropBucket(Command):
     """Hide a snapshot or a fork with all its objects, and free its name. It may be unfinished. Result: None.
 
-    Refused: NO_SUCH_BUCKET; BUCKET_NOT_EMPTY if it has snapshots; BUCKET_STATE if it is no copy, has object
-    lock, or ever had replication.
+    Refused: NO_SUCH_BUCKET; BUCKET_NOT_EMPTY if it has snapshots; BUCKET_STATE if it is not a copy, has
+    object lock, or ever had replication.
     """
 
     level = COPY_LEVEL

@@ -146,7 +146,7 @@ class S3Entry:
     def _own_headers(self, pairs: Headers, client: str) -> Mapping[str, str] | None:
         """The headers of a request to the server's own host; ``None`` for that of a bucket or a website.
 
-        Behind a proxy, the host is that of the original request.
+        Behind a proxy, the host comes from the original request.
         """
         try:
             headers = decode_headers(pairs)

@@ -21,7 +21,7 @@ _NEEDS_FORCE = {
 
 
 async def forced(handler: Handler, x: Exchange) -> Reply:
-    """Call the handler if its result is that of MinIO. Otherwise raise S3Error NotImplemented."""
+    """Call the handler if its result equals MinIO's. Otherwise raise S3Error NotImplemented."""
     force = _FORCING.get(x.operation.name)
     if force is None or x.headers.get(force, "false").lower() == "false":
         return await handler(x)

@@ -5,7 +5,7 @@ https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketTagging.html
 
 Tags are stored in the canonical ``x-amz-tagging`` form: ``key=value&key2=value2``, UTF-8, with everything but
 letters, digits and ``_.-~`` percent-encoded. So the header of an upload is converted quickly, and the number
-of tags is the number of ``&`` plus one. Without tags nothing is stored.
+of tags is the number of ``&`` plus one. Without tags, nothing is stored.
 """
 
 from __future__ import annotations

@@ -249,7 +249,7 @@ class StagedBlob(ABC):
         """Make the blob readable, and durable even after a power cut. Never repeat a sync that failed.
 
         ``expect`` (native layout) is the token that upstream must have now, or ``""`` if there must be no
-        object. Otherwise the method raises :class:`TokenMismatch`. ``None`` is no condition.
+        object. Otherwise the method raises :class:`TokenMismatch`. ``None`` sets no condition.
         """
 
     async def publish_whole(self, data: bytes, verify: Callable[[], None]) -> Blob:

@@ -69,7 +69,7 @@ class UpstreamObject:
     etag: str | None
     """The S3 ETag without quotes (MD5, or ``MD5-N`` for N parts), if upstream knows these digests."""
     modified: int
-    """Milliseconds since 1970. If upstream tells its own time, this is corrected to the local clock."""
+    """Milliseconds since 1970. If upstream has its own time, this is corrected to the local clock."""
     headers: Mapping[str, str] = field(default_factory=dict)
     """Content-Type and the other system headers with lower-case names, as in ``Target``."""
     metadata: Mapping[str, str] = field(default_factory=dict)

@@ -140,7 +140,7 @@ class Rehearsing(ABC):
     ) -> list[Request]:
         """The matching requests since the test function began or since ``reset()``, the oldest first.
 
-        Without pytest they begin at the start of the server. ``bucket`` and ``key`` are patterns with ``*``
+        Without pytest, they begin at the start of the server. ``bucket`` and ``key`` are patterns with ``*``
         and ``?``. The requests of the fixtures and of this object are not listed.
         """
         names = operation if operation is None or isinstance(operation, str) else ",".join(operation)

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from bleepstore.testing.own_requests import OwnClient
 
 SETTINGS = "settings.yaml"
-"""The file with the settings, in the temporary directory. Without settings it does not exist."""
+"""The file with the settings, in the temporary directory. It exists only with settings."""
 COUNTS = "counts"
 """The file of ``testing.shared_counts``, in the temporary directory."""
 WITH_OBJECTS = "with-objects"

@@ -22,7 +22,7 @@ from bleepstore.problems import Problem
 COPIED_ROWS, DROPPED_ROWS, MIN_ROWS = 500, 100, 20
 """Rows of one command while no client uses the server: a few milliseconds. Under load it has fewer."""
 TURN = 1.0
-"""Seconds for which the task works on one bucket before it goes on to the next."""
+"""Seconds for which the task works on one bucket before it turns to the next."""
 HEAD_START = 0.5
 """Seconds for which the task leaves new work to its request."""
 ROUND_PAUSE = 0.02

@@ -151,7 +151,7 @@ async def resolve_replaced(services: Services, problems: Sequence[Problem]) -> N
 
 
 async def _check(services: Services, found: _Found) -> Literal["damaged", "replaced", "whole"]:
-    """The state of an object, as far as its row tells."""
+    """The state of an object, as far as its row shows."""
     metadata, bucket = services.metadata, stored_name(found.bucket)
     if found.upload is not None:
         _, upload = await metadata.upload(bucket, found.key, found.upload)

@@ -60,8 +60,7 @@ def write(shape: Any, *, namespace: str | None = NAMESPACE) -> bytes:
 async def write_items(name: str, items: Iterable[T], shape_of: Callable[[T], S]) -> tuple[S, ...]:
     """Write an element for each item, while the server can answer other requests.
 
-    For lists of thousands of items. The result is a :class:`Fragment`, which replaces the shapes in a
-    document.
+    Use it for thousands of items. The result is a :class:`Fragment`, which replaces the shapes in a document.
     """
     out: list[str] = []
     opening, closing = f"<{name}>", f"</{name}>"

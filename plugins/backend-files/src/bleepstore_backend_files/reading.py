@@ -94,7 +94,7 @@ class OpenFile:
 
 
 def _place_of(descriptor: int) -> tuple[int, str] | None:
-    """The inode of an open file's folder, and its name there. Only Linux tells them."""
+    """The inode of an open file's folder, and its name there. Only Linux reports them."""
     try:
         path = Path(f"/proc/self/fd/{descriptor}").readlink()
         return path.parent.stat().st_ino, path.name

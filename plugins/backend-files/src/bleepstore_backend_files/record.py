@@ -65,7 +65,7 @@ class Record:
         return self._mounts
 
     def current_identity(self) -> Identity | None:
-        """``None``: the record is new, or is that of release 0.5."""
+        """``None``: the record is new, or is from release 0.5."""
         self._load()
         return self.identity
 

@@ -153,7 +153,7 @@ class ServerLock:
         )
 
     def _open(self, folder: int, path: Path) -> int:
-        """In Docker Desktop for Mac, a lock on the descriptor that created the file excludes nobody."""
+        """In Docker Desktop for Mac, a lock on the descriptor that created the file has no effect."""
         with contextlib.suppress(FileExistsError):
             file = os.open(LOCK, _OPEN | os.O_CREAT | os.O_EXCL, 0o600, dir_fd=folder)
             _give_to_writers(file, self._root.path.stat())

@@ -1,4 +1,4 @@
-"""Fingerprints and tokens of files, from what stat(2) tells about them.
+"""Fingerprints and tokens of files, from what stat(2) reports.
 
 A token is ``INODE-SIZE-MTIME-CTIME+MODE.USER.GROUP.LINKS``. Those of 0.5 end before the ``+``.
 """

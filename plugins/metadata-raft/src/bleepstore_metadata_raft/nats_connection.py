@@ -263,8 +263,8 @@ async def _close_later(client: Client) -> None:
 async def in_own_task(work: Coroutine[Any, Any, T]) -> T:
     """Await a call that may close a client. If only this call is cancelled, raise LogUnavailable.
 
-    A client raises CancelledError if it is closed while the server ends the connection. Without this function
-    the error would end the calling task without a message.
+    A client raises CancelledError if it is closed while the server ends the connection. Without this
+    function, the error would end the calling task without a message.
     """
     task = asyncio.create_task(work)
     # If the caller has timed out, asyncio would log the error of the task with a traceback.

@@ -111,7 +111,7 @@ class NatsServer:
     ) -> None:
         """``name``: see ``Identity.full``. Clients connect to ``port``, and other servers to the next port.
 
-        Without ``cluster`` the server keeps the log alone. Raises MetadataFailed.
+        Without ``cluster``, the server keeps the log alone. Raises MetadataFailed.
         """
         if cluster is not None and (alone := next(folder.absolute().glob("alone*"), None)):
             raise MetadataFailed(KEPT_ALONE.format(folder=alone))

@@ -99,7 +99,7 @@ class PostgresLog(Log):
     """The log, as one node uses it."""
 
     def __init__(self, dsn: str) -> None:
-        """``dsn``: ``postgresql://user:password@host/database``. Of several hosts the primary is used."""
+        """``dsn``: ``postgresql://user:password@host/database``. Among several hosts, it uses the primary."""
         self._dsn = dsn
         self._pool: Any = None
         self._listening: asyncio.Task[None] | None = None

@@ -127,7 +127,7 @@ class Replica:
             raise MetadataFailed(DIVERGED.format(index=node["diverged"]))
         self._node = node or {"name": self.name, "run": run}
         self.store_id = str(connection.execute("SELECT store_id FROM state").fetchone()[0])
-        """The id of the store. After the node has joined, it is that of the log."""
+        """The id of the store. After the node has joined, it is the log's id."""
         self._chain = b""
         self._hashes: dict[int, str] = {}
         self._equal_hashes: dict[str, bool] = {}

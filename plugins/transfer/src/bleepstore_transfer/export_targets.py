@@ -1,4 +1,4 @@
-"""The contract of export targets: a target tells whether it has an object, and receives those it needs."""
+"""The contract of export targets: a target reports whether it has an object, and receives those it needs."""
 
 from __future__ import annotations
 

@@ -56,7 +56,7 @@ class Opened:
     """The properties of an item."""
 
     attributes: Attributes
-    """If they have a checksum, it is that of all bytes, and the import compares it."""
+    """If they have a checksum, it covers all bytes, and the import compares it."""
     tags: bytes | None = None
     etag: str = ""
     """An MD5 is compared with the bytes. The ETag of a multipart object is kept. ``""``: not known."""

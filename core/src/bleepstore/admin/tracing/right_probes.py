@@ -61,7 +61,7 @@ class Probes:
         identity, dialect = access.identity, x.services.dialect
         name = dialect.caller_name(access) if dialect and identity.limits else None
         self.policies = list(required_policies(identity, dialect, name))
-        """Each must allow a request. The last is that of the user, if a user has signed."""
+        """Each must allow a request. The last is the user's, if a user has signed."""
         self.bucket_policy: Policy | None = None
         for authorizer in x.services.authorizers:
             if isinstance(authorizer, PolicyAuthorizer):

@@ -233,7 +233,7 @@ def _tags(text: str) -> Mapping[str, str]:
 
 
 def _user_id(access: Access, _: str) -> str | None:
-    """The ``UserId`` that GetCallerIdentity returns. For an account it is the account number."""
+    """The ``UserId`` that GetCallerIdentity returns. An account has its account number."""
     account, user = access.identity.account, access.identity.user
     return user.id if user is not None else account.number if account is not None else None
 

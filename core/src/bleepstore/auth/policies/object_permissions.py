@@ -6,7 +6,7 @@ from bleepstore.access import AclRight, Permission, Scope
 
 READ_OBJECT = Permission(action="s3:GetObject", right=AclRight.READ, on=Scope.OBJECT)
 READ_TAGS = Permission(action="s3:GetObjectTagging", right=AclRight.OWNER, on=Scope.OBJECT)
-"""The permission of GetObjectTagging. Also needed to see the number of tags in a reply."""
+"""The permission of GetObjectTagging. It is also needed to see the number of tags in a reply."""
 READ_ANNOTATIONS = Permission(action="s3:GetObjectAnnotation", right=AclRight.OWNER, on=Scope.OBJECT)
 READ_INCOMPLETE = Permission(action="s3:GetIncompleteUpload", right=AclRight.WRITE, on=Scope.BUCKET)
 """GetPart also needs it while the upload is in progress. ACLs grant it as they grant ListParts."""

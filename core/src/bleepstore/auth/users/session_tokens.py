@@ -50,7 +50,7 @@ class Claims(NamedTuple):
     name: str = ""
     """Empty if the client chose none."""
     resource: str = ""
-    """The end of the session's ARN, such as ``federated-user/NAME``. Empty: the ARN is that of the parent."""
+    """The end of the session's ARN, such as ``federated-user/NAME``. Empty: it has the parent's ARN."""
     policy: str = ""
     managed: tuple[str, ...] = ()
     """Managed policies, as in ``attached`` of a user (:mod:`bleepstore.auth.users.iam_records`)."""

@@ -154,7 +154,7 @@ def _node(node: Json) -> tuple[str, ...]:
 
 
 def _not_served(status: Json, complete: Callable[[str], str], *, shows_all: bool) -> Iterator[Shown]:
-    """The names in a served folder that cannot be buckets or keys. They are no problem."""
+    """The names in a served folder that cannot be buckets or keys. They are not a problem."""
     if count := status.get("not_served", {}).get("count"):
         shown = status["not_served"]["examples"][: None if shows_all else SHOWN]
         yield ""

@@ -123,7 +123,7 @@ def _grants_in(user: Element, groups: Mapping[str, Element]) -> _Grants:
 
 
 def _users_from_lists(server: BlockingClient) -> list[tuple[Element, _Grants]]:
-    """All users, with three calls for each. For callers that may only list users and their parts."""
+    """All users, with three calls for each. This suits callers that may only list users and parts."""
     users = {text(user, "{*}UserName"): user for user in server.iam_members("ListUsers", "Users")}
     names = [name for name, user in users.items() if text(user, "{*}Path") != PATH]
     attached = server.iam_members_of_users("ListAttachedUserPolicies", "AttachedPolicies", names)

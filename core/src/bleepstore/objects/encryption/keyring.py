@@ -2,7 +2,7 @@
 
 SSE-S3 and each KMS key have a series of data keys, the *generations*. The first write that needs a key
 creates it, so a store without encrypted objects has none. A key is wrapped by the KMS key, or by the root key
-if it belongs to SSE-S3 or the provider is ``local``. Without a root key it is stored unwrapped.
+if it belongs to SSE-S3 or the provider is ``local``. Without a root key, it is stored unwrapped.
 
 Three rules protect against mistakes in the configuration, and against damage:
 

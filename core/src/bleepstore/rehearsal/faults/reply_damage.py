@@ -28,7 +28,7 @@ async def damage_reply(matches: Iterable[Match], x: Exchange, reply: Reply) -> R
 def _damage(match: Match, x: Exchange, reply: Reply, taken: dict[str, int]) -> Reply:
     """A reply that ends before all offsets of the fault is not changed and not counted.
 
-    ``taken``: the offsets of the effects that the reply has already. Those of this fault are added.
+    ``taken``: the offsets of the effects that the reply has already. This fault adds its own.
     """
     fault = match.fault
     length = taken.get("truncate", body_length(x, reply))

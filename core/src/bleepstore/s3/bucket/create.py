@@ -1,9 +1,8 @@
 """CreateBucket.
 
-Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_CreateBucket.html
-If ``server.region`` is configured, all buckets are in this region, also after the operator changes the
-setting: replies name the region that signatures must contain. Otherwise the region of a bucket is that of its
-CreateBucket.
+Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_CreateBucket.html If ``server.region`` is
+configured, all buckets are in this region, also after the operator changes the setting: replies name the
+region that signatures must contain. Otherwise the region of a bucket comes from its CreateBucket.
 """
 
 from __future__ import annotations

@@ -43,8 +43,8 @@ depend on the time, and the authorizer of a plugin on anything."""
 END_TIMEOUT = 1.0
 """Seconds in which the client of an ended watch must read the rest of its reply."""
 BUFFER_BYTES = 8 * 1024
-"""Unsent bytes of a connection, in the process and again in the kernel, from which its listener waits. Also
-the size of one read: TLS passes a whole write to a buffer that its flow control does not count."""
+"""Unsent bytes of a connection, in the process and again in the kernel, from which its listener waits. It is
+also the size of a read: TLS passes a whole write to a buffer that its flow control does not count."""
 FULL_SOCKET_DELAYS = 0.001, 0.5
 """The first and the longest delay between two checks of a full socket, in seconds."""
 

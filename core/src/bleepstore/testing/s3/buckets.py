@@ -35,7 +35,7 @@ def session() -> boto3.session.Session:
 
 
 def connect(endpoint: str, target: Target, account: Account | None, **options: Any) -> Client:
-    """A client without retries. Without an account it does not sign its requests."""
+    """A client without retries. Without an account, it does not sign its requests."""
     defaults: dict[str, Any] = {
         "signature_version": "s3v4" if account else UNSIGNED,
         "retries": {"total_max_attempts": 1},

@@ -36,7 +36,7 @@ from bleepstore.upkeep.store_listing import readable_buckets
 PROGRESS_INTERVAL = 3.0
 """Seconds between two lines about a first scan."""
 CHECK_TIMEOUT = 2.0
-"""Seconds for which the check for problems waits for the first scan, so that a short one is no problem."""
+"""Seconds for which the check for problems waits for the first scan, so that a short one is not reported."""
 STALL_TIMEOUT = 120.0
 """Seconds without progress after which a scan is a problem."""
 NOT_MOUNTED = "The folder of this bucket is not mounted."

@@ -96,7 +96,7 @@ def _id_of(objects: Path, named: Sequence[Path] = ()) -> str:
 
 
 def _check_database(database: Path, trees: PageTrees, store: str) -> None:
-    """Raises CommandFailed if the database is that of another store. Damage changes only a few digits."""
+    """Raises CommandFailed if the database belongs to another store. Damage changes only a few digits."""
     for state in TableRows(trees, "state").rows():
         other = state["store_id"]
         if (

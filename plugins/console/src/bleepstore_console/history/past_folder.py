@@ -24,7 +24,7 @@ _LEFT = {
 
 
 def read_time(text: str) -> datetime:
-    """A time of a form, in the time zone of the server. Without one it is an hour ago."""
+    """A time of a form, in the time zone of the server. The default is an hour ago."""
     if not text:
         return (datetime.now() - timedelta(hours=1)).replace(second=0, microsecond=0).astimezone()
     try:

@@ -69,7 +69,7 @@ def _for_template(target: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def _without_html(answer: str) -> str:
-    """An answer ends with the beginning of the body. That of an error page is only markup."""
+    """An answer ends with the beginning of the body. The body of an error page is only markup."""
     return re.split(r": <(?:!doctype|html)", answer, maxsplit=1, flags=re.IGNORECASE)[0]
 
 

@@ -13,7 +13,7 @@ from bleepstore_console.visitor import Visitor
 
 @dataclass(frozen=True)
 class IamRights:
-    """``may("CreateUser")`` tells whether a page offers a change."""
+    """``may("CreateUser")`` decides whether a page offers a change."""
 
     actions: frozenset[str] | None
     """``None``: the server does not tell, so all changes are offered."""

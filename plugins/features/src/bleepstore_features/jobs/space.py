@@ -19,7 +19,7 @@ from bleepstore_features.jobs.state import BatchJob, job_reads
 
 MIB = 1024 * 1024
 MIN_BYTES, MAX_BYTES = MIB, 4096 * MIB
-"""The limit of an account is its quota, within these bounds. Without a quota it is the maximum."""
+"""The limit of an account is its quota, within these bounds. Without a quota, it is the maximum."""
 DELETION_BYTES = 8 * MIB
 """Jobs that delete objects can exceed the limit by this much."""
 MAX_ENDED_BYTES = 64 * MIB

@@ -1,7 +1,7 @@
 """Remembers the way back from an undo until it is finished.
 
 An undo that was stopped or killed is run again. The second run finds half of the objects changed, so the way
-back is that of the first. The bucket document ``unfinished-undos`` is a JSON list of :class:`Run`.
+back comes from the first. The bucket document ``unfinished-undos`` is a JSON list of :class:`Run`.
 """
 
 from __future__ import annotations

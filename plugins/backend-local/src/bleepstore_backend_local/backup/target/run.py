@@ -146,7 +146,7 @@ class Run:
             await list_sent_blobs(self._files, self._record)
 
     async def _send_ahead(self) -> None:
-        """A first upload can take days. Garbage that is held for so long would fill the disk."""
+        """A first upload can take days. Holding garbage that long would fill the disk."""
         for _ in range(MAX_PASSES):
             began = monotonic()
             await self._send_blobs(self._source.database)

@@ -15,7 +15,7 @@ def history_of(point: Point) -> tuple[str, int]:
 
 
 def day_of(point: Point) -> int:
-    """Days are those of UTC."""
+    """Days are in UTC."""
     return point.time // DAY
 
 
