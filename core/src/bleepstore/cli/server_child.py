@@ -13,6 +13,7 @@ import sys
 import threading
 from argparse import ArgumentParser
 from importlib import import_module
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from bleepstore.interprocess import system
@@ -54,7 +55,7 @@ def _remove_own_tmpdir() -> None:
 
     if folder := os.environ.get(_OWN_TMPDIR):
         with contextlib.suppress(PermissionError):  # on Windows, while a file in it is open
-            os.rename(folder, f"{folder}-ended")  # noqa: PTH104
+            Path(folder).rename(f"{folder}-ended")
             folder += "-ended"
         shutil.rmtree(folder, ignore_errors=True)
 
@@ -89,8 +90,6 @@ def main() -> int:
     threading.Thread(target=_exit_with_parent, args=(parent,), daemon=True).start()
     try:
         settings = _settings(*sent)
-        from pathlib import Path
-
         from bleepstore.app.discovery import discover
         from bleepstore.cli.options import add_store
         from bleepstore.server.logs import configure_command

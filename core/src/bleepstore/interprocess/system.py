@@ -121,6 +121,13 @@ def own_python() -> dict[str, Any]:
     return options
 
 
+def environment_without_secrets() -> dict[str, str]:
+    """The variables that a child needs to import our modules. All others can contain secrets."""
+    names = ("LD_LIBRARY_PATH", "PYTHONHOME", "PYTHONPYCACHEPREFIX", "PYTHONDONTWRITEBYTECODE")
+    inherited = {name: os.environ[name] for name in names if name in os.environ}
+    return inherited | {"PYTHONPATH": os.pathsep.join(filter(None, sys.path))}
+
+
 def release_current_folder(other: Path) -> None:
     """Change to another folder if the system would refuse to delete the current one."""
     if _IS_WINDOWS:
@@ -221,15 +228,6 @@ def command_line(words: Iterable[str]) -> str:
         return f'"{word}"' if is_plain and shlex.quote(word) != word else shlex.quote(word)
 
     return " ".join(map(quoted, words))
-
-
-def variable_for_command(name: str, value: str) -> str:
-    """The text before a command that gives it a variable. On Windows it is for PowerShell."""
-    import shlex
-
-    if _IS_WINDOWS:
-        return "$env:{}='{}'; ".format(name, value.replace("'", "''"))
-    return f"{name}={shlex.quote(value)} "
 
 
 def is_writable(file: int) -> bool:

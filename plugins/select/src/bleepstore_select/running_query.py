@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import json
 import logging
-import os
 import socket
 import subprocess
 import sys
@@ -17,6 +16,7 @@ from contextlib import ExitStack, aclosing, suppress
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
+from bleepstore.interprocess.system import environment_without_secrets
 from bleepstore.objects.store import CHANGED
 from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.storage.processor_count import processors
@@ -34,8 +34,6 @@ MIN_UNREAD = 1.0
 MAX_THREADS = 4
 """Maximum threads of one query, unless ``threads`` is set."""
 SOCKET_BUFFER = 4 * 1024 * 1024
-INHERITED = ("LD_LIBRARY_PATH", "PYTHONHOME", "PYTHONPYCACHEPREFIX", "PYTHONDONTWRITEBYTECODE")
-"""The only variables that the query process gets. Others can contain the secrets of the server."""
 
 
 class SelectError(S3Error):
@@ -160,7 +158,6 @@ class RunningQuery:
         settings, descriptors = self._settings, (reads.fileno(), results.fileno())
         numbers = (*descriptors, self._x.loaded_object.size, len(self._x.document))
         limits = (settings.memory, settings.record_bytes, settings.threads or min(processors(), MAX_THREADS))
-        environment = {name: os.environ[name] for name in INHERITED if name in os.environ}
         with reads, results:
             return subprocess.Popen(  # noqa: S603 - the arguments are numbers
                 [sys.executable, "-P", "-m", "bleepstore_select.query_process"]
@@ -168,7 +165,7 @@ class RunningQuery:
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 pass_fds=descriptors,
-                env=environment | {"PYTHONPATH": os.pathsep.join(filter(None, sys.path))},
+                env=environment_without_secrets(),
                 process_group=0,  # not a session: Linux can give each session an equal share of the time
             )
 

@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import signal
 import socket
 import subprocess
 import sys
 from collections.abc import AsyncIterable
 
+from bleepstore.interprocess.system import environment_without_secrets
+
 from bleepstore_console.converters.child import REPLY, REQUEST
 
-INHERITED = ("LD_LIBRARY_PATH", "PYTHONHOME", "PYTHONPYCACHEPREFIX", "PYTHONDONTWRITEBYTECODE")
-"""The only variables that the child gets. Others can contain the secrets of the server."""
 MAX_RESULT = 4 * 1024 * 1024
 """Bytes."""
 
@@ -22,7 +21,6 @@ class ConverterProcess:
     """Runs a module that calls ``serve``. Its methods raise OSError if the process has ended."""
 
     def __init__(self, module: str) -> None:
-        environment = {name: os.environ[name] for name in INHERITED if name in os.environ}
         self._socket, childs_end = socket.socketpair()
         self._socket.setblocking(False)
         try:
@@ -31,7 +29,7 @@ class ConverterProcess:
                 stdin=childs_end.fileno(),
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.PIPE,
-                env=environment | {"PYTHONPATH": os.pathsep.join(filter(None, sys.path))},
+                env=environment_without_secrets(),
                 process_group=0,  # Ctrl-C is for the server
             )
         except OSError:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import shlex
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -50,10 +51,9 @@ class KeyFiles:
     @property
     def variables(self) -> str:
         """The beginning of a command line that finds the files."""
-        return "".join(
-            system.variable_for_command(f"BLEEPSTORE_{name.replace('.', '_').upper()}", str(self.paths[name]))
-            for name in self._to_set
-        )
+        values = {f"BLEEPSTORE_{one.replace('.', '_').upper()}": str(self.paths[one]) for one in self._to_set}
+        for_unix = "".join(f"{name}={shlex.quote(value)} " for name, value in values.items())
+        return "".join(f"{line}; " for line in system.powershell_lines(values)) or for_unix
 
     def write(self) -> None:
         """Raises CommandFailed, OSError."""
