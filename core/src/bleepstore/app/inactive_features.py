@@ -5,10 +5,7 @@ The kernel finds the use itself, because the code of the feature can be missing.
 
 from __future__ import annotations
 
-import asyncio
-import os
 from collections.abc import Sequence
-from contextlib import suppress
 
 from bleepstore.exchange import Services
 from bleepstore.metadata.bucket_copies import HIDDEN, MAX_SNAPSHOTS
@@ -17,7 +14,7 @@ from bleepstore.monitoring.failing_work import FailingWork
 from bleepstore.optional.parts import Part
 from bleepstore.problems import Problem
 from bleepstore.upkeep.store_listing import all_buckets
-from bleepstore.upkeep.used_documents import NAMED_BUCKETS, buckets_with
+from bleepstore.upkeep.used_documents import NAMED_BUCKETS, buckets_with, has_files
 
 NAMED_JOBS = 5
 ACCESS_LOG = "access-log"
@@ -61,7 +58,7 @@ async def _uses(part: Part, services: Services) -> str:
     if buckets and part.name == "lifecycle":
         buckets = await _expiring_buckets(services)
     uses = [f"buckets that use it: {buckets}"] if buckets else []
-    if part.name == "access_log" and await _has_lines(services):
+    if part.name == "access_log" and await has_files(services, ACCESS_LOG):
         uses.insert(0, f"undelivered lines in {ACCESS_LOG}/ next to the database")
     return " and ".join(uses)
 
@@ -101,10 +98,3 @@ async def _expiring_buckets(services: Services) -> str:
                 return f"{', '.join(names)} and others"
             names.append(bucket.name)
     return ", ".join(names)
-
-
-async def _has_lines(services: Services) -> bool:
-    with suppress(FileNotFoundError, NotADirectoryError):
-        if services.directory is not None:
-            return bool(await asyncio.to_thread(os.listdir, services.directory / ACCESS_LOG))
-    return False

@@ -70,7 +70,7 @@ def _text(entries: Iterable[Entry]) -> str:
             clock, offset = local_second(now)
         if who.access_key != last_key or address != last_address:
             last_key, last_address = who.access_key, address
-            client = f"user={quoted(_user(who))} from={quoted(address)}"
+            client = f"user={quoted(user_name(who))} from={quoted(address)}"
         ms = int(10_000 * seconds) / 10 if seconds < 0.1 else int(1000 * seconds)
         name = bucket or "" if key is None else f"{bucket}/{key}"
         line = (
@@ -118,7 +118,7 @@ def _json_text(entries: Iterable[Entry]) -> str:
             clock = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(now))
         if who.access_key != last_key or address != last_address:
             last_key, last_address = who.access_key, address
-            user, client = quoted(_user(who)), quoted(address)
+            user, client = quoted(user_name(who)), quoted(address)
         ms = int(10_000 * seconds) / 10 if seconds < 0.1 else int(1000 * seconds)
         session = "" if who.session is None else f', "session": {quoted(who.session.name)}'
         lines.append(
@@ -132,7 +132,7 @@ def _json_text(entries: Iterable[Entry]) -> str:
     return "\n".join(lines)
 
 
-def _user(identity: Identity) -> str:
+def user_name(identity: Identity) -> str:
     """The name of the user, or of the account if its own key signed, or ``-`` without a signature."""
     if identity.user is not None:
         return identity.user.name

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from bleepstore.access import Identity
 from bleepstore.exchange import Exchange, Services
 from bleepstore.monitoring.reply_batches import CONSOLE
 
@@ -20,10 +19,3 @@ def is_of_test(x: Exchange) -> bool:
         and headers.get(OWN_HEADER) != "own"
         and headers.get("user-agent") != CONSOLE
     )
-
-
-def user_name(identity: Identity) -> str:
-    """The name of the user, or of the account if its own key signed, or ``-`` without a signature."""
-    if identity.user is not None:
-        return identity.user.name
-    return "-" if identity.account is None else identity.account.display_name

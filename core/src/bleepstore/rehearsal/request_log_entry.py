@@ -13,8 +13,8 @@ from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.address import parse_copy_source
 from bleepstore.http.cycle import RequestCycle
 from bleepstore.http.reply_writer import ReplyWriter
+from bleepstore.monitoring.access_log import user_name
 from bleepstore.monitoring.link_secrets import redacted
-from bleepstore.rehearsal.client_requests import user_name
 
 MAX_TEXT = 1024
 """Characters that are kept of a text that the client chooses. No valid key is longer."""

@@ -1,10 +1,12 @@
-"""Finds the buckets that have a document, so that a feature is imported only if a store uses it."""
+"""Finds the bucket documents and files of a feature, so that it is imported only if a store uses it."""
 
 from __future__ import annotations
 
 import asyncio
+import os
 from collections import Counter
 from collections.abc import Collection
+from contextlib import suppress
 from time import monotonic
 
 from bleepstore.exchange import Services
@@ -57,3 +59,11 @@ async def buckets_with(services: Services, documents: Collection[str]) -> str:
 async def wait_until_used(services: Services, documents: Collection[str]) -> None:
     while not await buckets_with(services, documents):  # noqa: ASYNC110 - other processes change buckets
         await asyncio.sleep(POLL_INTERVAL)
+
+
+async def has_files(services: Services, folder: str) -> bool:
+    """Whether a folder next to the database has files."""
+    with suppress(FileNotFoundError, NotADirectoryError):
+        if services.directory is not None:
+            return bool(await asyncio.to_thread(os.listdir, services.directory / folder))
+    return False

@@ -9,10 +9,10 @@ tags and the ACL of the old one::
 
 from __future__ import annotations
 
-from bleepstore.metadata import BucketRecord, ObjectRecord, Reason, Refused, Reserved
+from bleepstore.metadata import BucketRecord, ObjectRecord, Reason, Refused
 from bleepstore.metadata._file_commands import ReserveRename
 from bleepstore.metadata.rename_commands import RenameObject
-from bleepstore.objects.gateway.engines import attempts, blob_of
+from bleepstore.objects.gateway.engines import blob_of
 from bleepstore.objects.gateway.rename_resolution import (
     commit_rename,
     give_up,
@@ -60,11 +60,12 @@ class Rename:
 
     async def _attempt(self, fingerprint: str, copy: NativeStaged | None) -> bool:
         """Returns ``False`` if the file must be copied."""
-        gateway, bucket = self._gateway, self._command.bucket
-        first, second = sorted((self._command.source, self._command.key))
+        gateway, command, bucket = self._gateway, self._command, self._command.bucket
+        keys = (command.source, command.key)
+        first, second = sorted(keys)
         async with gateway.keys.hold((bucket, first)), gateway.keys.hold((bucket, second)):
             with gateway.acting() as reservation:
-                expected = await self._reserve(reservation, fingerprint)
+                expected = await gateway.reserve(ReserveRename, reservation, fingerprint, command, *keys)
                 if expected is None:
                     return True
                 try:
@@ -72,25 +73,6 @@ class Rename:
                 except FAULTS:
                     await self._resolve(reservation)
                     raise
-
-    async def _reserve(self, reservation: str, fingerprint: str) -> Reserved | None:
-        command = self._command
-        async for last in attempts():
-            try:
-                expected: Reserved | None = await self._engines.apply(
-                    ReserveRename,
-                    reservation=reservation,
-                    holder=self._engines.metadata.holder,
-                    fingerprint=fingerprint,
-                    command=command,
-                )
-                return expected
-            except Refused as refused:
-                if refused.reason is not Reason.HELD or last:
-                    raise
-            for key in (command.source, command.key):
-                await self._gateway.settle(command.bucket, key)
-        raise AssertionError("unreachable")
 
     async def _change(self, reservation: str, expect: str, copy: NativeStaged | None) -> bool:
         try:

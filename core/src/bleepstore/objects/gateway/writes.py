@@ -262,24 +262,27 @@ class Gateway:
     async def _reserve(
         self, reservation: str, fingerprint: str, command: CommitObject | CompleteUpload | DeleteObject
     ) -> Reserved:
-        """Wait for other writes of the key, check the preconditions, and record the intent.
+        expected: Reserved = await self.reserve(Reserve, reservation, fingerprint, command, command.key)
+        return expected
+
+    async def reserve(
+        self, kind: type[Any], reservation: str, fingerprint: str, command: Any, *keys: str
+    ) -> Any:
+        """Wait for other writes of the keys, check the preconditions of a command, and record the intent.
 
         Raises Refused, Unavailable.
         """
+        holder = self.engines.metadata.holder
         async for last in attempts():
             try:
-                expected: Reserved = await self.engines.apply(
-                    Reserve,
-                    reservation=reservation,
-                    holder=self.engines.metadata.holder,
-                    fingerprint=fingerprint,
-                    command=command,
+                return await self.engines.apply(
+                    kind, reservation=reservation, holder=holder, fingerprint=fingerprint, command=command
                 )
-                return expected
             except Refused as refused:
                 if refused.reason is not Reason.HELD or last:
                     raise
-            await self.settle(command.bucket, command.key)
+            for key in keys:
+                await self.settle(command.bucket, key)
         raise AssertionError("unreachable")
 
     async def settle(self, bucket: int, key: str) -> Intent | None:

@@ -9,7 +9,7 @@ from random import Random
 from bleepstore.exchange import Exchange, Services
 from bleepstore.http.cycle import ClientGone
 from bleepstore.http.wildcards import Wildcard
-from bleepstore.rehearsal.client_requests import user_name
+from bleepstore.monitoring.access_log import user_name
 from bleepstore.rehearsal.faults.fault import WITH_PREFIX, Fault
 from bleepstore.rehearsal.faults.message_bodies import has_hung_up
 from bleepstore.rehearsal.request_log import RequestLog

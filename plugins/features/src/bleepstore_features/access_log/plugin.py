@@ -6,7 +6,6 @@ The first logged request imports the collector, and the first file with lines im
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import Iterable
 from contextlib import suppress
 from functools import cached_property
@@ -17,6 +16,7 @@ from bleepstore.app.feature import Feature
 from bleepstore.exchange import EndedReply, ReplyObserver, Services
 from bleepstore.metadata import MetadataBusy, MetadataUnavailable
 from bleepstore.plugin import BackgroundTask, Context, hookimpl
+from bleepstore.upkeep.used_documents import has_files
 
 from bleepstore_features.access_log import FOLDER, LOGGING, POLL_INTERVAL
 
@@ -99,20 +99,13 @@ class Observer:
 async def _deliver(services: Services) -> None:
     """Lines of an earlier run are delivered at once, and new lines at the end of their interval."""
     interval, due_at = services.settings.bucket_logging.interval / 1000, monotonic()
-    while not await _has_files(services):
+    while not await has_files(services, FOLDER):
         if due_at <= monotonic():
             due_at = monotonic() + interval
         await asyncio.sleep(min(POLL_INTERVAL, interval))
     from bleepstore_features.access_log.task import run
 
     await run(services, due_at)
-
-
-async def _has_files(services: Services) -> bool:
-    with suppress(FileNotFoundError, NotADirectoryError):
-        if services.directory is not None:
-            return bool(await asyncio.to_thread(os.listdir, services.directory / FOLDER))
-    return False
 
 
 plugin = AccessLogPlugin()
