@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 from bleepstore.cli.main import parser_of
 from bleepstore.monitoring.printed_commands import PrintedCommands
+from built_in_operations import FEATURES
 
 ROOT = Path(__file__).parents[3]
 COMMANDS = PrintedCommands(directory="/data", config="/etc/b.yaml")
@@ -65,3 +66,17 @@ def test_commands_of_all_remedies_are_complete():
     faults = {(name, written): fault(parser, written) for name, written in commands}
     report = "\n".join(f"{name}: {written}: {text}" for (name, written), text in faults.items() if text)
     assert not report, report
+
+
+def actions(parser: ArgumentParser) -> list[ArgumentParser]:
+    return [action for child in parser.subcommands.values() for action in actions(child)] or [parser]
+
+
+@pytest.mark.ci
+def test_commands_of_features_get_and_accept_config_and_endpoint():
+    commands, parser = PrintedCommands(config="b.yaml", endpoint="http://b"), parser_of(None)
+    names = {spec.parent or spec.name for feature in FEATURES for spec in feature.commands}
+    assert {"admin", "undo"} < names
+    for action in (action for name in names for action in actions(parser.subcommands[name])):
+        assert commands.complete(f"`{action.prog}`").endswith(" --config b.yaml --endpoint http://b`")
+        assert {"--config", "--endpoint"} <= action._option_string_actions.keys(), action.prog

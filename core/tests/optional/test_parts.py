@@ -13,6 +13,8 @@ from bleepstore.s3 import control
 from bleepstore.s3.unimplemented import FALLBACK_ROWS, not_implemented
 from bleepstore.settings import Settings
 
+from tests.support.repository import ROOT
+
 POINTS = {point.name: point for point in entry_points(group="bleepstore")}
 SECTIONS = {
     "storage_backends": "storage.",
@@ -65,3 +67,10 @@ def test_fallback_rows_of_s3_control_are_those_of_jobs():
         return [(row.path, replace(row.operation, handler=None)) for row in rows]
 
     assert routes(control.FALLBACK_ROWS) == routes(ROWS)
+
+
+@pytest.mark.ci
+def test_manual_lists_each_feature():
+    section = (ROOT / "docs/operate/configuration.md").read_text().partition("## Disable features")[2]
+    names = re.findall(r"^\| `(\w+)` \|", section.partition("\n#")[0], re.MULTILINE)
+    assert set(names) == {"rehearsal", *(part.name for part in FEATURES)}

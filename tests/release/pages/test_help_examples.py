@@ -4,6 +4,7 @@ import json
 from contextlib import closing
 
 import pytest
+from bleepstore.optional.parts import FEATURES
 
 from tests.release.pages.help_examples import PROGRAMS, Shell, parsers, runnable
 from tests.support.accounts import FIRST
@@ -18,18 +19,25 @@ from tests.support.warm_program import warm_program
 
 SERVERS = {"serve": "Ctrl-C", "server": "API: ", "console": "Ctrl-C", "trace": "Ctrl-C"}
 """Commands that do not end, and their output when they work."""
-WITH_SERVER = (
-    *("status", "health", "config", "plugins", "plugin", "completion", "presign", "find", "sql", "mv"),
-    *("user add", "user list", "user key", "user session", "admin", "user remove"),
-    *("replication add", "replication status", "replication check", "replication remove"),
-    *("snapshot add", "snapshot list", "fork", "snapshot remove"),
-    *("lifecycle", "events", "alerts", "batch", "undo", "conformance", "key", "rekey"),
-    *("scrub", "backup", "restore", "backups", "export", "import"),
-    "disks",
-)
-"""The commands run in this order."""
 WITHOUT_SERVER = ("compact", "salvage")
 OBJECTS = ("photos/2026/cat.jpg", "photos/drafts/a.jpg", "photos/tmp/a", "contracts/2026/a.pdf")
+
+
+def actions_of(feature):
+    """Return its actions with ``add`` first and ``remove`` last, except those of ``admin``."""
+    actions = runnable(*(name for name in parsers() if name in feature.commands and " " not in name))
+    return sorted(actions, key=lambda name: name.endswith(" remove") - name.endswith(" add"))
+
+
+def with_server():
+    """Return the commands that need a running server, in the order in which they run."""
+    return (
+        *("status", "health", "config", "plugins", "plugin", "completion", "presign", "find", "sql", "mv"),
+        *("user add", "user list", "user key", "user session", "admin", "user remove"),
+        *(action for feature in FEATURES for action in actions_of(feature)),
+        *("alerts", "conformance", "key", "rekey"),
+        *("scrub", "backup", "restore", "backups", "export", "import", "disks"),
+    )
 
 
 def test_help_of_every_command_and_action_ends_with_an_example():
@@ -38,7 +46,7 @@ def test_help_of_every_command_and_action_ends_with_an_example():
 
 
 def test_every_example_is_in_the_help_of_a_command_that_a_test_runs():
-    tested = runnable(*SERVERS, *WITH_SERVER, *WITHOUT_SERVER, "rescan", "cluster")
+    tested = runnable(*SERVERS, *with_server(), *WITHOUT_SERVER, "rescan", "cluster")
     shown = {example for name in tested for example in parsers()[name].examples}
     assert shown == {example for parser in parsers().values() for example in parser.known_examples}
 
@@ -121,7 +129,7 @@ def test_examples_for_a_store_work(tmp_path, programs):
             replaced |= {"--at 2h": "--number 1", " 7 --key-file": " 1 --key-file"}
             key_file(tmp_path / "backup.key")
             shell = Shell(tmp_path, variables, replaced, programs)
-            for command in runnable(*WITH_SERVER):
+            for command in runnable(*with_server()):
                 prepare(server, shell, command)
                 shell.run(command)
             for example in (parsers()["console"].examples[0], *parsers()["trace"].examples):

@@ -17,6 +17,7 @@ from itertools import pairwise, takewhile
 from pathlib import Path
 
 from bleepstore.interprocess.system import command_line
+from bleepstore.optional.parts import FEATURES
 from bleepstore.problems import BackupRun
 from bleepstore.settings import Settings
 
@@ -32,10 +33,7 @@ STORE_COMMANDS = {
     "backups remove": 2,
 }
 """The commands whose first argument is the data directory, each with its number of further arguments."""
-SERVER_COMMANDS = (
-    *("admin", "alerts", "batch", "events", "fork", "lifecycle"),
-    *("replication", "snapshot", "trace", "undo", "user"),
-)
+SERVER_COMMANDS = {"admin", "alerts", "trace", "user"}.union(*(part.commands for part in FEATURES))
 """The commands that connect to a running server. They have ``--config`` and ``--endpoint``."""
 _WITH_KEY = ("backup", "backups", "restore", "salvage")
 """They need the key of the backups if an argument is a URL."""

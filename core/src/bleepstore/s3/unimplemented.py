@@ -128,8 +128,7 @@ _ROWS = (
     # Of one object.
     row("GetObjectTorrent", "GET", OBJECT, "torrent", right=READ),
     row("RestoreObject", "POST", OBJECT, "restore"),
-)
-FALLBACK_ROWS = (
+    # Features and S3 Select.
     row("GetBucketAnalyticsConfiguration", "GET", BUCKET, "analytics", "id"),
     row("ListBucketAnalyticsConfigurations", "GET", BUCKET, "analytics"),
     row("PutBucketAnalyticsConfiguration", "PUT", BUCKET, "analytics"),
@@ -165,8 +164,9 @@ FALLBACK_ROWS = (
     row("DeleteBucketWebsite", "DELETE", BUCKET, "website"),
     row("SelectObjectContent", "POST", OBJECT, "select", right=READ, action="GetObject"),
 )
+ROWS = tuple(replace(row, handler=UNCONFIGURED.get(row.name)) for row in _ROWS)
+FALLBACK_ROWS = tuple(row for row in ROWS if part_with("subresources", row.query[0]))
 """The operations of :mod:`bleepstore.optional.parts`."""
-ROWS = (*(replace(row, handler=UNCONFIGURED.get(row.name)) for row in _ROWS), *FALLBACK_ROWS)
 
 
 def not_implemented(operation: Operation) -> S3Error:

@@ -20,7 +20,7 @@ OWN_SERVICE = "bleepstore:"
 """The prefix of the actions that S3 does not have. A bucket policy can only deny them, with ``*`` or
 ``NotAction``. Otherwise ``s3:PutBucketPolicy`` would include them."""
 SNAPSHOT_REMOVAL = "bleepstore:DeleteSnapshot"
-_NAMES = """
+BUCKET_POLICY_NAMES = """
 AbortMultipartUpload BypassGovernanceRetention CreateBucketMetadataTableConfiguration CreateSession
 DeleteBucket DeleteBucketMetadataTableConfiguration DeleteBucketPolicy DeleteBucketWebsite DeleteObject
 DeleteObjectAnnotation DeleteObjectTagging DeleteObjectVersion DeleteObjectVersionTagging
@@ -46,10 +46,11 @@ ReplicateObject ReplicateTags RestoreObject TagResource UntagResource
 UpdateBucketMetadataInventoryTableConfiguration UpdateBucketMetadataJournalTableConfiguration
 UpdateObjectEncryption
 """
+"""AWS has CreateSession in the service ``s3express``."""
 
 LISTEN = "s3:ListenBucketNotification"
 """The right to watch the events of a bucket. AWS does not have it. ``s3:List*`` includes it."""
-ACTIONS = frozenset({LISTEN.lower(), *(f"s3:{name.lower()}" for name in _NAMES.split())})
+ACTIONS = frozenset({LISTEN.lower(), *(f"s3:{name.lower()}" for name in BUCKET_POLICY_NAMES.split())})
 """The names are in lower case, because IAM ignores the case of actions."""
 _WITHOUT_THE_WORD = frozenset(
     {

@@ -14,8 +14,8 @@ Example::
 This creates GetBucketRequestPayment and PutBucketRequestPayment with their rows. To generate the shape, add
 its document to ``tools/xml_shapes.py`` and run ``make schemas``. Then add the declaration to
 ``CONFIGURATIONS`` in :mod:`bleepstore.s3.table` or in ``operations.py`` of its feature. Remove its rows from
-:mod:`bleepstore.s3.unimplemented`, or for a feature move them to ``FALLBACK_ROWS``. Describe both operations
-in ``specs/s3-bucket-operations.md``. Other code reads the document with :meth:`Configuration.stored`.
+:mod:`bleepstore.s3.unimplemented`, unless it belongs to a feature. Describe both operations in
+``specs/s3-bucket-operations.md``. Other code reads the document with :meth:`Configuration.stored`.
 """
 
 from __future__ import annotations
