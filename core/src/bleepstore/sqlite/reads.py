@@ -156,7 +156,7 @@ class SqliteReads(MetadataEngine):
         return await self._reader.long(lambda db: [_usage(db, owner, bucket) for owner, bucket in holders])
 
     async def quotas(self, bucket: BucketRecord) -> Sequence[Usage]:
-        """Without a quota this is a point read."""
+        """This is a point read if there is no quota."""
         if not self._reader.has_quota(bucket.owner, bucket.id):
             return ()
         return await super().quotas(bucket)

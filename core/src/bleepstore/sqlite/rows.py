@@ -93,7 +93,7 @@ HIDDEN_NULL = f"""
 PART_COLUMNS = "number, size, etag, modified, checksum"
 KEY_COLUMNS = "id, kms_key, generation, provider, provider_key, wrapped"
 KEY_CHECKSUM = "key-checksum/"
-"""With the id of a data key: the name of the note with its :func:`key_checksum`."""
+"""The note with a data key's :func:`key_checksum` is named by this prefix and the key's id."""
 GARBAGE_COLUMNS = "seq, blob, token, handle, bucket, key"
 INTENT_COLUMNS = (
     "i.reservation, i.bucket_id, b.name, i.key, i.holder, i.fingerprint, i.token, i.seq, i.at, i.command"

@@ -68,7 +68,7 @@ def age_bucket(transaction: Transaction, command: AgeBucket) -> None:
 
 
 def _record_write_times(db: sqlite3.Connection, bucket: int) -> None:
-    """Without a row, undo reads the time in the name of the blob, which other buckets may share."""
+    """If a version has no row, undo reads the time in its blob's name, which other buckets may share."""
     for table in ("current", "history"):
         query = f"SELECT key, seq, modified, blob FROM {table} WHERE bucket_id = ? AND blob IS NOT NULL"
         db.executemany(

@@ -167,7 +167,7 @@ class CopyRepair:
         self._db.execute("DELETE FROM buckets WHERE id = ?", (bucket,))
 
     def _add_source(self, snapshot: Row) -> None:
-        """Without a source, the account that creates a bucket with this name would get the snapshot."""
+        """If it were missing, an account that creates a bucket with this name would get the snapshot."""
         rows, (source, _, name) = self._rows, snapshot["name"].partition(HIDDEN)
         while rows.exists("buckets WHERE name = ? AND owner != ?", source, snapshot["owner"]):
             source = f"{source[:40]}-{snapshot['id']}"
