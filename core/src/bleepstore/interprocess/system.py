@@ -378,7 +378,7 @@ def loop_factory() -> Callable[[], asyncio.AbstractEventLoop] | None:
 
 
 class _WindowsSelector(selectors.SelectSelector):
-    """Python's ``select`` fails for more than 512 sockets. That of Winsock takes lists of any length."""
+    """Python's ``select`` fails for more than 512 sockets. Winsock's takes lists of any length."""
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
         from ctypes import c_long, c_size_t
@@ -430,7 +430,7 @@ async def listen_privately(
 async def connect_privately(
     path: Path, address: contextlib.AbstractContextManager[str], protocol: Callable[[], _P]
 ) -> _P:
-    """Connect to :func:`listen_privately`. ``address`` is that of a Unix socket. Raises OSError."""
+    """Connect to :func:`listen_privately`. ``address`` names a Unix socket. Raises OSError."""
     import asyncio
 
     if _IS_WINDOWS:

@@ -36,7 +36,7 @@ STORE_COMMANDS = {
 SERVER_COMMANDS = {"admin", "alerts", "trace", "user"}.union(*(part.commands for part in FEATURES))
 """The commands that connect to a running server. They have ``--config`` and ``--endpoint``."""
 _WITH_KEY = ("backup", "backups", "restore", "salvage")
-"""They need the key of the backups if an argument is a URL."""
+"""These commands need the key of the backups if an argument is a URL."""
 _ADDRESS = ("server.host", "server.port", "server.tls.certificate")
 _COMMAND = rf"`{PROGRAM} ([^`]+)`"
 
@@ -66,7 +66,7 @@ class PrintedCommands:
     def of(
         cls, settings: Settings, runs: Iterable[BackupRun] = (), url: str = "", key_file: Path | None = None
     ) -> PrintedCommands:
-        """``runs``: the recorded backups of this node. The others are from the command line."""
+        """``runs``: the recorded backups of this node. ``url`` and ``key_file`` are from the command line."""
         file = settings.server.configuration_file
         sources = (settings.sources[name] for name in _ADDRESS if name in settings.sources)
         is_in_file = all(source != "command line" and source not in os.environ for source in sources)

@@ -237,7 +237,7 @@ class StagedBlob(ABC):
         """
 
     async def write_unverified(self, data: bytes, verify: Callable[[], None]) -> None:
-        """Replace :meth:`write` in a backend that saves time if one thread hashes and writes a piece.
+        """Write like :meth:`write`, in a backend that saves time if one thread hashes and writes a piece.
 
         Call ``verify`` in a thread, after that of the previous piece has returned. If it raises an error,
         this or the next call must raise it, and nothing is published. Since API 2.5.

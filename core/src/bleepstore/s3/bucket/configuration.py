@@ -109,7 +109,7 @@ class Configuration:
         return Reply(status=self.put_status)
 
     async def delete(self, x: Exchange) -> Reply:
-        """The status is 204 also if there was no document."""
+        """The status is 204 even if there was no document."""
         await put_bucket_document(x, self.name, None)
         return Reply(status=204)
 

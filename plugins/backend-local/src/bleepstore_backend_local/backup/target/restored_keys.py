@@ -98,7 +98,7 @@ class KeyFiles:
             self.settings = with_file(path)
 
     def _places(self, ending: str, inside: str) -> Iterator[Path]:
-        """Next to the directory, unless it is a volume: a container loses the files outside of it."""
+        """Prefer a place next to the directory. A volume differs: a container loses files outside of it."""
         directory, numbered = self._directory, f"backup-{self._point.number}.{ending}"
         if directory.name and directory.stat().st_dev == directory.parent.stat().st_dev:
             yield from (directory.with_name(f"{directory.name}.{name}") for name in (ending, numbered))
