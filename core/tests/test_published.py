@@ -1,6 +1,5 @@
 """What plugins depend on: the page that is made from it, and the snapshot that it is compared with."""
 
-import copy
 import json
 import re
 import subprocess
@@ -47,6 +46,11 @@ def plugin_api(api_snapshot: ModuleType) -> Iterator[ModuleType]:
 
 
 @pytest.fixture(scope="module")
+def reference(plugin_api: ModuleType) -> str:
+    return plugin_api.reference()
+
+
+@pytest.fixture(scope="module")
 def now(api_snapshot: ModuleType) -> Tree:
     """The snapshot of the sources."""
     return api_snapshot.snapshot()
@@ -58,6 +62,11 @@ def recorded(api_snapshot: ModuleType) -> Tree:
     return json.loads(api_snapshot.SNAPSHOT.read_text(encoding="utf-8"))
 
 
+def copy_of(tree: Tree) -> Tree:
+    """It is several times as fast as ``copy.deepcopy``."""
+    return json.loads(json.dumps(tree))
+
+
 # --- the page ---------------------------------------------------------------------------------------
 
 
@@ -66,25 +75,23 @@ def test_plugin_api_page_is_up_to_date(plugin_api):
     assert plugin_api.with_published(plugin_api.with_hooks(text)) == text, "run make schemas"
 
 
-def test_plugin_reference_is_up_to_date(plugin_api):
-    assert plugin_api.REFERENCE.read_text(encoding="utf-8") == plugin_api.reference(), "run make schemas"
+def test_plugin_reference_is_up_to_date(plugin_api, reference):
+    assert plugin_api.REFERENCE.read_text(encoding="utf-8") == reference, "run make schemas"
 
 
-def test_everything_that_is_implemented_is_in_the_reference(plugin_api):
-    text = plugin_api.reference()
+def test_everything_that_is_implemented_is_in_the_reference(reference):
     for name in IMPLEMENTED:
-        assert f"\n### `{name}`" in text
+        assert f"\n### `{name}`" in reference
     for method in ("async def stage_upload(", "async def publish(", "async def abandoned("):
-        assert method in text
-    assert "``" not in text.replace("```", "")
-    assert not [line for line in text.splitlines() if ":class:" in line or ":meth:" in line]
+        assert method in reference
+    assert "``" not in reference.replace("```", "")
+    assert not [line for line in reference.splitlines() if ":class:" in line or ":meth:" in line]
 
 
-def test_reference_names_modules_as_plugins_import_them(plugin_api):
-    text = plugin_api.reference()
-    assert "(`bleepstore.metadata.commands`)" in text
-    assert "(see `bleepstore.storage.threads`)" in text
-    assert not re.findall(r"`\w+\.py`", text)
+def test_reference_names_modules_as_plugins_import_them(reference):
+    assert "(`bleepstore.metadata.commands`)" in reference
+    assert "(see `bleepstore.storage.threads`)" in reference
+    assert not re.findall(r"`\w+\.py`", reference)
 
 
 def test_a_hook_without_a_heading_is_an_error(plugin_api):
@@ -207,7 +214,7 @@ STAT, VERIFY = ("storage.native", "NativeBackend", "stat"), (BACKEND, "StorageBa
     ],
 )  # fmt: skip
 def test_incompatible_api_change_is_reported_in_one_line(api_snapshot, now, changed, told):
-    new = copy.deepcopy(now)
+    new = copy_of(now)
     changed(new["modules"])
     (line,) = api_snapshot.incompatible(now, new)
     assert told in line
@@ -224,7 +231,7 @@ def test_incompatible_api_change_is_reported_in_one_line(api_snapshot, now, chan
     ids=["a field with a default", "an argument of a hook", "a method with a default", "a class"],
 )
 def test_additions_to_the_api_are_compatible(api_snapshot, now, changed):
-    new = copy.deepcopy(now)
+    new = copy_of(now)
     changed(new["modules"])
     assert new != now
     assert api_snapshot.incompatible(now, new) == []
@@ -233,7 +240,7 @@ def test_additions_to_the_api_are_compatible(api_snapshot, now, changed):
 def test_a_snapshot_that_breaks_plugins_is_written_with_another_major_version_only(
     api_snapshot, now, tmp_path, monkeypatch, capsys
 ):
-    old = copy.deepcopy(now)
+    old = copy_of(now)
     old["modules"][BACKEND]["members"]["Gone"] = old["modules"][BACKEND]["members"]["Blob"]
     path = tmp_path / "snapshot.json"
     path.write_text(api_snapshot.dump(old))

@@ -105,6 +105,7 @@ def outcome(run, template, tmp_path, monkeypatch):
     return outcome
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("name", COMMANDS)
 def test_command_uses_data_dir_like_its_argument(outcome, name):
     words, others = name.split(), COMMANDS[name]

@@ -52,6 +52,7 @@ def test_default_distributions_are_imported_without_the_names_of_unix():
     assert result["plugins"] > len(DEFAULT_PLUGINS)
 
 
+@pytest.mark.ci
 def test_no_further_module_asks_for_the_system():
     """Put a call that differs into ``storage.disk_files`` or ``interprocess.system``."""
     asking = {

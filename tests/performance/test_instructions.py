@@ -9,6 +9,7 @@ from tests.performance import instructions
 from tests.support.repository import ROOT
 
 
+@pytest.mark.full
 def test_server_answers_each_case_while_its_clock_stands_still(tmp_path, monkeypatch):
     monkeypatch.setattr(instructions, "QUIET_TIME", 0.001)
     with instructions.running({}, tmp_path / "server", None) as server:

@@ -207,6 +207,7 @@ LATE = {
 """Configurations that are refused only after they were read. The line at fault ends with ``#``."""
 
 
+@pytest.mark.sample(3)
 @pytest.mark.ci
 @pytest.mark.parametrize("text", LATE.values(), ids=LATE)
 def test_error_at_the_start_is_reported_with_its_line(serve, text):

@@ -387,6 +387,7 @@ def test_stopped_lifecycle_removes_nothing(settings: dict[str, Any], done: Any) 
 # --- bad input --------------------------------------------------------------------------------------------
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("amount", "message"),
     [

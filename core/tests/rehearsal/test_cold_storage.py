@@ -204,6 +204,7 @@ def test_warm_object_is_readable_and_cannot_be_restored(bucket, storage_class):
         bucket.restore()
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("document", "status", "code"),
     [

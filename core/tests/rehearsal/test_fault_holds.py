@@ -96,7 +96,7 @@ def test_get_fault_refuses_a_bad_wait(server: Server, bucket: str) -> None:
             server._admin("GET", "rehearsal", "faults", hold.id, wait=wait)
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_stop_releases_held_requests(threads: Any) -> None:
     with Server() as stopped:
         hold = stopped.hold("ListBuckets")

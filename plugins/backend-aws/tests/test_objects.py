@@ -44,7 +44,7 @@ TARGET = Target(
 @pytest.fixture(
     params=[
         pytest.param("moto", marks=pytest.mark.system),
-        pytest.param("seaweedfs", marks=pytest.mark.system),
+        pytest.param("seaweedfs", marks=[pytest.mark.system, pytest.mark.full]),
         "bleepstore",
     ]
 )

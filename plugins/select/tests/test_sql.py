@@ -166,6 +166,7 @@ def test_path_in_from_selects_the_records(query, result):
     assert records(data, query, DOCUMENT) == result
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("query", "code", "message"),
     [

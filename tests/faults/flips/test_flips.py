@@ -48,8 +48,8 @@ def test_hundred_flips_are_harmless_or_reported(flips: Flips, first: int) -> Non
 @pytest.mark.parametrize(
     ("table", "data", "offset", "fault"),
     [
-        ("current", b"text/x-a", 0, WRONG),
-        ("current", b"text/x-a", 0, UNNOTICED),
+        pytest.param("current", b"text/x-a", 0, WRONG, marks=pytest.mark.full),
+        pytest.param("current", b"text/x-a", 0, UNNOTICED, marks=pytest.mark.full),
         ("bucket_documents", b"plain/pub/secret", 10, ALLOWED),
         ("iam", b"not-by-group", 0, ALLOWED),
         ("bucket_documents", b"<Days>15", 6, DELETED),

@@ -62,6 +62,7 @@ def test_folder_is_shown_again_without_text(browser, folder):
     assert browser.url == folder
 
 
+@pytest.mark.full
 def test_objects_are_chosen_by_keyboard(browser, folder):
     for key, shift, control, chosen in (
         ("ArrowDown", False, False, []),

@@ -100,6 +100,7 @@ def test_screen_has_no_fault_of_accessibility_and_fits(browser, store, name):
     assert faults_of_screen(browser, name) == []
 
 
+@pytest.mark.full
 def test_sidebar_stays_in_view_with_many_buckets(browser, store):
     open_screen(browser, store, FIRST, Screen("/manual/docs/operate/configuration.md", ".manual"))
     top, bottom, height, scrolled = browser.run(
@@ -125,6 +126,7 @@ def test_list_of_buckets_scrolls_to_the_open_one(browser, store):
     )
 
 
+@pytest.mark.full
 def test_scripts_write_sizes_as_the_command_line_does(browser, store):
     sizes = [
         0,

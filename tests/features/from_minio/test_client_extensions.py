@@ -323,7 +323,7 @@ def test_session_with_revoke_type_is_issued(server):
     assert (reply.status_code, "<SessionToken>" in reply.text) == (200, True)
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_minio_py_gets_501_for_snowball_and_excluded_prefixes(server, ask):
     client = Minio(f"127.0.0.1:{server.port}", FIRST.access_key, FIRST.secret_key, secure=False)
     before = stored_state(ask)

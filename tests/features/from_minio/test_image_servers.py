@@ -51,7 +51,7 @@ def test_testcontainers_module_gets_a_server(tmp_path, module):
         assert stop(process) == 0
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_testcontainers_module_for_rust_sees_its_log_line(tmp_path):
     """Older versions of the module read standard output, newer ones standard error."""
     container = Container(tmp_path, {**KEYS, **CONSOLE})

@@ -108,6 +108,7 @@ def test_example_of_aws_cli_configures_notifications(
     assert aws("get-bucket-notification-configuration") == {}
 
 
+@pytest.mark.full
 def test_aws_cli_shows_why_a_target_is_refused(aws: AwsCli) -> None:
     rule = {"QueueArn": "arn:aws:sqs:us-east-1:123456789012:none", "Events": ["s3:ObjectCreated:*"]}
     text = json.dumps({"QueueConfigurations": [rule]})

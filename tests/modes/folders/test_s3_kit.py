@@ -18,7 +18,7 @@ SAMPLE = "test_any_key_is_put or are_separate_objects or test_another_account_co
 @pytest.mark.parametrize(
     "expression",
     [
-        pytest.param(SAMPLE, id="sample"),
+        pytest.param(SAMPLE, id="sample", marks=pytest.mark.full),
         pytest.param(None, id="all", marks=[pytest.mark.full, pytest.mark.system]),
     ],
 )

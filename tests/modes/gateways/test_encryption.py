@@ -243,6 +243,7 @@ def test_each_gateway_passes_encryption_and_refusals(gateway: tuple[Any, Cloud])
     assert error_of(s3.put_object, Key="new", **kms(f"{cloud.key}/cryptoKeyVersions/1"))[0] == 400
 
 
+@pytest.mark.full
 def test_minio_without_kms_refuses_aes256_with_501(tmp_path: Path) -> None:
     with (
         s3_service("minio", aws.minio(tmp_path / "upstream"), key="") as cloud,

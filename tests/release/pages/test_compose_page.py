@@ -78,6 +78,7 @@ def test_everybody_reads_the_public_bucket_that_no_job_made(s3, endpoint):
     assert httpx.get(f"{endpoint}/uploads/cat.jpg").status_code == 403
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("origin", "allowed"), [(SHOP, True), ("https://evil.example", False)])
 def test_browser_may_upload_from_the_pages_of_the_shop(s3, endpoint, origin, allowed):
     asked = {"Origin": origin, "Access-Control-Request-Method": "PUT"}
@@ -87,6 +88,7 @@ def test_browser_may_upload_from_the_pages_of_the_shop(s3, endpoint, origin, all
     assert answer.headers.get("Access-Control-Allow-Origin") == (origin if allowed else None)
 
 
+@pytest.mark.full
 def test_browser_uploads_by_presigned_url_and_form(s3):
     put = s3.generate_presigned_url("put_object", {"Bucket": "uploads", "Key": "by-url"})
     reply = httpx.put(put, content=b"1", headers={"Origin": SHOP})

@@ -1,4 +1,4 @@
-"""Caches for results that botocore computes again for each session, client or request.
+"""Caches for results that botocore and httpx compute again for each session, client or request.
 
 The tests create thousands of clients. The caches halve the time for each, and change no request.
 """
@@ -6,6 +6,8 @@ The tests create thousands of clients. The caches halve the time for each, and c
 from __future__ import annotations
 
 import functools
+import os
+from contextlib import suppress
 from typing import Any
 
 import botocore.endpoint_provider
@@ -25,6 +27,26 @@ def install() -> None:
     botocore.useragent.sanitize_user_agent_string_component = functools.lru_cache(1024)(sanitize)
     parse_timestamp = botocore.parsers.DEFAULT_TIMESTAMP_PARSER
     botocore.parsers.DEFAULT_TIMESTAMP_PARSER = functools.lru_cache(1024)(parse_timestamp)
+    with suppress(ModuleNotFoundError):  # tests/e2e also runs without httpx
+        _share_trusted_certificates()
+
+
+def _share_trusted_certificates() -> None:
+    """Each client of httpx reads all public certificates, also for plain HTTP. That takes 20 to 100 ms."""
+    from httpx._transports import default
+
+    create = default.create_ssl_context
+    contexts: dict[object, object] = {}
+
+    def create_shared(*, verify: Any, cert: Any, trust_env: bool) -> object:
+        if verify is not True or cert is not None:
+            return create(verify=verify, cert=cert, trust_env=trust_env)
+        key = trust_env, os.environ.get("SSL_CERT_FILE"), os.environ.get("SSL_CERT_DIR")
+        if key not in contexts:
+            contexts[key] = create(trust_env=trust_env)
+        return contexts[key]
+
+    default.create_ssl_context = create_shared
 
 
 def _share_models() -> None:

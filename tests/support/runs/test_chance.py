@@ -26,7 +26,7 @@ def test_examples_have_no_limit_of_time(chosen):
     assert HealthCheck.too_slow in chosen.suppress_health_check
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_examples_depend_only_on_the_seed(pytester, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(ROOT))
     pytester.makepyfile(TESTS)

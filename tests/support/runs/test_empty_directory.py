@@ -25,7 +25,7 @@ def test_directory_is_empty(seen_by_shared_program, run):
 """
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_tests_and_their_programs_start_in_an_empty_directory(
     pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
 ) -> None:
