@@ -14,6 +14,11 @@ FILES = {
     for folder in ("core", "plugins/*", "examples/*")
     for path in ROOT.glob(f"{folder}/src/**/*.py")
 }
+TEST_FILES = {
+    path.relative_to(ROOT): path
+    for folder in (".", "core", "plugins/*", "examples/*")
+    for path in ROOT.glob(f"{folder}/tests/**/*.py")
+}
 MAX_LINES = 500
 VAGUE_NAMES = {"util", "utils", "helper", "helpers", "common", "manager", "misc"}
 POSSESSIVE = re.compile(r"(?<!\(\))[*+?}]\+")
@@ -21,9 +26,10 @@ POSSESSIVE = re.compile(r"(?<!\(\))[*+?}]\+")
 ONE_CHARACTER = {"LITERAL", "NOT_LITERAL", "IN", "ANY"}
 
 
-def test_source_files_have_at_most_500_lines():
+@pytest.mark.parametrize("files", [FILES, TEST_FILES], ids=["source", "tests"])
+def test_files_have_at_most_500_lines(files):
     """Split a longer file by its jobs."""
-    lines = {str(name): path.read_bytes().count(b"\n") for name, path in FILES.items()}
+    lines = {str(name): path.read_bytes().count(b"\n") for name, path in files.items()}
     assert len(lines) > 100
     assert {name: count for name, count in lines.items() if count > MAX_LINES} == {}
 
