@@ -21,7 +21,7 @@ def groups(text):
 
 def test_help_lists_each_command_once_in_a_group(run):
     listed = groups(run("--help")[1])
-    assert tuple(listed) == help_pages.GROUPS
+    assert tuple(listed) == help_pages.GROUPS, "a built-in command needs a parent or one of these groups"
     names = sorted(name for names in listed.values() for name in names)
     assert names == sorted({*parser_of(None).subcommands, "help", "version", "cluster"})
 

@@ -18,7 +18,7 @@ def test_all_our_plugins_share_one_list_of_private_modules_within_the_maximum():
     contracts = [contract for contract in contracts if contract["type"] == "published_imports"]
     assert {name for contract in contracts for name in contract["importers"]} == PACKAGES - {"bleepstore"}
     (listed,) = (contract["private_modules"] for contract in contracts if "private_modules" in contract)
-    assert len(listed) <= MAX_PRIVATE_MODULES
+    assert len(listed) <= MAX_PRIVATE_MODULES, "to import a further private module, remove another import"
 
 
 @pytest.mark.system

@@ -49,7 +49,8 @@ def mistakes(names: set[tuple[str, str]]) -> list[str]:
 
 def test_each_built_in_name_has_the_version_of_its_first_release():
     """A row without a handler takes no name."""
-    assert mistakes({pair for pair in pairs(current_names()) if pair[0] != "unimplemented operation"}) == []
+    lines = mistakes({pair for pair in pairs(current_names()) if pair[0] != "unimplemented operation"})
+    assert not lines, "\n".join(["change app/built_in_names.py:", *lines])
 
 
 @pytest.mark.parametrize("kind", ["operation", "command", "configuration section", "plugin", "admin call"])

@@ -26,7 +26,8 @@ def test_named_tests_exist_and_are_quick_or_ci():
         [sys.executable, "-m", "pytest", *options], cwd=ROOT, capture_output=True, text=True
     )
     assert done.returncode == 0, done.stdout + done.stderr
-    assert promises.NAMED_TESTS - set(re.findall("^runs: (.*)", done.stdout, re.MULTILINE)) == set()
+    missing = promises.NAMED_TESTS - set(re.findall("^runs: (.*)", done.stdout, re.MULTILINE))
+    assert not missing, f"correct the names in reliability.md, or keep these tests quick or ci: {missing}"
 
 
 def test_no_skip_of_a_named_test_is_allowed():

@@ -27,7 +27,7 @@ REMOVALS = {
 
 
 async def feature_problems(part: Part, services: Services, *, is_installed: bool) -> Sequence[Problem]:
-    """It also ends the failures that the task of the feature has stored."""
+    """The problem of a store that uses an inactive feature. The stored failures of its task are ended."""
     for kind in part.failure_kinds:
         await FailingWork.of(services).keep_only(kind, ())
     if not (uses := await _uses(part, services)):

@@ -64,9 +64,9 @@ UNCHANGED = (Refused, MetadataBusy, MetadataDamaged, MetadataFull)
 
 @dataclass(slots=True, kw_only=True)
 class LocalReceived(Received):
-    """``staged`` is the published blob with the bytes.
+    """A received body. Its blob ``staged`` is on the disk already, but no object refers to it yet.
 
-    ``None``: the bytes are in ``content``, or there are none.
+    If ``staged`` is ``None``, the bytes are in ``content``, or there are none.
     """
 
     metadata: MetadataEngine

@@ -54,8 +54,8 @@ async def refresh(x: Exchange) -> bool:
     """
     operation, objects, row = x.operation, _objects(x), x.object
     if operation.loads in _OF_OBJECTS:
-        # A plain GET compares the token when it opens the file, but accepts a chmod there, which can hide an
-        # edit. A checksum finds that in time only if a small file is read as a whole.
+        # A plain GET notices a change when it opens the file, unless it looks like a chmod. The checksum then
+        # shows the edit, but before the reply only if a small file is read as a whole.
         is_plain_get = x.method == "GET" and not (operation.query or operation.headers)
         if row is not None and is_plain_get and row.size <= AT_ONCE and "range" not in x.headers:
             return False
@@ -70,7 +70,7 @@ async def refresh(x: Exchange) -> bool:
 
 
 async def _refresh_bucket(x: Exchange, name: str) -> None:
-    """A request that creates a bucket finds its folder. A HEAD does not find an excluded one."""
+    """CreateBucket adopts an existing folder. HeadBucket answers 404 for an excluded one."""
     folder = _objects(x).folder
     if x.operation.permission.action == "s3:CreateBucket":
         if not _is_first_account(x):

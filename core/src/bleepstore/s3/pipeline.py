@@ -4,7 +4,7 @@
 2. Authenticate the request by its headers.
 3. Load the bucket, object or upload that the row of the operation requires.
 4. Authorize the request.
-5. Refresh, only in a served folder: compare the rows with the files. A changed row is authorized again.
+5. Refresh, only in a served folder: compare the records with the files, and authorize a changed one again.
 6. Load and authorize the copy source, if there is one.
 7. Call the handler.
 
@@ -180,7 +180,7 @@ class Pipeline:
         return S3Error("MethodNotAllowed", Method=x.method, ResourceType=kind, headers=headers)
 
     async def _run_operation(self, x: Exchange, operation: Operation) -> Reply:
-        is_foreign = may_be_foreign(x)
+        is_foreign = may_be_foreign(x)  # it has a header or parameter of another server, or of a later S3
         if is_foreign and (handler := await snapshot_handler(x, has_wrappers=bool(self._wrappers))):
             return await wrapped(handler, self._wrappers)(x)
         await self._load(x)

@@ -15,7 +15,7 @@ Begin with ``engine``. Its ``writer`` applies commands, and ``reads`` answers qu
 
 Apart from S3's CopyObject, "copy" has three meanings:
 
-- A copy of a *bucket* is a snapshot or a fork: ``apply/copied_rows`` and all modules named ``copy_*``.
+- A copy of a *bucket* is a snapshot or a fork: ``apply/copied_rows`` and each ``copy_*`` in this package.
 - A copy of the *database* is a file, such as a backup. ``copying`` makes one, and ``snapshot`` reads one.
 - A copy of a bucket's *versions* is a temporary file for inventory reports: ``listings/version_copy_file``.
 """

@@ -120,7 +120,7 @@ class AwsObject(AwsStaged):
 
 
 class AwsBody(AwsObject):
-    """A write of a body."""
+    """Uploads the body of a request, in parts if it is large."""
 
     def __init__(self, backend: AwsBucket, name: str, target: Target, size: int | None) -> None:
         super().__init__(backend, name, target)

@@ -32,7 +32,7 @@ class Descriptions:
         return {}, {}
 
     def reject(self, value: bytes | None, token: str, earlier: str, *, is_proven: bool) -> bool:
-        """Record that an attribute is outdated, if it is. Returns whether it is.
+        """Whether ``value``, the extended attribute of a changed file, is outdated. If so, record that.
 
         ``earlier`` is the token of the key's row. ``is_proven``: the row has these headers and other bytes.
         Without a proof, a file inherits the result from the one that it replaces: editors copy attributes.

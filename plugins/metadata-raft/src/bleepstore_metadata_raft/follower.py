@@ -58,7 +58,7 @@ class Listener(Protocol):
         """Raises Undecodable."""
 
     def process_applied(self, entries: Sequence[Applied]) -> None:
-        """Entries were applied."""
+        """Called after these entries of the log were applied."""
 
     def database_replaced(self) -> None:
         """The database has changed without entries."""

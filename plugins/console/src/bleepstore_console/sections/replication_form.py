@@ -47,7 +47,7 @@ async def read(client: Client, bucket: str) -> Replication:
 
 
 async def change(client: Client, bucket: str, form: FormData) -> str:
-    """The button that was pressed decides. All but ``add`` need the ``id`` of a rule."""
+    """Change the rules as the pressed button asks. All buttons except ``add`` need the ``id`` of a rule."""
     button, id = text(form, "do"), str(form.get("id", ""))
     if button not in DONE:
         raise invalid("Nothing was changed: the form has no action.")

@@ -41,7 +41,7 @@ POLL_INTERVAL = 1.0
 
 
 class RepairSchedule:
-    """The rounds of one node."""
+    """Decides when this node repairs missing copies."""
 
     def __init__(self, backend: SpreadBackend, metadata: MetadataEngine) -> None:
         self.backend = backend

@@ -278,7 +278,7 @@ class SpreadBackend(ForwardingBackend):
             raise self.copies.no_room()
 
     async def _store(self, staged: StagedBlob, pieces: AsyncIterable[bytes], claim: Claim) -> bool:
-        """Returns False if the room is used up before the last piece."""
+        """Write a copy on this node. Returns ``False`` if the disk space runs out before the last piece."""
         try:
             async for piece in pieces:
                 if not await claim.use(len(piece)):

@@ -131,7 +131,7 @@ def _joined(pieces: Iterable[bytes]) -> Iterator[bytearray]:
 
 
 def _is_compressible(part: bytearray) -> bool:
-    """Small objects that are images or encrypted would take most of the time of a run, and save nothing."""
+    """Whether compression pays. Small images or encrypted objects would take most of a run's time."""
     sample = b"".join(part[at : at + 512] for at in range(0, len(part), 8 * PAGE + 512))
     return len(part) < PIECE or len(zlib.compress(sample, 1)) < 0.9 * len(sample)
 

@@ -109,7 +109,7 @@ class CopyCheck:
         return NULL_VERSION if is_from_null else version
 
     async def list_versions(self, prefix: str, after: str, limit: int) -> Page:
-        """A page of the target."""
+        """One page of the versions in the target bucket."""
         client, bucket = self.destination.client, self.destination.bucket
         return await _repeated(lambda: client.list_versions(bucket, prefix, after=after, limit=limit))
 

@@ -1,4 +1,4 @@
-"""The results of the reader, in the terms of S3."""
+"""The records that are read from a volume of MinIO, in the terms of S3."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
