@@ -37,7 +37,7 @@ def _empty() -> bytes:
 
 @pytest.fixture(scope="session")
 def new_database() -> Callable[[], sqlite3.Connection]:
-    """For tests that need a database for each example."""
+    """A factory for tests that need a database for each example."""
     return empty_database
 
 

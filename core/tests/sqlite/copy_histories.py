@@ -155,7 +155,7 @@ class Commands:
 
 
 MAKERS: dict[type[c.Command], tuple[float, Callable[[Commands], c.Command]]] = {}
-"""For each kind of command: how often it is chosen, and the function that makes one."""
+"""The weight of each kind of command, and the function that makes one."""
 
 
 Fields = Callable[[Commands], dict[str, Any]]

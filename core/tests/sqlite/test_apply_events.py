@@ -39,7 +39,7 @@ def test_events_that_no_sink_will_read_are_not_kept(new_database: NewDatabase) -
 
 
 def test_new_kinds_of_events_wait_for_the_feature_level(new_database: NewDatabase) -> None:
-    """Otherwise the nodes of a cluster would differ while it is upgraded."""
+    """The nodes of a cluster must not differ while it is upgraded."""
     replica = Replica(new_database())
     common = {"at": 1, "bucket": 1, "key": "k"}
     put = c.CommitObject(

@@ -68,7 +68,7 @@ def folds(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[
 
 
 def test_no_checkpoint_starts_before_two_commits_since_the_last(folds: Callable[[], Folds]) -> None:
-    """Otherwise SQLite before 3.51.3 can lose pages, if the log is reset while a checkpoint starts."""
+    """SQLite before 3.51.3 can lose pages if the log is reset while a checkpoint starts."""
     store = folds()
     store.commit()
     assert not store.begun.acquire(timeout=0.1)
@@ -151,7 +151,7 @@ def test_log_that_was_emptied_is_written_from_its_beginning(
 def test_full_disk_lets_the_log_make_the_database_no_longer_than_the_reserve(
     folds: Callable[[], Folds], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Otherwise neither a checkpoint nor a deletion would be possible."""
+    """A longer database would make checkpoints and deletions impossible."""
     monkeypatch.setattr(module, "GROWTH", 100_000)
     monkeypatch.setattr(Checkpoints, "_has_little_room", lambda _: True)
     store = folds()

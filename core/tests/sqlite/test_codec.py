@@ -261,7 +261,7 @@ def test_version_1_is_read() -> None:
 
 
 def test_field_that_a_newer_version_added_is_left_out_at_its_default(monkeypatch: Any) -> None:
-    """So older versions can read the commands while a cluster is upgraded node by node."""
+    """Older versions must read the commands while a cluster is upgraded node by node."""
     newer: Any = make_dataclass(
         "CommitObject", [("retention", int, 0)], bases=(CommitObject,), kw_only=True, slots=True
     )

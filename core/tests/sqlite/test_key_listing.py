@@ -246,7 +246,7 @@ def test_listing_of_uploads_does_not_pass_completed_ones(new_database: NewDataba
 
 
 def test_cost_of_a_page_of_uploads_does_not_depend_on_the_pages_before(new_database: NewDatabase) -> None:
-    """Also if all uploads have the same key."""
+    """The cost stays the same even if all uploads have the same key."""
     db = new_database()
     db.executemany(
         "INSERT INTO uploads (id, bucket_id, key, owner, initiator, created, attributes, generation, "

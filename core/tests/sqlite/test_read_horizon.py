@@ -22,7 +22,7 @@ def test_last_committed_number_is_shared_by_all_processes(two: Any) -> None:
 
 
 def test_without_readers_everything_committed_can_go(two: Any) -> None:
-    """But nothing later: a reader that begins after this check sees at least this state."""
+    """Later data must stay: a reader that begins after this check sees at least this state."""
     two[0].seq = 7
     assert two[0].oldest() == 7
 

@@ -58,7 +58,7 @@ async def test_durable_engine_syncs_every_commit(start_engine: Any, durable: boo
 
 @pytest.mark.parametrize("content", ["", "PRAGMA journal_mode = WAL"], ids=["new", "cut off"])
 async def test_fresh_database_gives_free_pages_back(start_engine: Any, tmp_path: Path, content: str) -> None:
-    """Also one whose first start was interrupted: SQLite ignores the setting in a file with content."""
+    """The first start may have been interrupted: SQLite ignores the setting in a file with content."""
     execute(tmp_path / "metadata.db", content)
     await start_engine()
     connection = connect(tmp_path / "metadata.db", read_only=True)
@@ -193,7 +193,7 @@ async def test_older_database_is_brought_to_this_version_with_all_that_is_in_it(
 async def test_database_from_before_versions_keeps_its_feature_level_until_versioning_is_turned_on(
     start_engine: Any, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """So the older release can still open it."""
+    """The older release must still be able to open the database."""
     path = tmp_path / "metadata.db"
     engine = await start_engine()
     store = store_of(engine)
@@ -354,7 +354,7 @@ async def test_inline_bytes_are_checked(start_engine: Any, tmp_path: Path) -> No
 async def test_listings_do_not_wait_for_upkeep_that_looks_at_every_row(
     start_engine: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """With ten million keys such a scan takes seconds."""
+    """Such a scan takes seconds with ten million keys."""
     engine = await start_engine()
     bucket = await store_of(engine).make_bucket()
     look = threading.Event()

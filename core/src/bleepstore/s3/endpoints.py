@@ -40,7 +40,7 @@ class ControlRows(list[Callable[[], Iterable[ControlRow]]]):
 
 
 class SnapshotApi(NamedTuple):
-    """In ``Services.shared``: the answers to Tigris's headers. Without it, such requests get 501."""
+    """The answers to Tigris's headers. If ``Services.shared`` has no instance, such requests get 501."""
 
     authorize: Callable[[Exchange, Set[str]], Awaitable[Handler | None]]
     """Loads and authorizes a request with these headers in place of the pipeline, and returns its handler.

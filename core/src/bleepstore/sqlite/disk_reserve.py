@@ -32,7 +32,7 @@ from bleepstore.storage.disk_files import file_calls, lock, open_lock
 MAX_RESERVE = MOST = 16 * 1024 * 1024  # with its old name
 """Maximum size in bytes: the most that a log can hold for which the database has no pages yet."""
 SHARE = 8
-"""On a small disk the file takes at most one part in this many."""
+"""On a small disk, the file takes at most the size of the disk divided by this number."""
 SLACK = 1024 * 1024
 """Bytes that must be free in addition, before the file is made."""
 LEFT_BY_JOBS = 4
