@@ -241,7 +241,7 @@ def test_token_near_its_end_or_ended_is_a_problem_until_it_is_replaced(with_vaul
     assert problems(server) == []
     token = use(create_token(vault, ttl="110s", renewable=False))
     problem = wait_for_problem(server, "vault-token")
-    assert ("expires on" in problem["text"], problem["severity"]) == (True, "warning")
+    assert ("expires at" in problem["text"], problem["severity"]) == (True, "warning")
     assert f"-orphan -period=768h -policy=POLICY`, and write it to {file}" in problem["remedy"]
     vault.call("POST", "auth/token/revoke", token=token)
     use(token)  # the server does not wait for its next renewal

@@ -96,8 +96,8 @@ def test_lifecycle_of_a_large_bucket_does_not_delay_that_of_another_account(tmp_
     # With this prelude, the bucket `busy` has versions without end.
     prelude = """
 from bleepstore_features.lifecycle import task as walk
-async def endless(services, bucket, rules, first=walk.aged_versions):
-    async for found in first(services, bucket, rules):
+async def endless(services, bucket, rules, first=walk.aged_versions, **options):
+    async for found in first(services, bucket, rules, **options):
         yield found
         while bucket.name == "busy":
             yield found

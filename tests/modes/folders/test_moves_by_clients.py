@@ -131,7 +131,7 @@ def test_mv_renames_nothing_that_would_expire_without_a_confirmation(server, mv,
         ({"Filter": {"And": {"Prefix": "trash/", "ObjectSizeGreaterThan": 100}}}, ""),
         ({"Filter": {"And": {"Prefix": "trash/", "ObjectSizeLessThan": 100}}}, "at once"),
         ({"Filter": {"And": {"Prefix": "trash/", "Tags": [{"Key": "a", "Value": "b"}]}}}, ""),
-        ({"Expiration": {"Date": "2099-01-01T00:00:00Z"}}, "on 2099-01-01"),
+        ({"Expiration": {"Date": "2099-01-01T00:00:00Z"}}, "at 2099-01-01"),
         ({"Expiration": {"Date": "2099-01-01T00:00:00Z"}, "Filter": {}}, ""),
     ],
 )

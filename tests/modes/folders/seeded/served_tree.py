@@ -137,7 +137,8 @@ class ServedTree:
         finally:
             self.share.rename(mount_point)
             drive.rename(self.share)
-        require(set(mount_point.rglob("*")) == before, "the server wrote to a folder that is not mounted")
+        changed = sorted(map(str, set(mount_point.rglob("*")) ^ before))
+        require(not changed, f"the server wrote to a folder that is not mounted: {changed}")
         shutil.rmtree(mount_point)
 
     # --- rounds -----------------------------------------------------------------------------------------
