@@ -5,7 +5,7 @@ import fcntl
 import shutil
 
 import pytest
-from bleepstore.storage import ReadOnly
+from bleepstore.storage import NotMounted, ReadOnly
 from bleepstore_backend_files import folder_problems
 from bleepstore_backend_files.backend import FilesBackend
 from bleepstore_backend_files.mounts import Mounts
@@ -37,6 +37,17 @@ async def test_copy_of_the_data_directory_only_reads_while_the_original_runs(sha
     for worker in workers:
         await worker.stop()
     await serve(share, tmp_path / "restored")
+
+
+async def test_folder_that_is_unmounted_after_the_check_gets_no_lock_file(share, tmp_path):
+    await share.put("k")
+    mounts = share.backend.folder.mounts
+    mounts.require()
+    share.root.rename(tmp_path / "away")
+    (share.root / "empty").mkdir(parents=True)
+    with pytest.raises(NotMounted):
+        mounts.hold_lock()
+    assert list(share.root.rglob("*")) == [share.root / "empty"]
 
 
 @pytest.mark.full

@@ -42,7 +42,7 @@ class Mounts:
         self._version = FOLDERS_AS_BUCKETS if root.bucket is None else ONE_BUCKET
         self._record = Record(directory)
         self.identity = FolderIdentity(root, self._record)
-        self._lock = None if read_only or directory is None else ServerLock(root, directory)
+        self._lock = None if read_only or directory is None else ServerLock(root, directory, self.require)
         self._is_server = False
         self.strays: set[tuple[str, ...]] = set()
         """The paths of the drafts that scans have seen next to objects."""
@@ -87,14 +87,13 @@ class Mounts:
         self._is_server = True
         try:
             self.require()
+            self.hold_lock()
         except NotMounted as fault:
             log.warning("%s: mount the folder. Until then requests get 503: see `bleepstore status`", fault)
-        else:
-            self.hold_lock()
         self._record.update({}, **self._settings())
 
     def hold_lock(self, *, again: bool = False) -> None:
-        """Call it after :meth:`require`. Raises ReadOnly if another server has the folder."""
+        """Call it after :meth:`require`. Raises NotMounted, and ReadOnly if another server has the folder."""
         if self._lock is not None:
             self._lock.hold(again=again)
 

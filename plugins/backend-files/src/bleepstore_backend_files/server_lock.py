@@ -15,7 +15,7 @@ import shlex
 import stat
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from bleepstore.storage import ReadOnly, Unsupported
@@ -39,8 +39,9 @@ log = logging.getLogger("bleepstore.files")
 class ServerLock:
     """All methods block."""
 
-    def __init__(self, root: Root, directory: Path) -> None:
+    def __init__(self, root: Root, directory: Path, require_mount: Callable[[], None]) -> None:
         self._root, self._top, self._directory = root, Root(root.path), directory
+        self._require_mount = require_mount
         self._mutex = threading.Lock()
         self._files: list[int] = []
         self._held: tuple[Path, os.stat_result] | None = None
@@ -48,7 +49,7 @@ class ServerLock:
         self._has_warned = self._is_closed = False
 
     def hold(self, *, again: bool = False, create: bool = True) -> None:
-        """Take the lock, unless this process has it in the folder that is mounted now. Raises ReadOnly.
+        """Take the lock, unless this process has it in the present folder. Raises ReadOnly, NotMounted.
 
         ``again``: also if the last attempt has found no place for it. ``create``: the file, if it is missing.
         """
@@ -85,6 +86,8 @@ class ServerLock:
         self._held = self._root.path, self._root.path.stat()
         cause = None
         for create in (False, True) if may_create else (False,):
+            if create:  # the file may be missing because the folder was unmounted just now
+                self._require_mount()
             for place in self._places():
                 try:
                     self._lock_in(place, create=create)
