@@ -77,9 +77,10 @@ def test_deleted_buckets_do_not_return(server):
 
 
 @pytest.mark.full
-def test_large_file_has_multipart_etag_and_can_be_read_and_copied(server, folder):
+def test_large_file_has_multipart_etag_and_can_be_read_and_copied(server, folder, tmp_path):
     content, s3, place = bytes(8 * MIB + 1), server.s3, {"Bucket": folder.name, "Key": "large"}
-    write(folder / "small", content[1:])
+    # A file gets no MD5 if it keeps changing while the scan reads it.
+    write(tmp_path / "small", content[1:]).rename(folder / "small")
     wait_for_row(server, write(folder / "large", content))
     wait_for_row(server, folder / "small")
     etags = listed(server, folder.name)
