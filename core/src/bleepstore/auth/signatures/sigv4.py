@@ -19,7 +19,7 @@ from bleepstore.auth.regions import CLASSIC_REGION
 from bleepstore.auth.signatures.canonical import ALGORITHM, EMPTY_SHA256, UNSIGNED, sign, signing_key
 from bleepstore.auth.signatures.chunks import RunningSignature
 from bleepstore.auth.signatures.presigned_headers import customer_key_headers
-from bleepstore.auth.signatures.signature_times import TimedAuthenticator
+from bleepstore.auth.signatures.signature_times import SKEW, TimedAuthenticator
 from bleepstore.auth.signatures.signer_cache import SignerCache
 from bleepstore.auth.signatures.signers import find_signer, is_current, signing_access_key
 from bleepstore.auth.signatures.sigv4_verification import Claim, FormClaim, Signer, verify
@@ -167,11 +167,13 @@ class SignatureV4(TimedAuthenticator):
         date, at = _header_date(x)
         token = x.headers.get(TOKEN) or x.query.get(QUERY_TOKEN, "")
         signer = await self._signer(x, credential, token, signed, date, _malformed)
-        self.check_clock(x, at, date)
+        if not -SKEW <= x.now - at <= SKEW:
+            self.check_clock(x, at, date)
         payload = x.headers.get("x-amz-content-sha256")
         if payload is None:
             raise S3Error("InvalidRequest", "Missing required header for this request: x-amz-content-sha256")
-        _check_payload(payload)
+        if payload not in _USUAL_PAYLOADS:
+            _check_payload(payload)
         return Claim(signer, date, signature, payload, False)
 
     # --- the presigned URL ------------------------------------------------------------------------
