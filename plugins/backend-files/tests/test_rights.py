@@ -16,6 +16,8 @@ ANY = 0xFFFFFFFF
 ENTRIES = ((1, 6, ANY), (2, 6, OTHER), (4, 0, ANY), (16, 6, ANY), (32, 0, ANY))
 SHARED = struct.pack("<I", 2) + b"".join(struct.pack("<HHI", *entry) for entry in ENTRIES)
 """``user::rw-,user:4321:rw-,group::---,mask::rw-,other::---`` in the format of Linux."""
+INHERITED = SHARED[:4] + struct.pack("<HHI", 1, 7, ANY) + SHARED[12:]
+"""The default ACL has ``user::rwx``. Otherwise only root could enter a new folder."""
 
 
 def mode(path):
@@ -24,7 +26,7 @@ def mode(path):
 
 def set_acl(path, name):
     try:
-        os.setxattr(path, name, SHARED)
+        os.setxattr(path, name, INHERITED if name == DEFAULT_ACL else SHARED)
     except (OSError, AttributeError):
         pytest.skip("the temporary folder does not support ACLs")
 
