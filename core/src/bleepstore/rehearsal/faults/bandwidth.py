@@ -39,16 +39,22 @@ class _Transfer:
         self._turn = turn
         self._rate = match.fault.bandwidth
         self._step = max(1, int(self._rate / STEPS_PER_SECOND))
+        self._due = 0.0
 
     def _is_limited(self) -> bool:
         match = self._match
         return match.take() and not (match.active.removed.is_set() or match.x.services.stopping.is_set())
 
     async def pause(self, size: int) -> None:
-        """Wait as long as ``size`` bytes take."""
+        """Wait as long as ``size`` bytes take.
+
+        A timer can fire early, on Windows by 16 ms. The next step then also waits for the remainder.
+        """
         while size > 0 and self._is_limited():
             async with self._turn:
-                await self._match.active.sleep(self._match.x, min(size, self._step) / self._rate)
+                now = asyncio.get_running_loop().time()
+                self._due = max(self._due, now) + min(size, self._step) / self._rate
+                await self._match.active.sleep(self._match.x, self._due - now)
             size -= self._step
 
     async def limited(self, pieces: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
