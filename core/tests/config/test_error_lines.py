@@ -49,7 +49,7 @@ VALID = {
 }
 """The other values that a section needs, and the first items of lists of sections."""
 FIRST_ITEMS = {"trusted_proxies": "10.0.0.1", "disabled": "undo", "rights": "read-only", "sources": "photos"}
-WRONG = ("in valid/", -1, "0s", "", 0, 1 << 62, True)
+WRONG = ("in valid/", "", -1, "0s", 0, 1 << 62, True)
 """Each is wrong for some settings."""
 NEVER_VALID = [[1.5]]
 

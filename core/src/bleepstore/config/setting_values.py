@@ -410,5 +410,5 @@ def entry_in(raw: RawValue, text: str) -> Place:
 def quotes(text: str, value: Any) -> bool:
     """Whether a message has a value as a word of its own."""
     if not isinstance(value, str) or not value:
-        return False
+        return value == "" and "''" in text
     return re.search(rf"(?<![^\s'\"(]){re.escape(value)}(?=[:;,.]?(?:\s|$)|['\")])", text) is not None
