@@ -336,7 +336,10 @@ def _reserve_rename(new: Commands) -> dict[str, Any]:
 
 @makes(CommitRename, 1)
 def _commit_rename(new: Commands) -> dict[str, Any]:
-    return {**_file_rename(new), "content": c.Content(size=3, blob=f"blob-{new.number}")}
+    """Only served folders rename files, and they have no snapshots. So it is refused during a copy."""
+    fields = {**_file_rename(new), "content": c.Content(size=3, blob=f"blob-{new.number}")}
+    is_copied = new.db.execute("SELECT 1 FROM bucket_copies WHERE source = 1").fetchone()
+    return {**fields, "reservation": "other"} if is_copied else fields
 
 
 @makes(AdoptFile, 1)

@@ -127,6 +127,8 @@ class Model:
                     self.expected[command.bucket][key] = rekeyed
             case c.ForgetGarbage():
                 self.files -= set(command.blobs)
+            case CommitRename():
+                self.files.add(command.content.blob)
         if isinstance(command, c.RekeyVersion) and command.data is None:
             self.files |= {blob for blob, _ in command.blobs}
         elif (content := getattr(command, "content", None)) and content.blob and not content.data and result:
