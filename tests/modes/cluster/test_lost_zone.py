@@ -14,6 +14,7 @@ from tests.support.cluster.cluster_commands import PATIENCE, cluster, node_id, w
 from tests.support.cluster.cluster_nodes import Node, client
 from tests.support.commands import run_command
 from tests.support.status_client import status_command
+from tests.support.waiting import wait_for
 
 pytestmark = [pytest.mark.system, pytest.mark.full]
 SIZE = 40_000
@@ -35,7 +36,7 @@ def test_cluster_survives_another_failure_after_the_rescue_of_its_log(tmp_path: 
         first, second, in_b, in_c = nodes
         client(in_b).create_bucket(Bucket="bucket")
         write(first, "before")
-        assert "zone a has 2 of the 4 nodes" in cluster(in_b, "status")[1]
+        wait_for(lambda: "zone a has 2 of the 4 nodes" in cluster(in_b, "status")[1], "all zones", PATIENCE)
         assert "Warning: zone a has 2 of the 4 nodes" in status_command(in_b).stdout
         code, text = cluster(in_b, "rescue-log")
         assert (code, "nothing was changed" in text) == (2, True), text
