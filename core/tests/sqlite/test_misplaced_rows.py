@@ -28,6 +28,7 @@ LEFT_OUT = AgeBucket, CountUsage, SetQuota
 """The first is only for tests. The others count rows for the usage, which has no checksums."""
 INTERIOR = 2
 FIRST_SEED = 1000 * int(SEED or 0)
+FAILED_ONCE = 136, 170, 4242127, 4242190, 7000671, 8000123, 8000528, 13415244041
 
 
 def database(image=None):
@@ -102,7 +103,7 @@ def test_new_document_never_makes_a_bucket_forget_its_others(hit):
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("seed", sorted({136, 170, *range(FIRST_SEED, FIRST_SEED + rounds(10, 200))}))
+@pytest.mark.parametrize("seed", sorted({*FAILED_ONCE, *range(FIRST_SEED, FIRST_SEED + rounds(10, 200))}))
 def test_command_after_a_flipped_key_fails_or_does_the_same(seed):
     intact = State(database())
     commands = Commands(intact.connection, seed)

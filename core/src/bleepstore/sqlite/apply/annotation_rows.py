@@ -11,7 +11,7 @@ from bleepstore.metadata.object_annotations import ANNOTATED
 from bleepstore.sqlite.apply.overhead import OF_ANNOTATION
 from bleepstore.sqlite.apply.references import INLINE, release
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.checksums.seals import check
+from bleepstore.sqlite.checksums.seals import check, delete_all
 
 Place = tuple[int, bytes, int]
 """Bucket id, key and seq of a version."""
@@ -72,4 +72,4 @@ def drop(transaction: Transaction, place: Place) -> None:
         else:
             check(db, "blobs", blob)
             db.execute("INSERT INTO annotation_garbage (blob) VALUES (?)", (blob,))
-    db.execute(f"DELETE FROM annotations WHERE {OF_VERSION}", place)
+    delete_all(db, "annotations", *place)

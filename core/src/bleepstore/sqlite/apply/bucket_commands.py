@@ -11,7 +11,7 @@ from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.metadata.watch_commands import BUCKET_CREATED, BUCKET_REMOVED
 from bleepstore.sqlite.apply import replication_progress, upload_parts, version_locks
 from bleepstore.sqlite.apply.transaction import Facts, Transaction
-from bleepstore.sqlite.checksums.seals import check, checked_rows
+from bleepstore.sqlite.checksums.seals import check, checked_rows, delete_all
 from bleepstore.sqlite.ddl.copy_tables import IS_SNAPSHOT_OF
 from bleepstore.sqlite.rows import BUCKET_COLUMNS, bucket_record
 
@@ -93,7 +93,7 @@ def remove_bucket(transaction: Transaction, bucket: int) -> None:
         db.execute("DELETE FROM replicas WHERE bucket_id = ?", (bucket,))  # the ids of deleted versions
     db.execute("DELETE FROM write_times WHERE bucket_id = ?", (bucket,))  # older releases leave rows
     check(db, "bucket_documents", bucket)
-    db.execute("DELETE FROM bucket_documents WHERE bucket_id = ?", (bucket,))
+    delete_all(db, "bucket_documents", bucket)
     db.execute("DELETE FROM buckets WHERE id = ?", (bucket,))
     transaction.forget_facts(bucket)
 

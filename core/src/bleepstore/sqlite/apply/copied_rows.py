@@ -35,6 +35,9 @@ _PLAIN_PAGE = """SELECT max(key), count(*), max(parts OR segments IS NOT NULL) F
     SELECT key, parts, segments FROM current WHERE bucket_id = :source AND key > :cursor AND key <= :last
     ORDER BY key LIMIT :rows)"""
 """A much faster ``_PAGE``. It is valid if the last column is false and the bucket has no annotations."""
+_KEPT_LISTS = """list IN (SELECT segments FROM copied_keys CROSS JOIN current USING (key)
+    WHERE bucket_id = ?1 AND target = ?2 AND key <= ?3)"""
+"""These lists are not copied again, but their lengths decide where a page ends on each node."""
 _STORED_SIZE = f"""size + CASE WHEN json_valid(attributes) AND json_extract(attributes, '$[4][1]')
     THEN {TAG} * ((size + {BLOCK - 1}) / {BLOCK}) ELSE 0 END"""
 """The SQL form of :func:`bleepstore.metadata.encryption.stored_size`."""
@@ -81,6 +84,7 @@ def copy_page(transaction: Transaction, target: int, rows: int) -> bool:
     end, found, has_parts = db.execute(_PLAIN_PAGE, values).fetchone()
     if has_parts or transaction.facts(source).annotated:
         end, found = db.execute(_PAGE, values).fetchone()
+        check_where(db, "segments", _KEPT_LISTS, (source, target, end))
     if found < rows:
         end = last
     _copy(transaction, source, target, cursor + b"\0", end)

@@ -11,7 +11,8 @@ from bleepstore.metadata.write_times import time_in_name
 from bleepstore.sqlite.apply import key_versions, overhead, write_times
 from bleepstore.sqlite.apply.references import Span, add_segments, drop_bytes, release
 from bleepstore.sqlite.apply.transaction import Transaction
-from bleepstore.sqlite.checksums.seals import check
+from bleepstore.sqlite.checksums.damaged_values import DamagedRow
+from bleepstore.sqlite.checksums.seals import checked_rows
 from bleepstore.sqlite.rows import KEY_CHECKSUM, dump_attributes, key_checksum
 
 NO_PART = 0
@@ -57,8 +58,9 @@ def rekey_version(transaction: Transaction, command: c.RekeyVersion) -> None:
         # The list gets a new id, so that a reader with the old key never finds the new blobs.
         if row.segments is not None:
             drop_bytes(db, seq, row.segments)
-            check(db, "parts", row.segments)
-            db.execute("UPDATE parts SET list = ? WHERE list = ?", (seq, row.segments))
+            ((count,),) = checked_rows(db, "count(*)", "parts", "list = ?1", (row.segments,))
+            if db.execute("UPDATE parts SET list = ? WHERE list = ?", (seq, row.segments)).rowcount != count:
+                raise DamagedRow("parts")  # a damaged key can hide rows during the update
         spans = [
             Span(name, stored_size(n, command.encryption), None, inline, 0, n) for name, n in command.blobs
         ]

@@ -16,7 +16,7 @@ from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from bleepstore.metadata.encryption import Encryption, stored_size
-from bleepstore.sqlite.checksums.seals import check, check_where
+from bleepstore.sqlite.checksums.seals import check, check_where, delete_all
 from bleepstore.sqlite.ddl.seal_tables import SEALED, fits
 from bleepstore.sqlite.rows import DELETE_INLINE
 
@@ -167,15 +167,14 @@ def drop_part(connection: sqlite3.Connection, seq: int, segments: int, number: i
     ).fetchall()
     for blob, token in rows:
         release(connection, seq, blob, token, STORED)
-    connection.execute("DELETE FROM segments WHERE list = ? AND part = ?", (segments, number))
-    connection.execute("DELETE FROM parts WHERE list = ? AND number = ?", (segments, number))
+    for table in LIST_COLUMNS:
+        delete_all(connection, table, segments, number)
 
 
 def drop_list(connection: sqlite3.Connection, seq: int, segments: int) -> None:
     drop_bytes(connection, seq, segments)
     check(connection, "parts", segments)
-    connection.execute("DELETE FROM parts WHERE list = ?", (segments,))
-    check(connection, "parts", segments)  # a damaged key can hide rows during the deletion
+    delete_all(connection, "parts", segments)
 
 
 def drop_bytes(connection: sqlite3.Connection, seq: int, segments: int) -> None:
@@ -189,12 +188,11 @@ def drop_bytes(connection: sqlite3.Connection, seq: int, segments: int) -> None:
         (seq, segments),
     )
     shared = connection.execute(
-        "SELECT blob, s.token FROM segments s JOIN blobs b ON b.id = s.blob WHERE s.list = ?",
-        (segments,),
+        "SELECT blob, s.token FROM segments s JOIN blobs b ON b.id = s.blob WHERE s.list = ?", (segments,)
     ).fetchall()
     for blob, token in shared:
         release(connection, seq, blob, token, STORED)
-    connection.execute("DELETE FROM segments WHERE list = ?", (segments,))
+    delete_all(connection, "segments", segments)
 
 
 def drop_upload(

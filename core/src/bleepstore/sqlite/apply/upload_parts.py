@@ -22,6 +22,7 @@ from bleepstore.sqlite.apply.references import (
     drop_part,
     drop_upload,
 )
+from bleepstore.sqlite.checksums.damaged_values import DamagedRow
 from bleepstore.sqlite.checksums.seals import check, checked_rows
 from bleepstore.sqlite.rows import (
     PROPERTY_COLUMNS,
@@ -166,8 +167,12 @@ def _renumber(connection: sqlite3.Connection, segments: int, numbers: Sequence[i
     """Number the parts of an object from 1 to N without gaps, because clients read them by these numbers."""
     moved = [(new, segments, old) for new, old in enumerate(numbers, 1) if new != old]
     # In ascending order, each new number is free: the part that had it has already been moved.
-    connection.executemany("UPDATE segments SET part = ? WHERE list = ? AND part = ?", moved)
-    connection.executemany("UPDATE parts SET number = ? WHERE list = ? AND number = ?", moved)
+    for table, column in (("segments", "part"), ("parts", "number")) if moved else ():
+        where = f"list = ?1 AND {column} >= ?2"
+        ((count,),) = checked_rows(connection, "count(*)", table, where, moved[0][1:])
+        statement = f"UPDATE {table} SET {column} = ? WHERE list = ? AND {column} = ?"
+        if connection.executemany(statement, moved).rowcount != count:
+            raise DamagedRow(table)  # a damaged key can hide rows during the update
 
 
 # --- uploads of deleted buckets ---------------------------------------------------------------------

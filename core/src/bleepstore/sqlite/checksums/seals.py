@@ -83,6 +83,12 @@ def check_where(database: sqlite3.Connection, table: str, where: str, values: An
         raise DamagedRow(table)
 
 
+def delete_all(database: sqlite3.Connection, table: str, *key: Any) -> None:
+    """Delete the rows whose key begins with these values. Raises DamagedRow if a damaged key hides one."""
+    database.execute(f"DELETE FROM {table} WHERE {_key_condition(table, len(key))}", key)
+    check(database, table, *key)
+
+
 def check_no_null(database: sqlite3.Connection, bucket: int, key: bytes) -> None:
     """Raises DamagedRow if damage may be the reason why ``history`` has no version ``null`` of a key."""
     values = bucket, key
