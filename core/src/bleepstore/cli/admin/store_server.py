@@ -43,6 +43,11 @@ def aim_at_store(options: Namespace) -> Path | None:
         return None
     address, file = read_address(database.parent)
     if is_named and file and find_file(options.config, os.environ, Path(os.devnull)) is None:
+        if not is_present(Path(file)):
+            raise CommandFailed(
+                f"{file}: the server of {options.directory} was started with this configuration, which is "
+                "not there now: name the file with --config"
+            )
         options.config = Path(file)
         settings = _settings(options)
     if options.endpoint:
