@@ -47,7 +47,10 @@ def test_plain_backup_is_named_and_not_changed(store):
     store.run("backup", store.data, store.target)
     before = files_in(store.target)
     without_key = run("restore", "new", store.url, status=2)
-    for output in (store.back_up(status=2), store.run("restore", "new", store.url, status=2), without_key):
+    with_key = store.run("restore", "new", store.url, status=2)
+    environ = {"BLEEPSTORE_BACKUP_TO": store.url, "BLEEPSTORE_BACKUP_KEY_FILE": str(store.key)}
+    checked = run("config", "check", environ=environ, status=2)
+    for output in (store.back_up(status=2), with_key, without_key, checked):
         assert "is a backup in a plain folder: name it without file://" in output
     assert files_in(store.target) == before
 

@@ -50,6 +50,11 @@ _KINDS = {
 }
 
 
+def is_backup(folder: Path | None) -> bool:
+    """Whether the folder is a plain backup. Commands that only read can open it like a data directory."""
+    return folder is not None and os.path.lexists(folder / BACKUP_MARKER)
+
+
 def refuse_path_of_target(folder: str | Path | None) -> None:
     """Raises CommandFailed if a path names a folder with encrypted backups, which needs ``file://``."""
     if folder and os.path.lexists(Path(folder, "owner", "store")):

@@ -5,12 +5,11 @@ A copy of a target may lack the marker of the backend. So its files decide wheth
 
 from __future__ import annotations
 
-import os
 import shlex
 from collections.abc import Iterable
 from pathlib import Path
 
-from bleepstore.sqlite.moved_database import BACKUP_MARKER
+from bleepstore.sqlite.backup_files import is_backup
 from bleepstore.storage import StoreMismatch
 from bleepstore.storage.disk_files import is_present, sync_folder
 from bleepstore.storage.folder_urls import folder_of
@@ -80,7 +79,7 @@ def _check_other_use(url: str, folder: Path | None, owner: str | None) -> None:
 
 def refuse_plain_backup(url: str) -> None:
     """Raises TargetFailed if a ``file://`` URL names a backup in a plain folder."""
-    if (folder := folder_of(url)) is not None and os.path.lexists(Path(folder, BACKUP_MARKER)):
+    if is_backup(folder_of(url)):
         raise TargetFailed(
             f"{url}: is a backup in a plain folder: name it without file:// in a command, or use another "
             "folder for encrypted backups"

@@ -23,6 +23,7 @@ from bleepstore_backend_local.backup.destination import (
 )
 from bleepstore_backend_local.backup.folder import check_outside, places_of
 from bleepstore_backend_local.backup.target.files import TargetFiles
+from bleepstore_backend_local.backup.target.places import refuse_plain_backup
 from bleepstore_backend_local.disks.disk_list import read_list
 from bleepstore_backend_local.disks.timed_calls import in_time
 
@@ -69,6 +70,7 @@ def check_configured_places(settings: Settings) -> None:
         key = section.key_file
         try:
             check_places(settings, section.to, key)
+            refuse_plain_backup(section.to)
         except CommandFailed as error:
             reason = str(error).replace(str(key), settings.shown(key))
             raise CommandFailed(f"{settings.sources['backup.to']}: backup: {reason}") from None
