@@ -51,7 +51,9 @@ def test_gateway_is_restored_only_with_its_configuration(service, store, tmp_pat
     other = (store.url, "--key-file", store.key)
     assert "is not the backup of a gateway" in server.run("restore", then=other, status=2)
     assert not server.data.exists()
-    assert "rescan --fix" in server.run("restore", then=words)
+    output = server.run("restore", then=(*words, "--verify"))
+    assert "rescan --fix" in output
+    assert "--verify has checked no objects" in output
     assert "A gateway has no files" in server.run("restore", then=(*words, "--missing"), status=2)
     check_object(server)
 

@@ -51,6 +51,19 @@ def test_backup_says_that_it_lacks_files_and_protects_nothing(own_server: OwnSer
     assert f"folder {share}, writable" in shown
 
 
+def test_checks_of_backup_say_that_it_lacks_files_and_leave_it(own_server: OwnServer, tmp_path: Path) -> None:
+    server, backup = started_with_tags(own_server, tmp_path, read_only=False), tmp_path / "backup"
+    run("backup", server.data, backup)
+    before = {path: path.read_bytes() for path in backup.iterdir()}
+    assert "it has no objects to check" in run("scrub", backup, status=2)
+    assert "it has no copy of them" in run("rescan", backup, "--verify")
+    assert "has checked no objects" in run("restore", tmp_path / "new", backup, "--trial", "--verify")
+    write(tmp_path / "share/later/a.txt")
+    run("rescan", backup, status=1)
+    run("rescan", backup, "--fix", status=2)
+    assert {path: path.read_bytes() for path in backup.iterdir()} == before
+
+
 @pytest.mark.full
 def test_commands_write_nothing_into_served_folder(own_server: OwnServer, tmp_path: Path) -> None:
     server, share = started_with_tags(own_server, tmp_path, read_only=True), tmp_path / "share"

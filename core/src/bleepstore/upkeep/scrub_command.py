@@ -8,6 +8,7 @@ from argparse import ArgumentParser, Namespace
 from dataclasses import replace
 
 from bleepstore.exchange import Services
+from bleepstore.sqlite.backup_files import is_backup
 from bleepstore.sqlite.damaged_keys import check_data_keys, damaged_key
 from bleepstore.sqlite.key_rows import KeyRow, unchecked_keys
 from bleepstore.storage import Layout
@@ -33,6 +34,11 @@ def run(options: Namespace) -> int:
 async def _run(options: Namespace) -> int:
     async with options.open_store(shared=True) as services:
         if not services.storage.capabilities.scrub:
+            if is_backup(services.directory):
+                raise CommandFailed(
+                    f"{services.directory}: is a backup with only metadata, so it has no objects to check. "
+                    "To check the metadata, restore it into a new directory with --trial"
+                )
             remedy = "its plugin does not declare the capability scrub"
             if services.storage.capabilities.layout is Layout.NATIVE:
                 remedy = "check its objects with `bleepstore rescan --verify`"

@@ -8,11 +8,13 @@ from __future__ import annotations
 import contextlib
 import errno
 import json
+import os
 import threading
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple, TypeAlias
 
+from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.storage import StoreMismatch
 from bleepstore.storage.disk_files import open_locked, write_file
 
@@ -43,6 +45,7 @@ class Record:
     def __init__(self, directory: Path | None) -> None:
         self._file = None if directory is None else directory / RECORD
         self.is_stored = directory is not None
+        self._is_of_backup = directory is not None and os.path.lexists(directory / BACKUP_MARKER)
         self.identity: Identity | None = None
         """The identity that the last call of a method has found."""
         self._lock = threading.RLock()
@@ -52,7 +55,7 @@ class Record:
         self._mounts: Mapping[str, Sequence[str]] = {}
         self._new_fields: dict[str, Any] = {}
         self._new_folders: dict[str, Known | None] = {}
-        """Changes that the file does not have yet, because its disk is full."""
+        """Changes that the file does not have, because its disk is full or it belongs to a backup."""
 
     def folders(self) -> Mapping[str, Known]:
         """The known folders by their paths."""
@@ -90,6 +93,8 @@ class Record:
             if not (self._new_folders or self._new_fields):
                 return
             self._merge(self._fields, self._folders)
+            if self._is_of_backup:
+                return
             try:
                 self._save()
             except OSError as error:

@@ -20,10 +20,8 @@ from bleepstore.interprocess import system
 from bleepstore.metadata import BucketRecord, MetadataDamaged, ObjectRecord
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.objects.store import CHANGED
-from bleepstore.sqlite.backup_files import refuse_path_of_target
-from bleepstore.sqlite.moved_database import BACKUP_MARKER
+from bleepstore.sqlite.backup_files import is_backup, refuse_path_of_target
 from bleepstore.storage import StorageFault
-from bleepstore.storage.disk_files import is_present
 from bleepstore.terminal import CommandFailed
 from bleepstore.upkeep.rescanning.parallel_work import for_each
 from bleepstore.upkeep.rescanning.upstream_listing import gateway_of, is_same
@@ -146,8 +144,7 @@ async def _report_older(services: Services, bucket: BucketRecord, prefix: str, r
 
 
 def _is_backup(options: Namespace, services: Services) -> bool:
-    folder = services.directory
-    return options.url is not None or (folder is not None and is_present(folder / BACKUP_MARKER))
+    return options.url is not None or is_backup(services.directory)
 
 
 async def _has_prefix(options: Namespace, services: Services, buckets: Sequence[BucketRecord]) -> bool:

@@ -13,7 +13,8 @@ from functools import partial
 
 from bleepstore.exchange import Services
 from bleepstore.interprocess import system
-from bleepstore.terminal import CommandFailed
+from bleepstore.sqlite.backup_files import is_backup
+from bleepstore.terminal import CommandFailed, print_error
 from bleepstore.upkeep.rescanning.rescan import Rescan
 from bleepstore.upkeep.rescanning.upstream_listing import gateway_of, upstream_of
 from bleepstore.upkeep.store_listing import all_buckets, all_rows
@@ -42,6 +43,11 @@ async def _rescan(options: Namespace, services: Services, report: Report) -> Non
         raise CommandFailed(
             system.not_on_windows("served folders to rescan", remedy)
             or f"only a gateway can be rescanned: {remedy}"
+        )
+    if is_backup(services.directory):
+        print_error(
+            f"{services.directory}: is a backup with only metadata. This compares it with the objects that "
+            "are now in the folder or cloud, and it has no copy of them"
         )
 
     async def sizes(_: Report) -> AsyncIterator[int]:  # an estimate: it has only objects that have a row

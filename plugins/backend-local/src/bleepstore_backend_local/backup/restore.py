@@ -67,6 +67,7 @@ from bleepstore_backend_local.blobs.root_files import DISK_LIST
 RESCAN = "Before you start the gateway, update it from the cloud: "
 SESSIONS_ENDED = "All sessions have ended: clients must request new temporary credentials."
 NOT_OF_GATEWAY = "is not the backup of a gateway: restore it with storage.backend: local"
+NOT_VERIFIED = "--verify has checked no objects, because this backup has only metadata."
 SHOWN = 20
 """Maximum number of users in the output."""
 
@@ -190,6 +191,9 @@ class NewStore:
         """A trial has no clients to keep out, and the printed commands could reach its original."""
         return [] if self.is_trial else [*map(self.complete, access_lines(database))]
 
+    def unverified_lines(self, *, verify: bool) -> list[str]:
+        return [NOT_VERIFIED] if verify and self.objects is None else []
+
     def rescan_lines(self) -> list[str]:
         is_gateway = self.objects is None and not self.serves_folder
         return [RESCAN + self.complete("`bleepstore rescan --fix`")[1:-1]] if is_gateway else []
@@ -248,6 +252,7 @@ async def restore(options: Namespace, folder: Path, new: NewStore) -> int:
         print_outcome(
             {"directory": str(new.directory), **facts},
             f"{new.directory}: {contents}{changes}",
+            *new.unverified_lines(verify=options.verify),
             *damage.lines(
                 "the backup", new.complete(f"`bleepstore restore {shlex.quote(place)} --missing`")[1:-1]
             ),

@@ -169,6 +169,7 @@ class Restore:
             | {"start_command": start}
             | ({"trial": True} if new.is_trial else {"take_over_command": take_over}),
             f"{new.directory}: {contents} from {describe_point(point)}{self._changes}",
+            *new.unverified_lines(verify=self._options.verify),
             *self._damage_lines(),
             *map(new.complete, unused.lines()),
             *keys.lines,

@@ -75,6 +75,8 @@ async def _find(options: Namespace, wanted: Address, report: RetrievalReport) ->
     message = f"{wanted}: {counted(total, 'state') if total else 'no key with this prefix'} in {backups}."
     if shown < total:
         message += f" Shown: the first {shown:,}."
+    if total and any(point.metadata_only for point in search.points):
+        message += " These backups have only metadata, so they cannot bring a file back."
     return report.finish(
         message, has_found=total > 0, states=shown, truncated=shown < total, searched=searched
     )
