@@ -3,7 +3,8 @@
 SPHINX := .tools/sphinx
 
 # autodoc imports the published modules, so the environment also has the core and the packages of its kits.
-$(SPHINX)/.installed: tools/manual_site/requirements.txt core/pyproject.toml constraints.txt | $(BIN)/uv
+$(SPHINX)/.installed: tools/manual_site/requirements.txt tools/manual_site/site.mk core/pyproject.toml \
+		constraints.txt | $(BIN)/uv
 	$(call python_environment,$(SPHINX),-c constraints.txt -e './core[testing]')
 	$(call install,$(SPHINX)/bin/python,-r $<)
 	@touch $@
