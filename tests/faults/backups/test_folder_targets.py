@@ -55,6 +55,30 @@ def test_plain_backup_is_named_and_not_changed(store):
     assert files_in(store.target) == before
 
 
+@pytest.mark.parametrize("cause", ["holds encrypted backups: expected", "is a URL: expected"])
+def test_target_is_not_taken_for_an_ordinary_folder(store, cause, tmp_path, monkeypatch):
+    store.back_up()
+    (current := tmp_path / "current").mkdir()
+    monkeypatch.chdir(current)
+    before, place = files_in(store.target), store.url if "URL" in cause else store.target
+    for command in (
+        ("import", place, current),
+        ("scrub", place),
+        ("status", place),
+        ("export", store.data, place),
+        ("salvage", store.data, place),
+        ("serve", place, "--port", "0"),
+    ):
+        assert cause in run(*command, status=2), command
+    assert (files_in(store.target), [*current.iterdir()]) == (before, [])
+
+
+def test_restore_of_plain_backup_says_whether_it_has_read_the_files(store, tmp_path):
+    run("backup", store.data, store.target)
+    assert f"scrub {tmp_path / 'first'}" in run("restore", tmp_path / "first", store.target, "--trial")
+    assert "was not checked" not in run("restore", tmp_path / "second", store.target, "--verify")
+
+
 def test_target_is_not_taken_for_a_plain_backup(store):
     store.back_up()
     before = files_in(store.target)

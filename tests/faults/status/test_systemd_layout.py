@@ -63,9 +63,16 @@ def test_commands_find_the_store_in_the_configuration(server, tmp_path):
     assert "no server is running with this store" in run("status", server.data, status=1)
     assert "there is no store" in run("status", tmp_path / "other", status=2)
     assert "give a URL with --endpoint" in run("status", server.url, status=2)
-    moved = config[1].rename(tmp_path / "moved.yaml")
-    assert "name the file with --config" in run("status", server.data, status=2)
-    assert "no server is running" in run("status", server.data, "--config", moved, status=1)
+    assert "is a backup, which has no server" in run("status", tmp_path / "backup", status=2)
+
+
+@pytest.mark.full
+def test_status_after_the_configuration_was_moved(server, tmp_path):
+    moved = server.configure().rename(tmp_path / "moved.yaml")
+    assert "name a file that has its keys with --config" in run("status", server.data, status=2)
+    run("status", server.data, "--config", moved)
+    assert server.stop() == 0
+    assert "no server is running" in run("status", server.data, status=1)
 
 
 @pytest.mark.full

@@ -51,13 +51,21 @@ def test_backup_says_that_it_lacks_files_and_protects_nothing(own_server: OwnSer
     assert f"folder {share}, writable" in shown
 
 
+@pytest.mark.ci
 def test_checks_of_backup_say_that_it_lacks_files_and_leave_it(own_server: OwnServer, tmp_path: Path) -> None:
     server, backup = started_with_tags(own_server, tmp_path, read_only=False), tmp_path / "backup"
     run("backup", server.data, backup)
     before = {path: path.read_bytes() for path in backup.iterdir()}
     assert "it has no objects to check" in run("scrub", backup, status=2)
-    assert "it has no copy of them" in run("rescan", backup, "--verify")
-    assert "has checked no objects" in run("restore", tmp_path / "new", backup, "--trial", "--verify")
+    for command in (("check",), ("get", "s3://photos/cat.jpg")):
+        assert "It has only metadata" in run("backups", *command, backup, status=2)
+    assert "is a backup: restore it" in run("serve", backup, "--port", "0", status=2)
+    output = run("restore", trial := tmp_path / "trial", backup, "--trial", "--verify")
+    assert "has checked no objects" in output
+    assert "--port 0" in output
+    for command in (("rescan", backup, "--verify"), ("rescan", trial), ("export", trial, tmp_path / "out")):
+        assert "the backup has no copy of them" in run(*command)
+    assert "no copy" not in run("rescan", server.data)
     write(tmp_path / "share/later/a.txt")
     run("rescan", backup, status=1)
     run("rescan", backup, "--fix", status=2)

@@ -16,6 +16,7 @@ from bleepstore.app.discovery import DiscoveryError, Plugins, discover
 from bleepstore.auth.regions import default_region
 from bleepstore.config.console_address import console_address
 from bleepstore.config.data_directory import (
+    DATABASE,
     check_system,
     database_path,
     has_folder_record,
@@ -167,9 +168,13 @@ def configuration(
     ``directory``: the data directory. ``overrides``: values by dotted path, such as ``server.port``.
     ``store``: whether the command needs the paths of the data and the setting ``users``. For the others see
     :func:`discover_plugins` and :func:`load`. Without ``config`` and ``defaults``, the run file of a running
-    server is read too. Raises ConfigError, DiscoveryError.
+    server is read too. Raises CommandFailed, ConfigError, DiscoveryError.
     """
     environ = os.environ if environ is None else environ
+    if directory is not None and not os.path.lexists(Path(directory, DATABASE)):
+        from bleepstore.sqlite.files.folder_kinds import check_ordinary_folder
+
+        check_ordinary_folder(directory, "a data directory. For backups, see `bleepstore backups --help`")
     if config is None and defaults is None:
         address, defaults = read_run_file(environ)
         overrides = {**address, **(overrides or {})}

@@ -20,6 +20,7 @@ from bleepstore.config.minio_volumes import first_bytes, has_plain_files, how_to
 from bleepstore.config.server_address import NOTE
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.sqlite.backup_files import MAX_SMALL_FILE
+from bleepstore.sqlite.files.folder_kinds import is_backup
 
 SQLITE = b"SQLite format 3\0"
 """The first bytes of a database file."""
@@ -110,6 +111,9 @@ def check_store(settings: Settings, database: Path) -> ServedFolder:
     """The folder of the settings. Raises ConfigError if it, or this store, is of the wrong kind."""
     directory, folder = database.parent, configured_folder(settings)
     if folder is None:
+        if is_backup(directory):
+            restore = shlex.join(("bleepstore", "restore", "NEW", str(directory)))
+            raise ConfigError(f"{directory}: is a backup: restore it with `{restore}`")
         command = serve_command(directory, recorded_folder(directory))
         raise ConfigError(
             f"{directory}: this store serves a folder, and cannot have the storage backend "

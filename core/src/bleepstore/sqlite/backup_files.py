@@ -16,9 +16,7 @@ from pathlib import Path
 
 from bleepstore.interprocess import system
 from bleepstore.metadata import MetadataFailed
-from bleepstore.sqlite.file_uri import file_uri
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
-from bleepstore.terminal import CommandFailed
 
 MAX_SMALL_FILE = 8 * 1024 * 1024
 """Maximum size of each file that is read into memory, such as ``notes.json``."""
@@ -48,17 +46,6 @@ _KINDS = {
     stat.S_IFIFO: "a FIFO",
     stat.S_IFSOCK: "a socket",
 }
-
-
-def is_backup(folder: Path | None) -> bool:
-    """Whether the folder is a plain backup. Commands that only read can open it like a data directory."""
-    return folder is not None and os.path.lexists(folder / BACKUP_MARKER)
-
-
-def refuse_path_of_target(folder: str | Path | None) -> None:
-    """Raises CommandFailed if a path names a folder with encrypted backups, which needs ``file://``."""
-    if folder and os.path.lexists(Path(folder, "owner", "store")):
-        raise CommandFailed(f"{folder}: holds encrypted backups: name it as {file_uri(Path(folder))}")
 
 
 def check_backup_files(folder: Path, *, with_blobs: bool = False, to_restore: bool = False) -> None:

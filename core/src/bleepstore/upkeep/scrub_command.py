@@ -8,8 +8,8 @@ from argparse import ArgumentParser, Namespace
 from dataclasses import replace
 
 from bleepstore.exchange import Services
-from bleepstore.sqlite.backup_files import is_backup
 from bleepstore.sqlite.damaged_keys import check_data_keys, damaged_key
+from bleepstore.sqlite.files.folder_kinds import is_backup
 from bleepstore.sqlite.key_rows import KeyRow, unchecked_keys
 from bleepstore.storage import Layout
 from bleepstore.terminal import DONE, FOUND, CommandFailed, Line, print_error

@@ -11,10 +11,13 @@ from contextlib import AbstractAsyncContextManager
 from functools import partial
 from typing import TypeVar
 
+from bleepstore.exchange import Services
 from bleepstore.interprocess import system
+from bleepstore.sqlite.files.folder_kinds import is_backup
 from bleepstore.sqlite.files.private_folder import end_process
 from bleepstore.storage import StorageFault
 from bleepstore.terminal import CommandFailed, Line, print_error
+from bleepstore.upkeep.rescanning.upstream_listing import gateway_of
 from bleepstore.user_input.bucket_addresses import address, whole_bucket
 
 from bleepstore_transfer.run_report import Report
@@ -55,6 +58,15 @@ def add_options(parser: ArgumentParser, *, copies: bool = True) -> None:
         parser.add_argument("--overwrite", action="store_true", help="replace objects that differ")
         parser.add_argument("--verify", action="store_true", help="read all copies and compare their digests")
         parser.add_argument("--dry-run", action="store_true", help="change nothing, show what would be done")
+
+
+def warn_of_live_objects(services: Services) -> None:
+    """Without this warning, a clean result would seem to prove that a backup has the objects."""
+    if gateway_of(services) is not None and (services.is_trial or is_backup(services.directory)):
+        print_error(
+            f"{services.directory}: has only metadata from a backup. This command reads the objects that are "
+            "now in the folder or cloud: the backup has no copy of them"
+        )
 
 
 async def run_on_store(

@@ -20,7 +20,7 @@ from bleepstore.interprocess import system
 from bleepstore.metadata import BucketRecord, MetadataDamaged, ObjectRecord
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.objects.store import CHANGED
-from bleepstore.sqlite.backup_files import is_backup, refuse_path_of_target
+from bleepstore.sqlite.files.folder_kinds import check_ordinary_folder, is_backup, refuse_path_of_target
 from bleepstore.storage import StorageFault
 from bleepstore.terminal import CommandFailed
 from bleepstore.upkeep.rescanning.parallel_work import for_each
@@ -29,7 +29,13 @@ from bleepstore.upkeep.store_listing import PAGE, all_buckets, all_rows, older_v
 from bleepstore.user_input.bucket_addresses import merge_prefixes
 
 from bleepstore_transfer import s3_endpoint
-from bleepstore_transfer.command_runner import CircuitBreaker, add_options, counting, run_on_store
+from bleepstore_transfer.command_runner import (
+    CircuitBreaker,
+    add_options,
+    counting,
+    run_on_store,
+    warn_of_live_objects,
+)
 from bleepstore_transfer.export_targets import State, Target
 from bleepstore_transfer.import_sources import SMALL
 from bleepstore_transfer.run_report import ObjectFault, Report
@@ -55,6 +61,7 @@ def configure(parser: ArgumentParser) -> None:
 def _arrange(options: Namespace) -> None:
     if options.directory is not None and re.match(r"[a-z][a-z0-9]*://", options.directory):
         options.directory, options.url = None, options.directory
+    refuse_path_of_target(options.directory)
 
 
 def run(options: Namespace) -> int:
@@ -63,7 +70,6 @@ def run(options: Namespace) -> int:
         raise CommandFailed(reason)
     merge_prefixes(options)
     if options.url is None:
-        refuse_path_of_target(options.directory)
         refuse_point_options(options, "the source is a data directory: give the URL before DEST")
         store = partial(options.open_store, shared=True)
     else:
@@ -79,6 +85,7 @@ async def _export(options: Namespace, services: Services, report: Report) -> Non
             f"{services.directory}: has only the metadata of a gateway or a served folder, and no objects: "
             "export from that store"
         )
+    warn_of_live_objects(services)
     buckets = [bucket async for bucket in all_buckets(services, options.bucket)]
     if missing := sorted(set(options.bucket) - {bucket.name for bucket in buckets}):
         hint = "; to export a snapshot, fork it first" if "@" in missing[0] else ""
@@ -193,6 +200,7 @@ async def _report_unscanned(options: Namespace, services: Services, report: Repo
 
 def _target(options: Namespace, services: Services, buckets: int) -> Target:
     if not options.destination.startswith(s3_endpoint.SCHEME):
+        check_ordinary_folder(options.destination, "the path of an ordinary folder, or s3://BUCKET")
         root = Path(options.destination).absolute()
         if is_data_directory(root):
             raise CommandFailed(f"{root} is a data directory of BleepStore: export to another directory")

@@ -13,13 +13,12 @@ from functools import partial
 
 from bleepstore.exchange import Services
 from bleepstore.interprocess import system
-from bleepstore.sqlite.backup_files import is_backup
-from bleepstore.terminal import CommandFailed, print_error
+from bleepstore.terminal import CommandFailed
 from bleepstore.upkeep.rescanning.rescan import Rescan
 from bleepstore.upkeep.rescanning.upstream_listing import gateway_of, upstream_of
 from bleepstore.upkeep.store_listing import all_buckets, all_rows
 
-from bleepstore_transfer.command_runner import add_options, counting, run_on_store
+from bleepstore_transfer.command_runner import add_options, counting, run_on_store, warn_of_live_objects
 from bleepstore_transfer.run_report import Report
 from bleepstore_transfer.verifying import verify_stored
 
@@ -44,11 +43,7 @@ async def _rescan(options: Namespace, services: Services, report: Report) -> Non
             system.not_on_windows("served folders to rescan", remedy)
             or f"only a gateway can be rescanned: {remedy}"
         )
-    if is_backup(services.directory):
-        print_error(
-            f"{services.directory}: is a backup with only metadata. This compares it with the objects that "
-            "are now in the folder or cloud, and it has no copy of them"
-        )
+    warn_of_live_objects(services)
 
     async def sizes(_: Report) -> AsyncIterator[int]:  # an estimate: it has only objects that have a row
         async for bucket in all_buckets(services, options.bucket):

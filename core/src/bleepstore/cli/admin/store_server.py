@@ -15,6 +15,7 @@ from bleepstore.config.loader import find_file
 from bleepstore.config.server_address import read_address
 from bleepstore.settings import Settings
 from bleepstore.sqlite.directory_locks import has_writer
+from bleepstore.sqlite.files.folder_kinds import is_backup
 from bleepstore.storage.disk_files import is_present, locks_exclude
 from bleepstore.terminal import NO_STORE, CommandFailed
 
@@ -41,19 +42,20 @@ def aim_at_store(options: Namespace) -> Path | None:
         if is_named:
             raise CommandFailed(f"{database}: {NO_STORE}")
         return None
+    if is_named and is_backup(database.parent):
+        raise CommandFailed(f"{options.directory}: is a backup, which has no server: name the data directory")
+    if not options.endpoint and not _is_served(database):
+        return database.parent.absolute() if is_named else None
     address, file = read_address(database.parent)
     if is_named and file and find_file(options.config, os.environ, Path(os.devnull)) is None:
         if not is_present(Path(file)):
             raise CommandFailed(
                 f"{file}: the server of {options.directory} was started with this configuration, which is "
-                "not there now: name the file with --config"
+                "not there now: name a file that has its keys with --config"
             )
         options.config = Path(file)
-        settings = _settings(options)
     if options.endpoint:
         return None
-    if not _is_served(database):
-        return database.parent.absolute() if is_named else None
     options.overrides = address
     options.endpoint = local_endpoint(_settings(options).server)
     return None

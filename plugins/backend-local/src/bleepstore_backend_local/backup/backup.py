@@ -18,9 +18,10 @@ from bleepstore.backups import folder_records
 from bleepstore.backups.found_damage import _recorded_blobs
 from bleepstore.backups.needed_files import files_to_save, needed_files
 from bleepstore.exchange import Services
-from bleepstore.sqlite.backup_files import check_backup_files, refuse_path_of_target
+from bleepstore.sqlite.backup_files import check_backup_files
 from bleepstore.sqlite.claims import claimed_by_command
 from bleepstore.sqlite.copying import copy_database, first_damage, garbage_kept
+from bleepstore.sqlite.files.folder_kinds import refuse_path_of_target
 from bleepstore.sqlite.files.trial_mark import IS_TRIAL, is_trial
 from bleepstore.sqlite.foreign_schema import check_schema
 from bleepstore.sqlite.moved_database import BACKUP_MARKER

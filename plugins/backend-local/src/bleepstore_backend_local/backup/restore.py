@@ -60,7 +60,7 @@ from bleepstore_backend_local.backup.restored_disks import attach_disks, check_d
 from bleepstore_backend_local.backup.restored_rules import acting_rules
 from bleepstore_backend_local.backup.saved_keys import check_restored_keys
 from bleepstore_backend_local.backup.spreading import SpreadingCopy
-from bleepstore_backend_local.backup.trial import TRIAL, begin_trial, is_trial_restore
+from bleepstore_backend_local.backup.trial import FREE_PORTS, TRIAL, begin_trial, is_trial_restore
 from bleepstore_backend_local.backup.unused_files import UnusedFiles, unused_files
 from bleepstore_backend_local.blobs.root_files import DISK_LIST
 
@@ -68,6 +68,7 @@ RESCAN = "Before you start the gateway, update it from the cloud: "
 SESSIONS_ENDED = "All sessions have ended: clients must request new temporary credentials."
 NOT_OF_GATEWAY = "is not the backup of a gateway: restore it with storage.backend: local"
 NOT_VERIFIED = "--verify has checked no objects, because this backup has only metadata."
+NOT_READ = "Without --verify, the content of the files was not checked. To check it: `bleepstore scrub`"
 SHOWN = 20
 """Maximum number of users in the output."""
 
@@ -99,7 +100,7 @@ class NewStore:
         if objects is None and (options.missing or options.disk):
             is_folder = serves_folder or options.settings.storage.backend == "files"
             reason = "This backup has only metadata" if is_folder else "A gateway has no files"
-            raise CommandFailed(f"--missing and --disk need storage.backend: local. {reason}")
+            raise CommandFailed(f"--missing and --disk need the backup of a local store. {reason}")
         if serves_folder and is_present(database.parent / OBJECTS):
             raise CommandFailed(f"{database.parent}: holds a local store: restore into a new directory")
         return cls(
@@ -194,6 +195,12 @@ class NewStore:
     def unverified_lines(self, *, verify: bool) -> list[str]:
         return [NOT_VERIFIED] if verify and self.objects is None else []
 
+    def start_lines(self) -> list[str]:
+        if not self.serves_folder:
+            return []
+        line = self.complete(start_line(self.directory, self.settings))
+        return [f"{line.removesuffix('`')}{FREE_PORTS * self.is_trial}`"]
+
     def rescan_lines(self) -> list[str]:
         is_gateway = self.objects is None and not self.serves_folder
         return [RESCAN + self.complete("`bleepstore rescan --fix`")[1:-1]] if is_gateway else []
@@ -253,12 +260,13 @@ async def restore(options: Namespace, folder: Path, new: NewStore) -> int:
             {"directory": str(new.directory), **facts},
             f"{new.directory}: {contents}{changes}",
             *new.unverified_lines(verify=options.verify),
+            *([new.complete(NOT_READ)] if objects is not None and not options.verify else ()),
             *damage.lines(
                 "the backup", new.complete(f"`bleepstore restore {shlex.quote(place)} --missing`")[1:-1]
             ),
             *map(new.complete, (*keys.lines, *unused.lines())),
             *([states_line(states)] if states else ()),
-            *([new.complete(start_line(new.directory, settings))] if new.serves_folder else ()),
+            *new.start_lines(),
             *new.rescan_lines(),
             *await asyncio.to_thread(key_reminders, backup),
             *files_to_bring_back(notes.needed_files, backup, new.directory, settings),

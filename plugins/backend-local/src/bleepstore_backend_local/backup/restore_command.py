@@ -8,7 +8,7 @@ from pathlib import Path
 
 from bleepstore.backups.folder_records import restores_folder
 from bleepstore.backups.point_options import add_point_options, refuse_point_options
-from bleepstore.sqlite.backup_files import refuse_path_of_target
+from bleepstore.sqlite.files.folder_kinds import refuse_path_of_target
 from bleepstore.terminal import CommandFailed, add_json_option
 
 from bleepstore_backend_local.backup.folder import failures, places_of

@@ -22,7 +22,7 @@ from bleepstore.storage import StorageFault
 from bleepstore.storage.disk_files import is_present
 from bleepstore.terminal import CommandFailed, Line, counted, format_time
 
-from bleepstore_backend_local.backup.folder import DATABASE, Contents, failures, locked
+from bleepstore_backend_local.backup.folder import DATABASE, OBJECTS, Contents, failures, locked
 from bleepstore_backend_local.backup.kept_states import (
     KeptState,
     keep_state,
@@ -200,7 +200,8 @@ class Safeguards:
             restore = f"`bleepstore restore NEW {shlex.quote(str(self._kept))}`"
             if not self._is_node:  # restore refuses the configuration of a cluster
                 restore = self._complete(restore)
-            yield f"To get it back: {restore[1:-1]}"
+            what = "it" if is_present(self._folder / OBJECTS) else "its metadata, but no files,"
+            yield f"To get {what} back: {restore[1:-1]}"
         elif loss:
             yield f"{loss} The previous state is not kept, because of --keep-days 0."
         elif self._states:

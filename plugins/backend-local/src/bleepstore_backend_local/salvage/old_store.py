@@ -64,6 +64,8 @@ def opened(
         if backup is not None:
             if not (backup / BACKUP_MARKER).exists() or not (backup / DATABASE).exists():
                 raise CommandFailed(f"{backup}: holds no finished backup")
+            if not os.path.lexists(backup / OBJECTS):
+                raise CommandFailed(f"{backup}: has no {OBJECTS}/, so it is not the backup of a local store")
             stack.enter_context(locked(backup, shared=True))
             saved = PageTrees(stack.enter_context(contextlib.closing(PageFile(backup / DATABASE))))
         for other in (*roots[1:], *([] if backup is None else [backup / OBJECTS])):

@@ -11,7 +11,7 @@ from pathlib import Path
 from bleepstore.backups.needed_files import KEY_FILE_INSIDE
 from bleepstore.backups.point_options import add_point_options, refuse_point_options
 from bleepstore.interprocess import system
-from bleepstore.sqlite.backup_files import refuse_path_of_target
+from bleepstore.sqlite.files.folder_kinds import check_ordinary_folder, refuse_path_of_target
 from bleepstore.sqlite.files.trial_mark import trial_file
 from bleepstore.sqlite.mount_points import why_no_new_store
 from bleepstore.sqlite.stored_keys import active_keys
@@ -74,6 +74,7 @@ def run(options: Namespace) -> int:
         directory = options.directory or options.settings.data_dir
         sources = [objects, *options.node, *map(Path, filter(None, (backup, directory)))]
         for folder in (new, *options.new_disk):
+            check_ordinary_folder(folder, "the path of a new folder")
             _check_apart(folder, sources)
         if why := why_no_new_store(new):
             raise CommandFailed(why)
@@ -126,8 +127,9 @@ def _other_recovery(options: Namespace) -> str:
     # The mark of a read-only folder belongs to another store.
     unmark = "" if folder.read_only else f"`rm -r {shlex.quote(str(path / RESERVED))}`, then "
     return (
-        f"a served folder needs no salvage, because its files are intact. Stop the server. {restore}, then "
-        f"the command that it prints. Without a backup, run {unmark}`bleepstore serve {new} "
+        f"a served folder needs no salvage, because its files do not depend on the database. Stop the "
+        f"server. {restore}, then the command that it prints. "
+        f"Without a backup, run {unmark}`bleepstore serve {new} "
         f"{shlex.join(words)}`. {loss}"
     )
 

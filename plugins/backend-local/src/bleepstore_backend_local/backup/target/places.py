@@ -9,7 +9,7 @@ import shlex
 from collections.abc import Iterable
 from pathlib import Path
 
-from bleepstore.sqlite.backup_files import is_backup
+from bleepstore.sqlite.files.folder_kinds import is_backup
 from bleepstore.storage import StoreMismatch
 from bleepstore.storage.disk_files import is_present, sync_folder
 from bleepstore.storage.folder_urls import folder_of

@@ -17,7 +17,11 @@ from bleepstore.terminal import CommandFailed
 from bleepstore.user_input.bucket_addresses import Address, address
 
 from bleepstore_backend_local.backup.folder import DATABASE
-from bleepstore_backend_local.backup.target.upkeep.target_arguments import add_target_arguments, arrange
+from bleepstore_backend_local.backup.target.upkeep.target_arguments import (
+    add_target_arguments,
+    arrange,
+    plain_backup_refusal,
+)
 
 
 def add_object_arguments(parser: ArgumentParser, name: str, text: str) -> None:
@@ -38,13 +42,11 @@ def _arrange(options: Namespace) -> None:
     wanted = object_address(options.objects)
     for word in words:
         if _has(folder := str(folder_of(word) or word), BACKUP_MARKER):
-            options.directory = next((other for other in words if other != word), None)
+            options.directory = next((other for other in words if other != word and "://" not in other), None)
             prefix = (f"--prefix={wanted.key}",) if wanted.key else ()
             export = shlex.join(("bleepstore", "export", folder, "found", "--bucket", wanted.bucket, *prefix))
-            raise CommandFailed(
-                f"{word}: is a backup in a plain folder, and this command is for backups at a URL. "
-                f"`{export}` copies the objects out, and `bleepstore import DIR found` into the store"
-            )
+            remedy = f"`{export}` copies the objects out, and `bleepstore import DIR found` into the store"
+            raise plain_backup_refusal(Path(folder), remedy)
     arrange(options, words)
 
 

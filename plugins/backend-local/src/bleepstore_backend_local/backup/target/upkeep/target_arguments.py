@@ -12,6 +12,7 @@ from bleepstore.sqlite.moved_database import BACKUP_MARKER
 from bleepstore.storage.disk_files import is_present
 from bleepstore.terminal import CommandFailed, add_json_option
 
+from bleepstore_backend_local.backup.folder import OBJECTS
 from bleepstore_backend_local.backup.settings import ACTIONS, add_key_option, is_url
 from bleepstore_backend_local.backup.target.files import POINTS
 from bleepstore_backend_local.backup.target.opening import section_of
@@ -37,16 +38,22 @@ def arrange(options: Namespace, words: Sequence[str | None]) -> None:
         if is_present(folder / POINTS):
             raise CommandFailed(f"{folder}: give this folder as a URL: {folder.absolute().as_uri()}")
         if is_present(folder / BACKUP_MARKER):
-            raise CommandFailed(
-                f"{folder}: is a backup in a plain folder, and this command is for backups at a URL. "
-                f"`bleepstore scrub {shlex.quote(str(folder))}` checks it"
-            )
+            raise plain_backup_refusal(folder, f"`bleepstore scrub {shlex.quote(str(folder))}` checks it")
     if folders[1:] or not all(Path(folder).is_dir() for folder in folders):
         raise CommandFailed(
             f"{folders[-1]}: is neither a URL, a data directory, nor one of the actions list, find, get, "
             "check and remove"
         )
     options.directory, options.url = next(iter(folders), None), next(iter(urls), None)
+
+
+def plain_backup_refusal(folder: Path, remedy: str) -> CommandFailed:
+    """``remedy`` is left out if the backup has no objects."""
+    if not is_present(folder / OBJECTS):
+        remedy = "It has only metadata, so it has no files to check or to bring back"
+    return CommandFailed(
+        f"{folder}: is a backup in a plain folder, and this command is for backups at a URL. {remedy}"
+    )
 
 
 def directory_of(options: Namespace) -> Path | None:
