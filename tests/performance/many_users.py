@@ -26,7 +26,6 @@ import json
 import os
 import random
 import socket
-import sqlite3
 import subprocess
 import sys
 import tempfile
@@ -39,6 +38,8 @@ from typing import Any
 import yaml
 from bleepstore.auth.users.iam_records import KeyRecord, UserRecord, key_document
 from bleepstore.auth.users.key_file import KeyFile
+from bleepstore.sqlite.checksums.seals import keep_seals
+from bleepstore.sqlite.schema import connect
 
 sys.path.append(str(Path(__file__).resolve().parents[2]))
 
@@ -76,7 +77,9 @@ def add_users(data: Path, count: int) -> list[Signer]:
         user = UserRecord(name=name, id=f"AIDA{number}", created=1, keys=[key], policies={"p": policy(name)})
         documents += [(user.document(name), user.dump()), (key_document(access_key), name.encode())]
         signers.append(Signer(access_key, secret.reveal()))
-    with contextlib.closing(sqlite3.connect(data / "metadata.db")) as database, database:
+    with contextlib.closing(connect(data / "metadata.db", read_only=False)) as database, database:
+        keep_seals(database)
+        database.execute("BEGIN")
         database.executemany("INSERT INTO iam (name, seq, body) VALUES (?, 1, ?)", documents)
     return signers
 
