@@ -253,7 +253,7 @@ async def test_restore_names_the_users_and_active_keys_that_it_brings_back(store
     assert await backup() == 0
     capsys.readouterr()
     assert await restore() == 0
-    _, _, key_file, sessions, head, *lines, warning, last = capsys.readouterr().out.splitlines()
+    _, _, _, key_file, sessions, head, *lines, warning, last = capsys.readouterr().out.splitlines()
     assert "Users cannot sign until" in key_file
     assert "All sessions have ended" in sessions
     assert "Secret keys that were replaced after the backup are valid again" in warning
