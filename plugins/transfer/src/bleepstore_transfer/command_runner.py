@@ -61,7 +61,7 @@ def add_options(parser: ArgumentParser, *, copies: bool = True) -> None:
 
 
 def warn_of_live_objects(services: Services) -> None:
-    """Without this warning, a clean result would seem to prove that a backup has the objects."""
+    """Say where the objects come from, because a clean result would seem to prove that a backup has them."""
     if gateway_of(services) is not None and (services.is_trial or is_backup(services.directory)):
         print_error(
             f"{services.directory}: has only metadata from a backup. This command reads the objects that are "
