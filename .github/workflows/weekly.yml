@@ -26,6 +26,7 @@ jobs:
         with:
           init-shell: none
       - run: make test-full PYTHON=python
+      - run: make test-terraform PYTHON=python
 
   # If this passes with a version above its limit, the limit can be raised.
   newest:

@@ -142,7 +142,7 @@ def tofu(environment: dict[str, str], endpoint: Endpoint, tmp_path: Path) -> Too
         pytest.skip("the provider reaches ACCOUNT.localhost by the server as an HTTP proxy")
     folder = tmp_path / "configuration"
     folder.mkdir()
-    code_blocks.write(folder, "terraform.md")
+    code_blocks.write(folder, "start/terraform.md")
     page = folder / "main.tf"
     page.write_text(page.read_text().replace("http://localhost:9000", f"http://localhost:{endpoint.port}"))
     # conda-forge's package has the provider where Terraform looks for it, and OpenTofu has another registry.

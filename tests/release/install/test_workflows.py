@@ -24,9 +24,15 @@ def test_workflows_run_all_levels_and_the_release_check():
     assert commands == {
         "release": ["make release-check"],
         "tests": [".ci/run", "make test"],
-        "weekly": ["make test-full", "make test-newest", "make test-model", "make instructions"],
+        "weekly": [
+            "make test-full",
+            "make test-terraform",
+            "make test-newest",
+            "make test-model",
+            "make instructions",
+        ],
     }
-    rules = "".join(path.read_text() for path in (ROOT / "Makefile", ROOT / "tests/performance/bench.mk"))
+    rules = "".join(path.read_text() for path in (ROOT / "Makefile", *ROOT.glob("tests/**/*.mk")))
     targets = {f"make {name}" for name in re.findall(r"^([\w-]+):", rules, re.MULTILINE)}
     assert {command for called in commands.values() for command in called} <= {".ci/run", *targets}
     assert os.access(ROOT / ".ci/run", os.X_OK)
