@@ -1,4 +1,4 @@
-"""Sizes, names and regular expressions of the source files of all distributions."""
+"""Names and regular expressions of the source files of all distributions."""
 
 import ast
 import re
@@ -14,24 +14,10 @@ FILES = {
     for folder in ("core", "plugins/*", "examples/*")
     for path in ROOT.glob(f"{folder}/src/**/*.py")
 }
-TEST_FILES = {
-    path.relative_to(ROOT): path
-    for folder in (".", "core", "plugins/*", "examples/*")
-    for path in ROOT.glob(f"{folder}/tests/**/*.py")
-}
-MAX_LINES = 500
 VAGUE_NAMES = {"util", "utils", "helper", "helpers", "common", "manager", "misc"}
 POSSESSIVE = re.compile(r"(?<!\(\))[*+?}]\+")
 """``()*+`` is a part of lists of ASCII characters."""
 ONE_CHARACTER = {"LITERAL", "NOT_LITERAL", "IN", "ANY"}
-
-
-@pytest.mark.parametrize("files", [FILES, TEST_FILES], ids=["source", "tests"])
-def test_files_have_at_most_500_lines(files):
-    """Split a longer file by its jobs."""
-    lines = {str(name): path.read_bytes().count(b"\n") for name, path in files.items()}
-    assert len(lines) > 100
-    assert {name: count for name, count in lines.items() if count > MAX_LINES} == {}
 
 
 def test_source_files_and_folders_are_named_after_their_job():

@@ -15,7 +15,6 @@ from tests.faults.backups.saved_store import FILES, files_in
 from tests.faults.backups.scheduled import backing_up, runs_of
 from tests.support.cluster.cluster_nodes import running
 from tests.support.commands import run, run_release
-from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.status_client import problems
@@ -134,7 +133,7 @@ def test_damaged_row_that_an_older_release_has_saved_is_noticed_by_its_readers(s
     store.back_up()
     store.put(LATER)
     damage(store.data, HIDDEN)
-    code = environment_of(LAST_RELEASE, tmp_path / "code")
+    code = environment_of("75fe60f", tmp_path / "code")  # the last release without checksums of rows
     run_release(code, "backup", store.data, store.url, "--key-file", store.key)
     assert "The database is damaged" in store.run("backups", "check", store.url, status=1)
     refusal = "the database of backup 2 is damaged"

@@ -17,6 +17,8 @@ from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
+WITHOUT_CHECKSUMS = "75fe60f"
+"""Release 0.5, the last one that writes no checksums of rows."""
 FILES = {"small": b"text", "large": content(100_000)}
 SETTINGS = {"metadata": {"durability": "relaxed"}}
 
@@ -60,18 +62,13 @@ def data(template, tmp_path):
     return shutil.copytree(template, tmp_path / "data")
 
 
-@pytest.fixture
-def code(tmp_path):
-    return environment_of(LAST_RELEASE, tmp_path / "code")
-
-
 def test_store_of_a_release_gets_checksums(release, tmp_path, open_store):
     store = open_store(unpack(archive_of(release), tmp_path, "data", "data.key", "manifest.json"))
     wait_for(lambda: is_sealed(store.database.parent))
     assert first_damage(store.database) is None
 
 
-@pytest.mark.parametrize("release", ["e4efe20", LAST_RELEASE])
+@pytest.mark.parametrize("release", ["e4efe20", WITHOUT_CHECKSUMS, LAST_RELEASE])
 def test_new_store_is_sealed_again_after_a_release_has_written(release, data, tmp_path):
     with serving(tmp_path, code=environment_of(release, tmp_path / "code")) as old:
         assert old.read("photos", "large") == FILES["large"]
@@ -81,7 +78,9 @@ def test_new_store_is_sealed_again_after_a_release_has_written(release, data, tm
     check_sealed_without_alarm(tmp_path, {"small": b"changed", "new": b"new"})
 
 
-def test_commands_of_the_last_release_cause_no_alarm(data, code, tmp_path):
+@pytest.mark.parametrize("release", [WITHOUT_CHECKSUMS, LAST_RELEASE])
+def test_commands_of_a_release_cause_no_alarm(release, data, tmp_path):
+    code = environment_of(release, tmp_path / "code")
     with serving(tmp_path) as server:
         server.iam.create_user(UserName="alice")
         server.iam.create_access_key(UserName="alice")  # a restore changes its row
@@ -116,7 +115,8 @@ def test_restore_by_release_0_4_of_an_unfinished_job_causes_no_alarm(tmp_path):
 
 
 @pytest.mark.parametrize("has_tables", [False, True])
-def test_backup_works_next_to_a_server_of_the_last_release(data, code, tmp_path, has_tables):
+def test_backup_works_next_to_a_server_of_release_0_5(data, tmp_path, has_tables):
+    code = environment_of(WITHOUT_CHECKSUMS, tmp_path / "code")
     if not has_tables:
         shutil.rmtree(data)
     with serving(tmp_path, code=code, buckets=[] if has_tables else ["photos"]) as old:

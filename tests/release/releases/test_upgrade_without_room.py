@@ -12,7 +12,7 @@ from bleepstore.sqlite.ddl.seal_tables import SEALED
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.sqlite.snapshot import SnapshotEngine
 
-from tests.support.releases.archives import LAST_RELEASE, archive_of, unpack
+from tests.support.releases.archives import archive_of, unpack
 from tests.support.waiting import async_wait_for
 
 pytestmark = pytest.mark.anyio
@@ -60,7 +60,7 @@ def use_up_quota(monkeypatch):
 async def test_full_store_deletes_objects_and_gets_checksums_at_the_next_start(
     take_room, tmp_path, monkeypatch, caplog
 ):
-    database = database_of(LAST_RELEASE, tmp_path)
+    database = database_of("75fe60f", tmp_path)  # the last release without checksums of rows
     engine = SqliteEngine(database, durable=False)
     with monkeypatch.context() as patch:
         take_room(patch)
@@ -89,6 +89,7 @@ async def seal_all(database):
     assert first_damage(database) is None
 
 
+@pytest.mark.parametrize("release", ["f5aed7d", "e4efe20", "d012972", "bc53116", "75fe60f"])
 async def test_read_only_store_is_read_and_its_reader_uses_checksums_that_come_later(release, tmp_path):
     database = database_of(release, tmp_path)
     name, key = ask(database, lambda db: db.execute(PLAIN_OBJECTS).fetchone())
