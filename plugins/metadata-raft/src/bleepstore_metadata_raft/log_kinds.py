@@ -19,6 +19,7 @@ from bleepstore_metadata_raft.nats_connection import refuses_password
 from bleepstore_metadata_raft.nats_log import NatsLog
 from bleepstore_metadata_raft.nats_quorum import MetaGroup
 from bleepstore_metadata_raft.nats_server import USER, NatsCluster, NatsServer
+from bleepstore_metadata_raft.nats_tls import nats_tls
 from bleepstore_metadata_raft.node_discovery import ANY, Discovery, join_address, split_address
 from bleepstore_metadata_raft.node_identity import Identity
 from bleepstore_metadata_raft.replica import stored_generation
@@ -59,6 +60,7 @@ async def _nats_log(
     """Every node runs a NATS server. Three or five of them keep the log, and of one or two only the first."""
     membership, me = client.membership, Member(identity.id, client.membership.me.address)
     password = _password(cluster)
+    tls = nats_tls(cluster)
     host, port = split_address(cluster.bind_addr)
     make_server = partial(
         NatsServer,
@@ -67,9 +69,10 @@ async def _nats_log(
         host="0.0.0.0" if host in ANY else host,
         port=port + 1,
         password=password,
+        tls=tls,
         generation=generation.number,
     )
-    make = partial(NatsLog, password=password, generation=generation)
+    make = partial(NatsLog, password=password, tls=tls, generation=generation)
 
     async def routes() -> set[str]:
         # Without routes a server would start a log of its own. With a route to itself it waits for others.
@@ -96,7 +99,7 @@ def meta_group(cluster: ClusterSettings) -> MetaGroup | None:
     """The NATS servers of all nodes. ``None`` if PostgreSQL or a single server keeps the log."""
     if cluster.log != "nats" or Discovery(cluster).is_small:
         return None
-    return MetaGroup(_own_server(cluster), _password(cluster))
+    return MetaGroup(_own_server(cluster), _password(cluster), nats_tls(cluster))
 
 
 def _own_server(cluster: ClusterSettings) -> str:
@@ -126,4 +129,6 @@ async def refuses(cluster: ClusterSettings, address: str) -> bool:
     """Whether the NATS server of the node at ``address`` uses another ``cluster.secret``."""
     if cluster.log != "nats":
         return False
-    return await refuses_password(_beside(address, 1), user=USER, password=_password(cluster))
+    return await refuses_password(
+        _beside(address, 1), user=USER, password=_password(cluster), tls=nats_tls(cluster)
+    )

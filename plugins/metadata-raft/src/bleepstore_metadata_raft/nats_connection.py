@@ -20,6 +20,7 @@ from nats.errors import Error as NatsError
 from nats.js.errors import NotFoundError
 
 from bleepstore_metadata_raft.log import LogUnavailable
+from bleepstore_metadata_raft.nats_tls import NatsTls
 
 CONNECT_TIMEOUT = 1.0
 """Seconds in which a server must accept a connection."""
@@ -51,6 +52,7 @@ class NatsConnection:
         *,
         user: str,
         password: str,
+        tls: NatsTls | None = None,
         stream: str,
         subject: str,
         receive: Callable[[Msg], None],
@@ -61,6 +63,7 @@ class NatsConnection:
         self._servers = servers
         self.user = user
         self._password = password
+        self._tls = tls
         self._stream = stream
         self._subject = subject
         self._receive = receive
@@ -186,7 +189,9 @@ class NatsConnection:
             if client is self._client:  # during a change two clients get the same messages
                 self._receive(message)
 
-        client = await connect((server,), user=self.user, password=self._password, closed_cb=closed)
+        client = await connect(
+            (server,), user=self.user, password=self._password, tls=self._tls, closed_cb=closed
+        )
         try:
             await client.subscribe(self._subject, cb=receive)
         except FAULTS as error:
@@ -198,8 +203,13 @@ class NatsConnection:
 # --- clients ------------------------------------------------------------------------------------------------
 
 
-async def connect(servers: Iterable[str], *, user: str, password: str, **options: Any) -> Client:
+async def connect(
+    servers: Iterable[str], *, user: str, password: str, tls: NatsTls | None = None, **options: Any
+) -> Client:
     """A client of the first server that answers. It does not reconnect. Raises LogUnavailable."""
+    if tls is not None:
+        # The handshake comes first, so no greeting of a server can make the client continue in plain text.
+        options |= {"tls": tls.context, "tls_handshake_first": True}
     fault: Exception = LogUnavailable("no server is known")
     for server in servers:
         client = Client()
@@ -230,10 +240,10 @@ async def connect(servers: Iterable[str], *, user: str, password: str, **options
     raise LogUnavailable(repr(fault)) from fault
 
 
-async def refuses_password(server: str, *, user: str, password: str) -> bool:
+async def refuses_password(server: str, *, user: str, password: str, tls: NatsTls | None = None) -> bool:
     """Whether a server refuses a password. One that does not answer refuses nothing."""
     try:
-        await close(await connect((server,), user=user, password=password))
+        await close(await connect((server,), user=user, password=password, tls=tls))
     except LogUnavailable as error:
         return REFUSED in str(error).lower()
     return False

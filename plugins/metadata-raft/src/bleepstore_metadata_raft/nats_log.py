@@ -26,6 +26,7 @@ from bleepstore_metadata_raft.leader_reads import read_from_leader
 from bleepstore_metadata_raft.log import Generation, Log, LogStatus, LogTruncated, LogUnavailable
 from bleepstore_metadata_raft.nats_connection import FAULTS, NatsConnection, close, connect
 from bleepstore_metadata_raft.nats_server import SYSTEM_USER, NatsServer, user_of
+from bleepstore_metadata_raft.nats_tls import NatsTls
 from bleepstore_metadata_raft.sent_entries import SentEntries
 
 STREAM = "bleepstore"
@@ -69,6 +70,7 @@ class NatsLog(Log):
         servers: Sequence[str],
         *,
         password: str,
+        tls: NatsTls | None = None,
         copies: int,
         server: NatsServer | None = None,
         generation: Generation = Log.generation,
@@ -84,6 +86,7 @@ class NatsLog(Log):
         """Held while the server is stopped or started."""
         self._servers = servers
         self._password = password
+        self._tls = tls
         self._copies = copies
         self._removable: set[str] = set()
         """Servers that the next check removes if they do not answer. They belonged to members at the last
@@ -92,6 +95,7 @@ class NatsLog(Log):
             servers,
             user=user_of(generation.number),
             password=password,
+            tls=tls,
             stream=STREAM,
             subject=ALL,
             receive=self._receive_any,
@@ -219,7 +223,7 @@ class NatsLog(Log):
         joining. Nothing is removed if fewer than ``copies`` servers answer: this would not help the log, and
         NATS does not accept a removed server again for at least five minutes.
         """
-        client = await connect(self._servers, user=SYSTEM_USER, password=self._password)
+        client = await connect(self._servers, user=SYSTEM_USER, password=self._password, tls=self._tls)
         try:
             answer = await client.request(SERVERS, b'{"leader_only": true}', timeout=TIMEOUT)
             servers = json.loads(answer.data)["data"]["meta_cluster"].get("replicas", ())

@@ -22,6 +22,7 @@ from bleepstore_metadata_raft.log import LogUnavailable
 from bleepstore_metadata_raft.nats_connection import FAULTS, close, connect
 from bleepstore_metadata_raft.nats_log import SERVERS, peer_id
 from bleepstore_metadata_raft.nats_server import SYSTEM_USER
+from bleepstore_metadata_raft.nats_tls import NatsTls
 
 RESCUE = "$JS.API.META.RESCUE"
 TIMEOUT = 2.0
@@ -67,10 +68,11 @@ def judge(views: Mapping[str, Mapping[str, Any]], members: Collection[str]) -> Q
 class MetaGroup:
     """The meta group, as one server reaches it. All methods raise LogUnavailable."""
 
-    def __init__(self, server: str, password: str) -> None:
+    def __init__(self, server: str, password: str, tls: NatsTls | None) -> None:
         """``server``: ``host:port``."""
         self._server = server
         self._password = password
+        self._tls = tls
 
     async def quorum(self, members: Collection[str]) -> Quorum:
         """Ask all servers, until the leader answers. ``members``: see ``Identity.full``."""
@@ -95,7 +97,7 @@ class MetaGroup:
             raise LogUnavailable("; ".join(f"log server {name}: {error}" for name, error in errors.items()))
 
     async def _broadcast(self, subject: str, question: Mapping[str, Any]) -> AsyncGenerator[Any]:
-        client = await connect((self._server,), user=SYSTEM_USER, password=self._password)
+        client = await connect((self._server,), user=SYSTEM_USER, password=self._password, tls=self._tls)
         try:
             inbox = client.new_inbox()
             subscription = await client.subscribe(inbox)

@@ -19,6 +19,7 @@ from bleepstore.metadata import MetadataFailed
 
 from bleepstore_metadata_raft.child_process import start_child
 from bleepstore_metadata_raft.log import FULL
+from bleepstore_metadata_raft.nats_tls import NatsTls
 
 STOP_TIMEOUT = 5.0
 """Seconds in which the server must stop. It transfers leadership first."""
@@ -72,7 +73,7 @@ CLUSTER = """cluster {{
   routes: [{routes}]
   ping_interval: "{ping_interval}s"
   ping_max: {ping_max}
-}}
+{tls}}}
 """
 KEPT_ALONE = (
     "{folder}: this log belongs to a cluster of one or two nodes, and a larger cluster needs a new one; to "
@@ -106,6 +107,7 @@ class NatsServer:
         host: str,
         port: int,
         password: str,
+        tls: NatsTls | None = None,
         cluster: NatsCluster | None = None,
         generation: int = 0,
     ) -> None:
@@ -124,6 +126,7 @@ class NatsServer:
         self._listening = {"name": name, "host": host, "port": port}
         self._address = {"host": host, "port": port + 1}
         self._password = password
+        self._tls = tls
         self._started, self._short_runs, self._last_error = 0.0, 0, ""
         self._read = 0
         """Bytes of the output that were already searched for faults."""
@@ -178,6 +181,8 @@ class NatsServer:
             password=password,
             probe=probe,
         )
+        if self._tls is not None:
+            text += self._tls.for_clients()
         if self._keeps:
             text += KEEPING.format(folder=self._store, max_bytes=UNLIMITED)
         if self._cluster is not None:
@@ -190,6 +195,7 @@ class NatsServer:
                 routes=routes,
                 ping_interval=PING_INTERVAL,
                 ping_max=PING_MAX,
+                tls="" if self._tls is None else self._tls.for_routes(),
             )
         self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         path = self._folder / "server.conf"

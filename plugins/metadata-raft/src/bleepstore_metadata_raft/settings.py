@@ -32,6 +32,11 @@ class TlsSettings:
         None, "PEM file with the certificate of this node and all certificates that it trusts. Enables TLS."
     )
     key: Path | None = setting(None, "PEM file with the private key of this node.")
+    log: bool = setting(
+        False,
+        "Also encrypt the log, which contains keys and small objects. The certificate must then name this "
+        "node, and allow the use by servers and clients. Change it on all nodes at once.",
+    )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -72,7 +77,7 @@ class ClusterSettings:
     dsn: Secret = setting(
         lambda: Secret(""), "postgresql://user:password@host/database, if log is 'postgres'."
     )
-    tls: TlsSettings = setting(TlsSettings, "TLS for the internal HTTP between nodes.")
+    tls: TlsSettings = setting(TlsSettings, "TLS between nodes.")
     consistency: Literal["eventual", "strong"] = setting(
         "eventual",
         "'strong': every read returns all writes that any node has acknowledged. With 'eventual', a request "

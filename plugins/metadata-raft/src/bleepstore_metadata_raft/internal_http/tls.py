@@ -26,12 +26,17 @@ def server_context(tls: TlsSettings) -> ssl.SSLContext | None:
         return None
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
-    try:
-        load_certificate(context, tls.certificate, tls.key)
-    except UnusableFile as error:
-        name = "certificate" if error.filename == tls.certificate else "key"
-        raise ConfigError(f"cluster.tls.{name}: {error}") from error
+    present_certificate(context, tls.certificate, tls.key)
     return context
+
+
+def present_certificate(context: ssl.SSLContext, certificate: Path, key: Path) -> None:
+    """Load the files of ``cluster.tls`` as the identity of a context. Raises ConfigError."""
+    try:
+        load_certificate(context, certificate, key)
+    except UnusableFile as error:
+        name = "certificate" if error.filename == certificate else "key"
+        raise ConfigError(f"cluster.tls.{name}: {error}") from error
 
 
 def certificate_check(certificate: Path) -> ProblemCheck:

@@ -1,0 +1,65 @@
+"""TLS for the NATS servers and their clients, with ``cluster.tls.log``.
+
+Authority: https://docs.nats.io/running-a-nats-service/configuration/securing_nats/tls
+"""
+
+from __future__ import annotations
+
+import ssl
+from pathlib import Path
+
+from bleepstore.settings import ConfigError
+
+from bleepstore_metadata_raft.internal_http.tls import client_context, present_certificate
+from bleepstore_metadata_raft.settings import ClusterSettings
+
+# NATS would verify a client with the authorities of the system if it had no ca_file.
+SECTION = """tls {{
+  cert_file: {certificate}
+  key_file: {key}
+  ca_file: {certificate}
+  verify: true
+  timeout: {timeout}
+  {more}
+}}
+"""
+HANDSHAKE_TIMEOUT = 5
+"""Seconds in which a server must complete a handshake."""
+PLAIN_GREETING_DELAY = 2
+"""Seconds for which a server waits for a client to begin the handshake. Then it says in plain text that it
+requires TLS."""
+
+
+class NatsTls:
+    """The certificate of a node, as its NATS server and its connections to all servers use it."""
+
+    def __init__(self, cluster: ClusterSettings) -> None:
+        """Raises ConfigError."""
+        tls = cluster.tls
+        context = client_context(tls)
+        if context is None or tls.certificate is None or tls.key is None:
+            raise ConfigError("cluster.tls.log: needs cluster.tls.certificate and cluster.tls.key")
+        present_certificate(context, tls.certificate, tls.key)
+        self.context: ssl.SSLContext = context
+        """For connections to a server. It accepts the certificates that internal HTTP accepts."""
+        self._files = {"certificate": _quoted(tls.certificate), "key": _quoted(tls.key)}
+
+    def for_clients(self) -> str:
+        """The section in the configuration of the server for its client port."""
+        handshake = f'handshake_first: "{PLAIN_GREETING_DELAY}s"'
+        return SECTION.format(**self._files, timeout=HANDSHAKE_TIMEOUT, more=handshake)
+
+    def for_routes(self) -> str:
+        """The section in the configuration of the server for its connections with other servers."""
+        return SECTION.format(**self._files, timeout=HANDSHAKE_TIMEOUT, more="")
+
+
+def nats_tls(cluster: ClusterSettings) -> NatsTls | None:
+    """``None`` without ``cluster.tls.log``. Raises ConfigError."""
+    return NatsTls(cluster) if cluster.tls.log else None
+
+
+def _quoted(path: Path) -> str:
+    """A path as a string in the configuration of NATS."""
+    escaped = str(path.absolute()).replace("\\", "\\\\").replace('"', '\\"')
+    return f'"{escaped}"'
