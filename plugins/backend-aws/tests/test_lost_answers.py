@@ -28,6 +28,7 @@ from tests.support.emulators.faulty_http import (
     after,
     lost,
     refused,
+    said,
 )
 
 __all__ = ["faults", "storage", "timeout"]
@@ -70,6 +71,17 @@ async def test_a_write_that_another_has_overtaken_is_not_taken_for_our_own(
         after(lambda: put_beside(faults, storage, staged.blob_name)), method="PUT", header="if-none-match"
     )
     with pytest.raises(TokenMismatch):
+        await staged.publish(expect="")
+
+
+async def test_lost_answer_to_a_put_with_kms_is_not_reported_as_a_foreign_change(
+    storage: AwsBackend, faults: Faults
+) -> None:
+    """The ETag of such an object is no digest, so only the core can recognize the write, by its intent."""
+    staged = await stage(storage)
+    faults.arm(lost, method="PUT")
+    faults.arm(said(x_amz_server_side_encryption="aws:kms", etag=f'"{"0" * 32}"'), method="HEAD")
+    with pytest.raises(Unavailable):
         await staged.publish(expect="")
 
 

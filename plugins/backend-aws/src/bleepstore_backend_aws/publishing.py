@@ -16,13 +16,13 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
-from bleepstore.storage import BlobMissing, EncryptionRefused, Target, TokenMismatch, Unsupported
+from bleepstore.storage import BlobMissing, EncryptionRefused, Target, TokenMismatch, Unavailable, Unsupported
 from botocore.exceptions import ClientError
 
 from bleepstore_backend_aws.client import Upstream, expecting, quoted, token_of
 from bleepstore_backend_aws.faults import CONFLICT, ERRORS, code, kind, may_have_happened, status
 from bleepstore_backend_aws.names import metadata_in
-from bleepstore_backend_aws.objects import headers_in
+from bleepstore_backend_aws.objects import headers_in, opaque
 
 MAX_ATTEMPTS = 4
 """Maximum number of attempts while the service reports a conflict with another write."""
@@ -61,8 +61,13 @@ def change(
             condition = expecting(wanted.expect) if honoured else {}
             answer: Mapping[str, Any] = _decided(call, {**arguments, **condition}, attempts)
     except ERRORS as error:
-        if may_have_happened(error) and (found := _found(upstream, wanted)):
-            return wanted.fingerprint, found
+        if may_have_happened(error) and (found := state(upstream, wanted.name)) is not None:
+            if _is_wanted(found, wanted):
+                return wanted.fingerprint, found
+            if kind(error) is TokenMismatch and opaque(found):
+                # The first attempt may have written this object. After TokenMismatch, the core would take it
+                # for another program's, and give it the old ACL.
+                raise Unavailable(f"{wanted.name}: the response to a write was lost") from error
         if honoured and upstream.single_writer and wanted.expect is not None and _is_key_mismatch(error):
             if (body := arguments.get("Body")) is not None:
                 body.seek(0)
@@ -160,17 +165,15 @@ def _decided(call: Callable[..., Any], arguments: Mapping[str, Any], attempts: i
     return call(**arguments)
 
 
-def _found(upstream: Upstream, wanted: Wanted) -> Mapping[str, Any] | None:
-    """The object, if it has the wanted content, metadata and encryption. It does not matter who wrote it."""
-    found = state(upstream, wanted.name)
-    if found is None or token_of(found["ETag"]) != wanted.fingerprint:
-        return None
+def _is_wanted(found: Mapping[str, Any], wanted: Wanted) -> bool:
+    """Whether an object has the wanted content, metadata and encryption. It does not matter who wrote it."""
+    if token_of(found["ETag"]) != wanted.fingerprint:
+        return False
     encryption = wanted.target.encryption
     if encryption is not None and found.get("ServerSideEncryption") != encryption.algorithm:
-        return None
+        return False
     headers = headers_in(found)
     same = all(headers.get(name) == value for name, value in wanted.target.headers.items())
-    same = same and metadata_in(found.get("Metadata", {})) == {
+    return same and metadata_in(found.get("Metadata", {})) == {
         name.lower(): value for name, value in wanted.target.metadata.items()
     }
-    return found if same else None
