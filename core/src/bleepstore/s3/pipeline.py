@@ -29,7 +29,14 @@ from bleepstore.http.address import Addressing
 from bleepstore.http.cut_off import CUT_OFF, catch_up, is_doubtful
 from bleepstore.http.entrance import authenticate
 from bleepstore.http.rehearsal_hooks import RehearsalHooks
-from bleepstore.s3.authorization import REQUESTER_PAYS, authorize, is_owner, load, load_source
+from bleepstore.s3.authorization import (
+    REQUESTER_PAYS,
+    authorize,
+    authorize_again,
+    is_owner,
+    load,
+    load_source,
+)
 from bleepstore.s3.cors_headers import CORS_DOCUMENT, VARY, origin_headers, preflight
 from bleepstore.s3.documents import read_body
 from bleepstore.s3.encryption_headers import key_of_read
@@ -228,5 +235,10 @@ def _handler_of(row: Operation) -> Handler:
 async def _query(handler: Handler, x: Exchange) -> Reply:
     """Call the handler of an operation with ``queries_object``."""
     x.document = await read_body(x, long=True)
+    # A query reads its object many times, and cannot start again with another one. So it checks first.
+    objects = x.services.objects
+    if await objects.is_stale(x.loaded_object):
+        await objects.renew(x.loaded_bucket, x.loaded_object)
+        await authorize_again(x)
     x.customer_key = key_of_read(x, x.loaded_object)
     return await handler(x)

@@ -14,5 +14,6 @@ The modules:
 - ``folder_renames``, ``rename_resolution``: renames in a folder, and the end of their intents
 - ``writes``: writes and deletes
 - ``intent_resolution``: finds out whether an interrupted write succeeded
+- ``lost_intents``: finds out what became of a write whose intent another process has ended
 - ``upstream_changes``: updates the metadata after another program changed an object in the cloud
 """

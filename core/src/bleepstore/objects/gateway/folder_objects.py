@@ -11,7 +11,16 @@ import contextlib
 from dataclasses import replace
 
 from bleepstore.errors import S3Error
-from bleepstore.metadata import BucketRecord, Committed, Deleted, ObjectRecord, Reason, Refused, Reserved
+from bleepstore.metadata import (
+    BucketRecord,
+    Committed,
+    Deleted,
+    Intent,
+    ObjectRecord,
+    Reason,
+    Refused,
+    Reserved,
+)
 from bleepstore.metadata.commands import (
     CommitObject,
     CompleteUpload,
@@ -79,6 +88,10 @@ class FolderGateway(Gateway):
             return expected
         return replace(expected, token=self.storage.any_token)
 
+    async def _settle_for_read(self, row: ObjectRecord, *, is_last_attempt: bool) -> Intent | None:
+        """Wait for a writer that is alive: its file is visible before it is synced."""
+        return await self.settle(row.bucket, row.key)
+
     async def _was_stale(self, bucket: BucketRecord, key: str, refused: Refused) -> bool:
         if refused.reason is Reason.NO_SUCH_KEY:
             return await self.discover(bucket, key)
@@ -86,12 +99,14 @@ class FolderGateway(Gateway):
 
     async def _outcome(
         self,
+        bucket: BucketRecord,
         command: CommitObject | CompleteUpload | DeleteObject,
         reservation: str,
+        expected: Reserved,
         staged: NativeStaged | None = None,
     ) -> Committed | Deleted | None:
         """Record the state of the file, but never report a success: the sync of the change has failed."""
-        await super()._outcome(command, reservation, staged)
+        await super()._outcome(bucket, command, reservation, expected, staged)
         return None
 
 

@@ -9,6 +9,8 @@ the token from before the write            the write failed: release the intent
 any other state                            another program changed the object: update its row, if it has one
 ========================================== ==================================================================
 
+Only the first result is final while the writer may be alive, so a read can apply it without waiting.
+
 The ETag of an encrypted object is not a fingerprint of its bytes. Then the write succeeded if the object
 has a new token and the size, headers, metadata and type of encryption of the intent. With SSE-C, the cloud
 shows headers and metadata only to a caller with the key, so they are not compared.
@@ -45,24 +47,10 @@ async def resolve(engines: Engines, intent: Intent) -> Committed | Deleted | Non
         return None
     name = engines.storage.name_of(intent.bucket_name, intent.key)
     found = await engines.storage.stat(name)
-    command = intent.command
     reservation = intent.reservation
-    if isinstance(command, DeleteObject):
-        if found is None:
-            deleted: Deleted = await engines.record(replace(command, reservation=reservation))
-            return deleted
-    elif found is not None and await _succeeded(engines, intent, command, found):
-        assert command.content is not None
-        content = Content(size=command.content.size, blob=name, token=found.token)
-        if engines.storage.repeats_tokens:
-            command = replace(command, at=max(command.at, found.modified))  # as after a publish
-        if isinstance(command, CommitObject):
-            command = as_reported(command, found.encryption)
-        committed: Committed = await engines.record(
-            replace(command, content=content, reservation=reservation)
-        )
-        log.info("an interrupted write of %s had reached %s, and is now recorded", name, engines.upstream)
-        return result_of(command, committed)
+    result = await _record_if_published(engines, intent, found)
+    if result is not None:
+        return result
     if intent.seq and (found.token if found is not None else "") != intent.token:
         await adopt(
             engines,
@@ -87,6 +75,44 @@ async def resolve_if_interrupted(engines: Engines, intent: Intent) -> bool:
         if refused.reason is not Reason.RESERVATION_LOST:
             raise
     return True
+
+
+async def complete_if_published(engines: Engines, intent: Intent, found: UpstreamObject | None) -> bool:
+    """Record a write that has reached the cloud, even if its process may be alive. Returns whether it ended.
+
+    ``found`` must differ from the state in the row: otherwise a write of the same bytes that is still on its
+    way would look as if it had arrived. Raises the errors of the metadata engine.
+    """
+    try:
+        return await _record_if_published(engines, intent, found) is not None
+    except Refused as refused:
+        if refused.reason is not Reason.RESERVATION_LOST:
+            raise
+    return True
+
+
+async def _record_if_published(
+    engines: Engines, intent: Intent, found: UpstreamObject | None
+) -> Committed | Deleted | None:
+    """Apply the command of an intent if ``found`` is the result of its write."""
+    command, reservation = intent.command, intent.reservation
+    if isinstance(command, DeleteObject):
+        if found is not None:
+            return None
+        deleted: Deleted = await engines.record(replace(command, reservation=reservation))
+        return deleted
+    if found is None or not await _succeeded(engines, intent, command, found):
+        return None
+    assert command.content is not None
+    name = engines.storage.name_of(intent.bucket_name, intent.key)
+    content = Content(size=command.content.size, blob=name, token=found.token)
+    if engines.storage.repeats_tokens:
+        command = replace(command, at=max(command.at, found.modified))  # as after a publish
+    if isinstance(command, CommitObject):
+        command = as_reported(command, found.encryption)
+    committed: Committed = await engines.record(replace(command, content=content, reservation=reservation))
+    log.info("an interrupted write of %s had reached %s, and is now recorded", name, engines.upstream)
+    return result_of(command, committed)
 
 
 async def _succeeded(

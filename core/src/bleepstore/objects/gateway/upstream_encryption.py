@@ -72,6 +72,10 @@ def as_reported(command: Write, reported: UpstreamEncryption | None) -> Write:
 def result_of(command: CommitObject | CompleteUpload, committed: Committed) -> Committed:
     """Add the encryption of a command to its result, for the reply."""
     encryption = command.properties.attributes.encryption if isinstance(command, CommitObject) else None
+    return with_recorded_encryption(committed, encryption)
+
+
+def with_recorded_encryption(committed: Committed, encryption: Encryption | None) -> Committed:
     if encryption is None:
         return committed
     values = {field.name: getattr(committed, field.name) for field in fields(Committed)}

@@ -3,6 +3,8 @@
 After Reserve, a write continues even if its client disconnects. Writes of the same key wait for each other:
 within a process by a lock, and between processes by the intent. So the last write wins as on S3, and a client
 gets an error for a conflict only if it sent a condition.
+
+Reads do not wait for an intent. If its write has reached the cloud, they complete it.
 """
 
 from __future__ import annotations
@@ -29,10 +31,28 @@ from bleepstore.metadata import (
     Refused,
     Reserved,
 )
-from bleepstore.metadata.commands import CommitObject, CompleteUpload, Content, DeleteObject, Release, Reserve
+from bleepstore.metadata.commands import (
+    CommitObject,
+    CompleteUpload,
+    Condition,
+    Content,
+    DeleteObject,
+    Release,
+    Reserve,
+)
 from bleepstore.objects.gateway.engines import Engines, attempts, blob_of
-from bleepstore.objects.gateway.intent_resolution import resolve, resolve_if_interrupted
+from bleepstore.objects.gateway.intent_resolution import (
+    complete_if_published,
+    resolve,
+    resolve_if_interrupted,
+)
 from bleepstore.objects.gateway.key_locks import KeyLocks
+from bleepstore.objects.gateway.lost_intents import (
+    current_row,
+    is_unrecorded,
+    recorded_result,
+    replaced_result,
+)
 from bleepstore.objects.gateway.upstream_changes import adopt
 from bleepstore.objects.gateway.upstream_encryption import as_reported, result_of
 from bleepstore.shares import Slots
@@ -61,6 +81,10 @@ OUTCOME_TIMEOUT = 3.0
 """How many seconds a client whose write failed waits until its data is removed and the result is known."""
 MIN_POLL_INTERVAL, MAX_POLL_INTERVAL = FIRST_POLL_INTERVAL, LONGEST_POLL_INTERVAL = 0.5, 30.0  # old names
 """Seconds between two attempts to find out the result of a write."""
+HEAD_START = 1000
+"""For this many milliseconds, a read leaves an intent to its writer, which usually is about to commit."""
+MAX_RESERVE_TIME = 45_000
+"""A write that took more milliseconds to get its intent is given up. A cluster may release it after 60 s."""
 REFUSALS = (AccessRefused, NotMounted, OutOfSpace, Unsupported, UploadConflict)
 """After one of these errors, the cloud is certainly unchanged."""
 FAULTS = (StorageFault, Refused, MetadataBusy, MetadataFull, MetadataUnavailable)
@@ -183,7 +207,7 @@ class Gateway:
             try:
                 blob = await staged.publish(expect=expected.token)
             except TokenMismatch:
-                await self._release(command, reservation)
+                await self._release_for_retry(command, reservation)
             except REFUSALS:
                 # Do not ask the cloud for the result: it may refuse this request for the same reason.
                 write.ended = True
@@ -192,7 +216,7 @@ class Gateway:
                 raise
             except StorageFault:
                 write.ended = True
-                outcome = await self._outcome(command, reservation, staged)
+                outcome = await self._outcome(write.bucket, command, reservation, expected, staged)
                 if isinstance(outcome, Committed):
                     return outcome
                 raise
@@ -206,9 +230,40 @@ class Gateway:
                 if isinstance(command, CommitObject):
                     command = as_reported(command, staged.reported_encryption)
                 command = replace(command, content=content, reservation=reservation)
-                return result_of(command, await self._record(command))
+                return await self._commit(write, command, expected)
         await self._adopt(write.bucket, command.key, expected)
         return None
+
+    async def _commit(
+        self, write: _Write, command: CommitObject | CompleteUpload, expected: Reserved
+    ) -> Committed:
+        """Record a published write, unless a read has already done so."""
+        try:
+            return result_of(command, await self._record(command))
+        except Refused as refused:
+            if refused.reason is not Reason.RESERVATION_LOST:
+                raise
+            if await is_unrecorded(self.engines, write.bucket, command, expected):
+                await self._record_late_write(write, command, expected)
+                raise  # other writes may have ignored this one, so its preconditions may not have held
+            if isinstance(command, CompleteUpload):
+                raise  # if a read had completed the upload, the command would have returned its result
+        result = await recorded_result(self.engines, write.bucket, command, expected)
+        return result if isinstance(result, Committed) else replaced_result(command)
+
+    async def _record_late_write(
+        self, write: _Write, command: CommitObject | CompleteUpload, expected: Reserved
+    ) -> None:
+        """Give the bytes of a write their own ACL, although its intent was released before they arrived."""
+        log.warning("a write of %s reached %s after it was given up", command.key, self.engines.upstream)
+        command = replace(command, condition=Condition(), reservation=None)
+        with self.acting() as reservation:
+            await self._reserve(reservation, write.fingerprint, command)
+            # Another write may have replaced the object while this one waited for the key.
+            if await is_unrecorded(self.engines, write.bucket, command, expected):
+                await self._record(replace(command, reservation=reservation))
+            else:
+                await self._release(command, reservation)
 
     @uninterrupted
     async def delete(self, bucket: BucketRecord, command: DeleteObject) -> Deleted:
@@ -229,20 +284,35 @@ class Gateway:
                     try:
                         await self.storage.delete(expected.blob, token=expected.token)
                     except TokenMismatch:
-                        await self._release(command, reservation)
+                        await self._release_for_retry(command, reservation)
                     except REFUSALS:
                         await self._release(command, reservation)
                         raise
                     except StorageFault:
-                        outcome = await self._outcome(command, reservation)
+                        outcome = await self._outcome(bucket, command, reservation, expected)
                         if isinstance(outcome, Deleted):
                             return outcome
                         raise
                     else:
-                        deleted: Deleted = await self._record(replace(command, reservation=reservation))
-                        return deleted
+                        command = replace(command, reservation=reservation)
+                        return await self._commit_delete(bucket, command, expected)
                 await self._adopt(bucket, command.key, expected)
         raise self._keeps_changing(command.key)
+
+    async def _commit_delete(
+        self, bucket: BucketRecord, command: DeleteObject, expected: Reserved
+    ) -> Deleted:
+        """Delete the row of an object that the cloud has deleted, unless a read has already done so."""
+        try:
+            deleted: Deleted = await self._record(command)
+        except Refused as refused:
+            if refused.reason is not Reason.RESERVATION_LOST:
+                raise
+            row = await current_row(self.engines, bucket, command.key)
+            if row is not None and row.seq == expected.seq:
+                raise  # the intent was released, so the next read deletes the row
+            return Deleted(was_there=True)
+        return deleted
 
     def _keeps_changing(self, key: str) -> Unavailable:
         return Unavailable(f"{key}: other programs keep changing this object in {self.engines.upstream}")
@@ -262,7 +332,12 @@ class Gateway:
     async def _reserve(
         self, reservation: str, fingerprint: str, command: CommitObject | CompleteUpload | DeleteObject
     ) -> Reserved:
+        began = self.engines.clock()
         expected: Reserved = await self.reserve(Reserve, reservation, fingerprint, command, command.key)
+        if self.engines.clock() - began > MAX_RESERVE_TIME:
+            # The process stood still. If its intent is released by now, it would publish a late write.
+            await self._release(command, reservation)
+            raise Unavailable(f"{command.key}: the server stalled during this write")
         return expected
 
     async def reserve(
@@ -292,8 +367,38 @@ class Gateway:
             return None
         return intent
 
-    async def _release(self, command: CommitObject | CompleteUpload | DeleteObject, reservation: str) -> None:
-        await self.engines.apply(Release, bucket=command.bucket, key=command.key, reservation=reservation)
+    async def _settle_for_read(self, row: ObjectRecord, *, is_last_attempt: bool) -> Intent | None:
+        """Complete the intent of a key if its write has reached the cloud. Return it if a read must wait."""
+        intent = await self.engines.metadata.intent(row.bucket, row.key)
+        if intent is None or intent.seq != row.seq:
+            return intent
+        # The clock of another node may be ahead.
+        is_new = abs(self.engines.clock() - intent.at) < HEAD_START
+        if is_new and not is_last_attempt:
+            return intent
+        blob = blob_of(row)
+        upstream = await self.storage.stat(blob.name)
+        if upstream is not None and self.storage.is_at(blob, upstream):
+            return None  # the old object can be read, and the intent stays because its write may still arrive
+        if await complete_if_published(self.engines, intent, upstream):
+            return None
+        # These bytes may be a part of the write, such as a pending copy. They must not get the old ACL.
+        return await self.settle(row.bucket, row.key)
+
+    async def _release(self, command: CommitObject | CompleteUpload | DeleteObject, reservation: str) -> bool:
+        """Returns whether the intent still existed."""
+        existed: bool = await self.engines.apply(
+            Release, bucket=command.bucket, key=command.key, reservation=reservation
+        )
+        return existed
+
+    async def _release_for_retry(
+        self, command: CommitObject | CompleteUpload | DeleteObject, reservation: str
+    ) -> None:
+        """Release the intent of a write that the cloud refused. Raises Unavailable if it has ended."""
+        if not await self._release(command, reservation):
+            # The cloud may have refused only the SDK's second attempt, and a read has recorded the first.
+            raise Unavailable(f"{command.key}: the result of this write is unknown")
 
     async def _record(self, command: CommitObject | CompleteUpload | DeleteObject) -> Any:
         try:
@@ -304,8 +409,10 @@ class Gateway:
 
     async def _outcome(
         self,
+        bucket: BucketRecord,
         command: CommitObject | CompleteUpload | DeleteObject,
         reservation: str,
+        expected: Reserved,
         staged: NativeStaged | None = None,
     ) -> Committed | Deleted | None:
         """The result of a write that the cloud did not answer. ``None``: it failed, or is unknown."""
@@ -316,7 +423,12 @@ class Gateway:
                     await staged.discard()
                 intent = await self.engines.metadata.intent(command.bucket, command.key)
                 if intent is not None and intent.reservation == reservation:
-                    return await resolve(self.engines, intent)
+                    try:
+                        return await resolve(self.engines, intent)
+                    except Refused as refused:
+                        if refused.reason is not Reason.RESERVATION_LOST:
+                            raise
+                return await recorded_result(self.engines, bucket, command, expected)
         except (*FAULTS, TimeoutError) as fault:
             log.warning(
                 "cannot tell whether a write of %s succeeded, will ask %s again: %s",
@@ -379,7 +491,7 @@ class Gateway:
         async with self.keys.hold(("renew", bucket.id, key)):
             async for last in attempts():
                 # Read the intent before the row: a write that ends in between has changed the row.
-                intent = await self.settle(bucket.id, key)
+                intent = await self._settle_for_read(found, is_last_attempt=last)
                 _, now = await metadata.object(bucket.name, key)
                 if now is None or now.bucket != bucket.id:
                     return None
