@@ -235,6 +235,9 @@ class RaftEngine(SqliteEngine):
         members = [Member(name, member.address) for name, member in roster.members.items()]
         out = roster.members.keys() - roster.serving
         self.membership.update(members, roster.number, out, roster.draining, roster.sites)
+        # The silence of a node begins when it leaves service. That of an earlier outage does not count.
+        out_addresses = [member.address for member in members if member.id in out]
+        self._silent = {address: self._silent.get(address, monotonic()) for address in out_addresses}
 
     async def check(self) -> None:
         """Raises MetadataUnavailable if clients should use another node."""
@@ -480,9 +483,9 @@ class RaftEngine(SqliteEngine):
         try:
             alive = bool(await self.client.ask(member, "GET", f"/alive/{process}"))
         except StorageFault:
-            now = monotonic()
             if self.membership.in_service(member.id):
-                self._silent[address] = now
+                return True
+            now = monotonic()
             return now - self._silent.setdefault(address, now) < SILENCE
         self._silent.pop(address, None)
         return alive

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import socket
 from collections.abc import AsyncIterator
+from time import monotonic
 from types import SimpleNamespace
 from typing import Any
 
@@ -66,3 +67,15 @@ async def test_liveness_of_processes_is_asked_from_their_nodes(tmp_path, memory_
         assert await one.is_alive(two.holder)  # it may only have lost contact
         monkeypatch.setattr(room, "SILENCE", 0.0)
         assert not await one.is_alive(two.holder)
+
+
+async def test_silence_of_an_earlier_outage_does_not_count(tmp_path, memory_log):
+    """Otherwise writes would not wait for those that the node has just sent to a cloud."""
+    async with node(tmp_path / "one", memory_log) as one:
+        async with node(tmp_path / "two", memory_log) as two:
+            address = two.membership.me.address
+            one._silent[address] = monotonic() - 2 * room.SILENCE
+            async with node(tmp_path / "three", memory_log):  # the members change while it is in service
+                await one.current()
+        await async_wait_for(lambda: one.membership.has_left(two.membership.me.id))
+        assert await one.is_alive(two.holder)
