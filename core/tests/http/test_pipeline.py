@@ -1,5 +1,6 @@
 """The order in which a request is decided: nothing runs, and no body is read, before it is allowed."""
 
+import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
@@ -295,12 +296,33 @@ async def test_node_that_cannot_catch_up_refuses_a_write_with_503(
 
 
 @pytest.mark.parametrize(
-    ("name", "has_lease", "code"),
-    [("TagUser", False, "SlowDown"), ("TagUser", True, "NoSuchKey"), ("GetUser", False, "NoSuchKey")],
+    ("name", "has_lease", "log_answers", "code", "waits"),
+    [
+        ("TagUser", False, False, "SlowDown", True),
+        ("TagUser", False, True, "NoSuchKey", True),
+        ("TagUser", True, False, "NoSuchKey", False),
+        ("GetUser", False, False, "NoSuchKey", False),
+    ],
 )
-async def test_other_api_without_lease_calls_nothing_missing_for_a_write(
-    services: Any, name: str, has_lease: bool, code: str
+async def test_other_api_without_lease_catches_up_for_a_write_or_calls_nothing_missing(
+    services: Any,
+    monkeypatch: pytest.MonkeyPatch,
+    name: str,
+    has_lease: bool,
+    log_answers: bool,
+    code: str,
+    waits: bool,
 ) -> None:
+    attempts: list[str] = []
+
+    async def current(_: Bucket) -> None:
+        attempts.append("current")
+        if not log_answers:
+            await asyncio.Event().wait()
+
+    monkeypatch.setattr(Bucket, "current", current)
+    monkeypatch.setattr("bleepstore.http.entrance.SHORT_WAIT", 0.01)
+
     async def refuse(x: Exchange) -> Reply:
         raise S3Error("NoSuchKey")
 
@@ -316,6 +338,7 @@ async def test_other_api_without_lease_calls_nothing_missing_for_a_write(
     x.services = replace(services(Settings()), metadata=metadata, authenticators=())
     x.method, x.headers, x.body = "POST", {}, Untouched()  # type: ignore[assignment]
     assert await code_of(Api().answer(x)) == code
+    assert bool(attempts) == waits
 
 
 async def test_the_first_authenticator_that_knows_is_believed(run: Any) -> None:

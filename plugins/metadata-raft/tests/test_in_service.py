@@ -6,7 +6,7 @@ answered it. The log is a list here, and messages arrive late, or never.
 
 import contextlib
 import random
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -32,6 +32,8 @@ class Node:
     cut_from_log: dict[str, int] = field(default_factory=lambda: {"to": 0, "from": 0})
     """End of the interruption, by direction."""
     paused: int = 0
+    written: list[tuple[int, int]] = field(default_factory=list)
+    """Answered writes: the times of the proposal and of the answer."""
 
 
 class Cluster:
@@ -144,8 +146,9 @@ class Cluster:
                 node.waiting.remove(write)
                 self.answered = max(self.answered, index)
                 self.answers += 1
+                node.written.append((since, now))
                 self.longest = max(self.longest, now - since)
-        if self.random.random() < 0.1 and not node.service.is_out:
+        if self.random.random() < 0.1 and node.service.accepts_writes(now):
             self.propose(node, now, since=now)
 
     def apply(self, node: Node, entry: dict[str, Any], now: int) -> None:
@@ -204,6 +207,125 @@ def test_node_stays_in_service_if_log_answers_it_late_after_an_election() -> Non
     assert removed == ["node-1"]
     assert cluster.longest < 8500
     assert cluster.stale == 0
+
+
+class Stalls(Cluster):
+    """Nodes in service that fail only when a test says so."""
+
+    def __init__(self, size: int) -> None:
+        super().__init__(0, size)
+        self.now = 10_000
+        self.wait(2000)
+
+    def break_something(self, now: int) -> None:
+        pass
+
+    def wait(self, milliseconds: int) -> None:
+        self.run(milliseconds, self.now)
+        self.now += milliseconds
+
+    def stall(self, numbers: Iterable[int], milliseconds: int = 5000) -> None:
+        for number in numbers:
+            self[number].paused = self.now + milliseconds
+        self.wait(milliseconds)
+
+    def __getitem__(self, number: int) -> Node:
+        return self.nodes[f"node-{number}"]
+
+    @property
+    def serving(self) -> list[int]:
+        return [number for number in range(len(self.nodes)) if self[number].service.is_serving(self.now)]
+
+    def have_written(self, since: int) -> list[bool]:
+        """For each node, whether it has answered a write that began after that time."""
+        return [any(began >= since for began, _ in node.written) for node in self.nodes.values()]
+
+
+@pytest.fixture
+def long_probation(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The first stall has the effect of many."""
+    monkeypatch.setattr(in_service, "PROBATION", (in_service.PROBATION[1],) * 2)
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize(("size", "stalled"), [(2, 1), (3, 1), (3, 2), (3, 3), (5, 2), (5, 4)])
+def test_each_node_writes_within_5_seconds_after_any_number_of_stalls(size: int, stalled: int) -> None:
+    cluster = Stalls(size)
+    for _ in range(7):
+        cluster.stall(range(stalled))
+        resumed = cluster.now
+        cluster.wait(5000)
+        assert all(cluster.have_written(since=resumed))
+        assert 2 * len(cluster.serving) >= size
+    assert cluster.stale == 0
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("awake", [500, 3000, 12_000])
+@pytest.mark.parametrize("size", [2, 3])
+def test_flapping_node_stops_delaying_the_writes_of_others(size: int, awake: int) -> None:
+    cluster = Stalls(size)
+    for _ in range(5):
+        cluster.stall([0])
+        cluster.wait(awake)
+    cluster[1].written.clear()
+    for _ in range(8):
+        cluster.stall([0])
+        cluster.wait(awake)
+    assert max(answered - began for began, answered in cluster[1].written) < 500
+    assert cluster.stale == 0
+
+
+@pytest.mark.usefixtures("long_probation")
+def test_node_returns_when_it_has_kept_up_for_its_probation() -> None:
+    cluster = Stalls(3)
+    cluster.stall([0])
+    cluster.wait(28_000)
+    assert cluster.serving == [1, 2]
+    cluster.wait(4000)
+    assert cluster.serving == [0, 1, 2]
+
+
+@pytest.mark.usefixtures("long_probation")
+@pytest.mark.parametrize("size", [2, 3, 5])
+def test_probation_ends_if_the_nodes_in_service_fail(size: int) -> None:
+    cluster = Stalls(size)
+    cluster.stall([0])
+    cluster.wait(2000)
+    failed = cluster.now
+    cluster.stall(range(1, size), 12_000)
+    assert cluster[0].service.roster.serving == {"node-0"}
+    assert cluster.have_written(since=failed)[0]
+    assert cluster.stale == 0
+
+
+@pytest.mark.usefixtures("long_probation")
+def test_nodes_that_stalled_together_all_return_at_once() -> None:
+    cluster = Stalls(3)
+    cluster[0].paused = cluster.now + 8000
+    cluster.stall([1], 6000)
+    cluster.wait(3000)
+    assert cluster.serving == [0, 1, 2]
+
+
+@pytest.mark.usefixtures("long_probation")
+@pytest.mark.parametrize("reason", ["stall", "missing entry", "wrong clock"])
+def test_node_out_of_service_refuses_writes_unless_it_keeps_up(reason: str) -> None:
+    cluster = Stalls(3)
+    cluster.stall([0])
+    cluster.wait(2000)
+    service, now = cluster[0].service, cluster.now
+    assert service.is_out
+    assert service.accepts_writes(now)
+    if reason == "stall":
+        now += in_service.LEASE
+    elif reason == "missing entry":
+        service.next_note(now)
+        service.process_message("node-1", service.applied + 100, now)
+        now += in_service.BEHIND + 1
+    else:
+        service.must_stay_out = True
+    assert not service.accepts_writes(now)
 
 
 @pytest.mark.ci

@@ -10,6 +10,8 @@ for this one when its lease ends, which is long before it counts as cut off.
 
 from __future__ import annotations
 
+import asyncio
+
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.metadata import MetadataBusy, MetadataEngine, MetadataUnavailable
@@ -19,13 +21,19 @@ _STATUSES = frozenset((404, 412, 416))
 """The requested data does not exist, is another version, or is shorter. Another node may have newer data."""
 _CODES = frozenset(("AccessDenied", "InvalidAccessKeyId", "InvalidPart"))
 """Another node may have added the permission, the user or the part."""
+SHORT_WAIT = 3.0
+"""Seconds of a lease. A node out of service that needs longer to catch up accepts no writes."""
 
 
-async def catch_up(metadata: MetadataEngine) -> bool:
-    """Wait for all writes that other nodes have acknowledged. Returns ``False`` if that fails."""
+async def catch_up(metadata: MetadataEngine, seconds: float | None = None) -> bool:
+    """Wait for all writes that other nodes have acknowledged. Returns ``False`` if that fails.
+
+    ``seconds``: a shorter limit than the timeout of the engine.
+    """
     try:
-        await metadata.current()
-    except (MetadataBusy, MetadataUnavailable):
+        async with asyncio.timeout(seconds):
+            await metadata.current()
+    except (MetadataBusy, MetadataUnavailable, TimeoutError):
         return False
     return True
 

@@ -21,7 +21,7 @@ from bleepstore.exchange import Exchange, Operation, Reply, Services
 from bleepstore.fairness.holders import USER, current_holder
 from bleepstore.http.budget import BodyBudget
 from bleepstore.http.connection_limit import ADMISSION
-from bleepstore.http.cut_off import CUT_OFF, is_doubtful
+from bleepstore.http.cut_off import CUT_OFF, SHORT_WAIT, catch_up, is_doubtful
 from bleepstore.http.cycle import RequestCycle
 from bleepstore.http.forwarded import TrustedProxies
 from bleepstore.http.headers import decode_headers, parse_query
@@ -132,8 +132,9 @@ class Service(ABC):
         try:
             x.operation = operation = await self.find(x)
             if x.method not in ("GET", "HEAD") and not operation.name.startswith(("Get", "List")):
-                # It does not wait for the log, because some calls must work on a node without contact.
-                is_stale_write = not x.services.metadata.has_lease
+                # The wait is short, because some calls must work on a node without contact.
+                metadata = x.services.metadata
+                is_stale_write = not metadata.has_lease and not await catch_up(metadata, SHORT_WAIT)
             if "authorization" in x.headers and PAYLOAD_HASH not in x.headers:
                 await self.read_signed(x)
             x.authentication = await authenticate(x)

@@ -11,6 +11,13 @@ The log decides which nodes are in service. Messages between nodes only make thi
   service. After this entry, writes do not wait for it. The node itself has stopped serving reads by then,
   because its own time began earlier.
 
+Each time that a node in service stalls, the writes of all nodes wait for some seconds. So a node returns only
+after a *probation*, in which it must keep up with the log, and which grows with each stall. A probation must
+never stop writes:
+
+- The node accepts writes as soon as it has caught up. They wait for the nodes in service, like any others.
+- It returns at once if fewer than half of the members are in service.
+
 This module reads no clock and sends nothing. Callers pass times in milliseconds of a clock that also counts
 while the machine sleeps. They are compared only with other times of the same node.
 """
@@ -36,10 +43,10 @@ SILENCE = 15_000
 """A node refuses writes if it has not read any of its beats for this time."""
 BEHIND = 1000
 """A node takes itself out of service if it lacks an entry that others have applied for this time."""
-OUT_TIMES = (1000, 300_000)
-"""Minimum and maximum time for which a node stays out of service. It doubles each time."""
+PROBATION = (1000, 30_000)
+"""Minimum and maximum time for which a node must keep up before it returns. It doubles each time."""
 BACKOFF_RESET = 600_000
-"""After this time in service, the node's next absence has the minimum length again."""
+"""After this time in service, the node's next probation has the minimum length again."""
 
 COPIED_DISK_BEATS = 3
 """This many beats of an earlier run after the first beat of this one prove that the earlier run is alive."""
@@ -91,7 +98,12 @@ class Service:
         """The node must stay out of service, because its clock is wrong or it has stopped."""
         self._out_proposed_at = -LOST
         """Time at which this node last proposed to take a node out of service."""
-        self._backoff, self._out_until = Backoff(*OUT_TIMES), now
+        self._is_stopping = False
+        self._backoff = Backoff(*PROBATION)
+        self._probation = 0
+        """Time for which the node must keep up with the log before it returns to service."""
+        self._lagged_at = now
+        """The last time at which the node was seen to lag, or was taken out of service."""
         self._in_service_since = now
         """Time since which the node is in service."""
         self._others_serving_at = -LOST
@@ -121,6 +133,22 @@ class Service:
         member = self.roster.members.get(self.me)
         return member is not None and member.disk == self.disk
 
+    def accepts_writes(self, now: int) -> bool:
+        """Whether the node may propose commands. Out of service, it must keep up with the log."""
+        if not self.is_out:
+            return True
+        return self._is_member and self._keeps_up(now) and not self.must_stay_out
+
+    def _keeps_up(self, now: int) -> bool:
+        """Whether the node follows the log as closely as a node in service must."""
+        return now < self._lease_start + LEASE and not self._is_behind(now)
+
+    def _is_behind(self, now: int) -> bool:
+        if self._missing_entry is None:
+            return False
+        index, since = self._missing_entry
+        return index > self.applied and now - since > BEHIND
+
     def is_apart(self, now: int) -> bool:
         """Whether other nodes are in service and this one is not, so that clients should use those."""
         return not self.is_serving(now) and now - self._others_serving_at < 2 * BEAT
@@ -137,7 +165,7 @@ class Service:
     def leave(self) -> None:
         """Take the node out of service, because it is about to stop."""
         self._leaving = True
-        self._out_until = 1 << 62
+        self._is_stopping = True
 
     # --- events ---------------------------------------------------------------------------------------------
 
@@ -156,9 +184,10 @@ class Service:
                 self._last_beats.pop(node, None)
             if note["of"] == self.me:
                 self._leaving = False
-                if now - self._in_service_since > BACKOFF_RESET:
-                    self._backoff.reset()
-                self._out_until = max(self._out_until, now + int(self._backoff.next_delay()))
+                self._begin_probation(now)
+            if self._are_too_few(len(self.roster.serving)):
+                # Most nodes have stalled together, so this one is no worse than the others.
+                self._probation = 0
             return
         if note["kind"] == "remove":
             if valid and note["of"] == self.me:
@@ -179,6 +208,16 @@ class Service:
                     self._check_for_copied_disk(note.get("run", ""))
         if note["kind"] == "in" and node == self.me:
             self._in_service_since = now
+
+    def _begin_probation(self, now: int) -> None:
+        if now - self._in_service_since > BACKOFF_RESET:
+            self._backoff.reset()
+        self._probation = int(self._backoff.next_delay())
+        self._lagged_at = now
+
+    def _are_too_few(self, serving: int) -> bool:
+        """Whether so few nodes should not get all requests. One of two is enough."""
+        return 2 * serving < len(self.roster.members)
 
     def _removed(self) -> None:
         """The log has removed a node with this id. Raises Removed if it was this node."""
@@ -246,7 +285,7 @@ class Service:
         # A node that has just read a recent beat has applied the log up to this beat.
         is_current = self._missing_entry is None and now < self._lease_start + LEASE
         is_away = self.is_out or self.roster.members[self.me].address != self.address
-        comes = is_away and now >= self._out_until and is_current and not self.must_stay_out
+        comes = is_away and is_current and self._may_return(now)
         read_back = self._lease_start >= self._beat_proposed_at
         if now - self._beat_proposed_at < (LOST if not read_back else 0 if comes else BEAT):
             return self._take_out_silent(now)
@@ -259,12 +298,30 @@ class Service:
     def _check_delay(self, now: int) -> None:
         if self.must_stay_out and not self.is_out:
             self._leaving = True
-        if self._missing_entry is not None:
-            index, since = self._missing_entry
-            if index <= self.applied:
-                self._missing_entry = None
-            elif now - since > BEHIND and not self.is_out:
-                self._leaving = True
+        if self._missing_entry is not None and self._missing_entry[0] <= self.applied:
+            self._missing_entry = None
+        if self._is_behind(now) and not self.is_out:
+            self._leaving = True
+        if not self._keeps_up(now):
+            self._lagged_at = now
+
+    def _may_return(self, now: int) -> bool:
+        """Whether a node that has caught up may enter service."""
+        if self.must_stay_out or self._is_stopping:
+            return False
+        if now - self._lagged_at >= self._probation:
+            return True
+        # Only a node in service can take out a silent one, for which all writes wait until then.
+        active = [node for node in self.roster.serving if not self._is_silent(node, now)]
+        return self._are_too_few(len(active))
+
+    def _is_silent(self, node: str, now: int) -> bool:
+        """Whether the log has had no beat of a node for longer than its lease."""
+        last = self._last_beats.get(node, now)
+        if now - self._last_messages.get(node, -LOST) < 2 * BEAT:
+            # After an election the log answers some nodes later than others.
+            last = max(last, self._log_resumed_at)
+        return now - last > LEASE + MARGIN
 
     def _take_out_silent(self, now: int) -> Note | None:
         """The note that takes a node out of service, if the log lacks the beats of one."""
@@ -273,12 +330,7 @@ class Service:
         witness = self.roster.members[self.me].beats
         for node in sorted(self.roster.serving - {self.me}):
             seen = self.roster.members[node].beats[0]
-            last = self._last_beats.get(node, now)
-            if now - self._last_messages.get(node, -LOST) < 2 * BEAT:
-                # After an election the log answers some nodes later than others.
-                last = max(last, self._log_resumed_at)
-            late = now - last > LEASE + MARGIN
-            if late and len(witness) == WITNESS_BEATS and witness[-1] > seen:
+            if self._is_silent(node, now) and len(witness) == WITNESS_BEATS and witness[-1] > seen:
                 self._out_proposed_at = now
                 return self._new_note("out", of=node, seen=seen)
         return None

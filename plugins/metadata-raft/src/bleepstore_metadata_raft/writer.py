@@ -235,7 +235,8 @@ class LogWriter(CommandQueue):
             return asyncio.ensure_future(self.follower.execute_here(command))
         if self.halt and not self.has_failed:
             raise MetadataBusy(self.halt)
-        if (self.service.is_out or self.clocks.fault) and not isinstance(command, Barrier):
+        is_refused = self.clocks.fault or not self.service.accepts_writes(clock())
+        if is_refused and not isinstance(command, Barrier):
             raise MetadataBusy(
                 self.clocks.fault or "this node is out of service, and its metadata may be old"
             )

@@ -123,10 +123,19 @@ async def test_hanging_node_is_replaced_in_a_write_after_it_left_service(cluster
             await gone.wait()
 
 
-async def test_write_is_refused_if_too_few_nodes_are_in_service(cluster, put):
+async def test_write_uses_a_node_out_of_service_only_if_the_others_are_too_few(cluster, put):
     cluster.tell(out=("b",))
-    blob = await put(cluster["a"], b"two are enough")
-    assert cluster.having(blob) == {"a", "c"}
+    for _ in range(8):
+        assert cluster.having(await put(cluster["a"], b"two are enough")) == {"a", "c"}
+    await cluster["c"].kill()
+    assert cluster.having(await put(cluster["a"], b"c is still in service")) == {"a", "b"}
+    cluster.tell(out=("b", "c"))
+    assert cluster.having(await put(cluster["a"], b"c has left service")) == {"a", "b"}
+
+
+async def test_write_is_refused_if_too_few_nodes_are_in_service_or_answer(cluster):
+    for id in "bc":
+        await cluster[id].kill()
     cluster.tell(out=("b", "c"))
     with pytest.raises(Unavailable, match=r"storage\.sync"):
         await cluster["a"].files.stage("2" * 32)

@@ -76,3 +76,11 @@ async def test_repair_after_new_weights_deletes_no_copy_before_the_holders_have_
         await Repair(cluster[id].files, store.engine).round()
         assert all(len(cluster.having(blob)) >= 2 for blob in blobs)
     assert all(cluster.having(blob) == {*placement.holders(blob.name)} for blob in blobs)
+
+
+async def test_write_does_not_wait_for_a_zone_whose_only_node_is_out_of_service(cluster, put):
+    """That node may be flapping."""
+    placement = await arrange(cluster, "xxxy", out=("d",))
+    for name in held_by(placement, "a", "d"):
+        having = cluster.having(await put(cluster["a"], b"data", name=name))
+        assert len(having - {"d"}) == len(having) == 2

@@ -333,3 +333,12 @@ async def test_damaged_copy_on_a_full_node_is_replaced_on_another(cluster, fill,
 def test_space_for_metadata_depends_on_the_disk(disk, kept, least):
     assert kept_for_metadata(disk, log_bytes=GIB) == kept * MIB
     assert least_for_metadata(disk, log_bytes=GIB) == least * MIB
+
+
+@pytest.mark.parametrize("without_room", ["a", "b"])
+async def test_node_out_of_service_takes_the_copy_of_a_full_node(cluster, put, without_room):
+    cluster.tell(out=("c",))
+    with full(cluster, without_room):
+        for _ in range(2):  # the second write knows which node is full
+            blob = await put(cluster["a"], random_bytes(MIB))
+            assert cluster.having(blob) == set("abc") - {without_room}

@@ -161,6 +161,14 @@ class Copies:
         """The other members in service, the holders of a blob first."""
         return (member for member in self.others(name) if self.membership.in_service(member.id))
 
+    async def reserves(self, wanted: int) -> list[Member]:
+        """The other members that are out of service and answer. ``wanted``: the number that a write lacks.
+
+        Their metadata may be old, but a copy on their disks is as durable as any other.
+        """
+        out = [member for member in self.membership.others if self.membership.has_left(member.id)]
+        return await self.other_rooms.answering(out, wanted)
+
     def preferred(self, name: str, members: Collection[str], having: Collection[str] = ()) -> list[str]:
         """Sort members for further copies of a blob. ``having``: the members with a copy.
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from time import monotonic
 
 from bleepstore.storage import StorageFault
@@ -33,6 +33,8 @@ class OtherRooms:
         """The spare bytes of each node, including its last room. See ``own_room``."""
         self._expires: dict[str, float] = {}
         self._refused_at: dict[str, float] = {}
+        self._answering: set[str] = set()
+        """The nodes that have answered the last question."""
         self._asking: dict[str, asyncio.Task[None]] = {}
 
     def fits(self, member: Member, size: int | None, *, is_last: bool = False) -> bool:
@@ -53,6 +55,14 @@ class OtherRooms:
         if tasks := [task for member in members if (task := self._renew(member))]:
             await asyncio.wait(tasks, timeout=ANSWER_WAIT)
 
+    async def answering(self, members: Sequence[Member], wanted: int) -> list[Member]:
+        """Those of these nodes that answer. Waits for new answers only if fewer than ``wanted`` are known."""
+        for member in members:
+            self._renew(member)
+        if sum(member.id in self._answering for member in members) < wanted:
+            await self.ask(members)
+        return [member for member in members if member.id in self._answering]
+
     def _renew(self, member: Member) -> asyncio.Task[None] | None:
         if member.id not in self._asking and monotonic() >= self._expires.get(member.id, 0):
             self._asking[member.id] = asyncio.create_task(self._ask(member), name=f"ask {member} for room")
@@ -62,10 +72,12 @@ class OtherRooms:
         try:
             room = await self._client.ask(member, "GET", "/room")
             spare, last = int(room["bytes"]), int(room["last"])
+            self._answering.add(member.id)
         except OtherRelease:
             spare = last = 0 if monotonic() < self._refused_at.get(member.id, -RETRY) + RETRY else UNLIMITED
         except StorageFault:
             spare = last = UNLIMITED  # a write will find that it does not answer
+            self._answering.discard(member.id)
         finally:
             del self._asking[member.id]
         self._expires[member.id] = monotonic() + MAX_AGE

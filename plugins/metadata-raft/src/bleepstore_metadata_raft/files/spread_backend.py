@@ -81,10 +81,10 @@ class SpreadBackend(ForwardingBackend):
         return f"{proposed[:-2]}{own[int(proposed[-6:], 16) % len(own)]:02x}" if own else proposed
 
     async def stage(self, name: str, *, size: int | None = None, target: Target | None = None) -> StagedBlob:
-        """Start a write. Raises Unavailable or OutOfSpace if too few nodes are in service or have room."""
+        """Start a write. Raises Unavailable or OutOfSpace if too few nodes answer or have room."""
         membership, needed = self.membership, self.copies.needed
         serving = 1 + sum(not membership.has_left(member.id) for member in membership.others)
-        if serving < needed:
+        if serving < needed and serving + len(await self.copies.reserves(needed - serving)) < needed:
             raise Unavailable(f"storage.sync: needs {needed} copies, and only {serving} nodes are in service")
         checked_name(name, BackendFailed)
         staged = SpreadBlob(name, self.copies, size, None if target is None else target.label)

@@ -3,7 +3,8 @@
 The slowest node determines the speed, and only one piece is held in memory. If a node fails or is full, the
 write continues without it, also if it is this node. When the file is complete on one node, it is sent to the
 next nodes in order, until there are enough copies in enough zones. If a holder has no copy in the end, this
-is noted for ``repair``. Before a write is refused, it tries the last room of the nodes (``own_room``).
+is noted for ``repair``. Before a write is refused, it tries the last room of the nodes (``own_room``), and
+then the nodes that are out of service.
 """
 
 from __future__ import annotations
@@ -72,6 +73,8 @@ class SpreadBlob(StagedBlob):
         if len(members) + is_here < copies.needed:
             members = self._last_candidates()
         if len(members) + is_here < copies.needed:
+            members += await self._reserves(copies.needed - is_here - len(members))
+        if len(members) + is_here < copies.needed:
             raise self._shortage()
         if is_here and self._passes_on and self._full:  # this node may be the best substitute
             me = copies.membership.me.id
@@ -112,6 +115,17 @@ class SpreadBlob(StagedBlob):
             copy.close()
             self._begun.remove(copy)
         return self._candidates()
+
+    async def _reserves(self, wanted: int) -> list[Member]:
+        """The members out of service that were not tried, answer and have room, the best first."""
+        copies, tried = self._copies, {copy.member.id for copy in self._begun}
+        size = self._size if self._blob is None else self._blob.size
+        answering = await copies.reserves(wanted)
+        fits = copies.other_rooms.fits
+        self._full |= {member.id for member in answering if not fits(member, size, is_last=self._is_last)}
+        usable = {member.id: member for member in answering if member.id not in tried | self._full}
+        best = [usable[id] for id in copies.preferred(self.name, usable)]
+        return sorted(best, key=lambda member: not fits(member, size))
 
     @property
     def _without_room(self) -> set[str]:
@@ -198,6 +212,9 @@ class SpreadBlob(StagedBlob):
             missing -= await self._send_on(blob, await self._asked_candidates(), missing)
         if missing > self._spare and self._without_room:
             missing -= await self._send_on(blob, self._last_candidates(), missing - self._spare)
+        if missing > self._spare:
+            wanted = missing - self._spare
+            missing -= await self._send_on(blob, await self._reserves(wanted), wanted)
         if missing > self._spare:
             raise self._shortage()
         if self._lacks_zone():
