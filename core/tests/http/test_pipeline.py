@@ -209,14 +209,15 @@ async def test_strong_read_of_a_cluster_waits_for_its_node(
     monkeypatch.setattr(Bucket, "replicated", replicated)
     monkeypatch.setattr(Bucket, "strong", strong)
     _, log, _ = await run(ALLOW, headers={"x-bleepstore-consistency": header})
-    assert log == ["authenticate", *["current"] * waits, "load", "authorize", "handler"]
+    # Otherwise a node that lags would accept an access key that was deleted.
+    assert log == [*["current"] * waits, "authenticate", "load", "authorize", "handler"]
 
 
 async def test_consistent_read_of_tigris_is_a_strong_read(run: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Bucket, "replicated", True)
     monkeypatch.setattr("bleepstore.s3.pipeline.may_be_foreign", lambda x: False)
     _, log, _ = await run(ALLOW, headers={"x-tigris-consistent": "true"})
-    assert log[:2] == ["authenticate", "current"]
+    assert log[:2] == ["current", "authenticate"]
 
 
 @pytest.mark.parametrize(
@@ -255,6 +256,19 @@ async def test_node_without_contact_to_the_others_reads_but_does_not_list(
     monkeypatch.setattr(Bucket, "is_cut_off", True)
     assert await run(ALLOW, name="GetObject")
     assert await code_of(run(ALLOW, name="ListObjectsV2")) == "ServiceUnavailable"
+
+
+@pytest.mark.parametrize(("is_cut_off", "expected"), [(False, None), (True, "close")])
+async def test_node_without_contact_closes_connections_after_its_reply(
+    run: Any, monkeypatch: pytest.MonkeyPatch, is_cut_off: bool, expected: str | None
+) -> None:
+    monkeypatch.setattr(Bucket, "replicated", True)
+    monkeypatch.setattr(Bucket, "is_cut_off", is_cut_off)
+    reply, _, _ = await run(ALLOW)
+    assert reply.headers.get("connection") == expected
+    with pytest.raises(S3Error) as caught:
+        await run(DENY)
+    assert caught.value.headers.get("connection") == expected
 
 
 @pytest.mark.parametrize(

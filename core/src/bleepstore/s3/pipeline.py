@@ -18,7 +18,7 @@ authorizes it, and chooses its handler, through :class:`~bleepstore.s3.endpoints
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 
 from bleepstore.access import Scope
@@ -120,6 +120,19 @@ class Pipeline:
 
     async def _process_in_cluster(self, x: Exchange) -> Reply:
         """The reply of a node that may have lost contact with the rest of the cluster."""
+        # A load balancer for TCP, such as a Service of Kubernetes, keeps the open connections of a node
+        # that is not ready. Their clients get another node only if this one closes them.
+        closing = {"connection": "close"} if self._services.metadata.is_cut_off else {}
+        try:
+            reply = await self._process_unless_doubtful(x)
+        except S3Error as error:
+            error.headers |= closing
+            raise
+        reply.headers |= closing
+        return reply
+
+    async def _process_unless_doubtful(self, x: Exchange) -> Reply:
+        """The reply, or a 503 if it may be wrong because this node lacks writes."""
         metadata = self._services.metadata
         is_stale_write = (
             x.method not in ("GET", "HEAD")
@@ -154,6 +167,12 @@ class Pipeline:
         x.operation = operation
         if x.services.dialect is not None:
             use_stored_key(x)
+        if self._replicated and self._is_strong(headers):
+            # This precedes the authentication, because another node may have deleted the access key.
+            try:
+                await self._services.metadata.current()
+            except FAULTS as fault:
+                raise s3_error(fault, x) from fault
         x.authentication = authentication = await authenticate(x)
         x.body.authenticated(authentication)
         if authentication.plus_is_space:
@@ -161,18 +180,20 @@ class Pipeline:
         moved = authentication.query_headers
         x.headers = {**headers, **moved} if moved else headers
         try:
-            if self._replicated and (
-                self._services.metadata.strong
-                or headers.get(CONSISTENCY, "").lower() == "strong"
-                or not CONSISTENT.isdisjoint(headers)
-            ):
-                await self._services.metadata.current()
             if operation.loads is _LOAD_DATA or operation.source is not None:
                 with self._services.metadata.reading():
                     return await self._run(x, operation)
             return await self._run(x, operation)
         except FAULTS as fault:
             raise s3_error(fault, x) from fault
+
+    def _is_strong(self, headers: Mapping[str, str]) -> bool:
+        """Whether a request must see all writes that any node has acknowledged."""
+        return (
+            self._services.metadata.strong
+            or headers.get(CONSISTENCY, "").lower() == "strong"
+            or not CONSISTENT.isdisjoint(headers)
+        )
 
     async def _run_intercepted(self, x: Exchange) -> Reply:
         try:
