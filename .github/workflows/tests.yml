@@ -27,7 +27,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/run
+      # Tests of clusters need root to create network namespaces, and .ci/run fails if they are skipped.
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/run
 
   quick:
     name: make test (${{ matrix.system }}, newest Python)

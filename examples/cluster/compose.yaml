@@ -1,5 +1,6 @@
 # A cluster of three nodes on one machine, each with its own volume. Start it with `docker compose up`.
-# Clients can use any of the ports 9001, 9002 and 9003. The console of the first node has port 9000.
+# Clients use port 9000, where HAProxy passes their requests to the nodes that are ready. The console of the first node
+# has port 9001. Run commands in a node: `docker compose exec node-1 bleepstore cluster status`.
 x-node: &node
   # Without `image`, each node's image has its own name. Builds of one name at the same time can fail.
   build: {context: ../.., args: {EXTRAS: raft}}
@@ -15,9 +16,15 @@ x-node: &node
   configs: [users.key]
 
 services:
-  node-1: {<<: *node, ports: ["9001:9000", "9000:9001"], volumes: ["data-1:/data"]}
-  node-2: {<<: *node, ports: ["9002:9000"], volumes: ["data-2:/data"]}
-  node-3: {<<: *node, ports: ["9003:9000"], volumes: ["data-3:/data"]}
+  node-1: {<<: *node, ports: ["9001:9001"], volumes: ["data-1:/data"]}
+  node-2: {<<: *node, volumes: ["data-2:/data"]}
+  node-3: {<<: *node, volumes: ["data-3:/data"]}
+  balancer:
+    image: haproxy:3.2
+    restart: unless-stopped
+    ports: ["9000:9000"]
+    volumes: ["./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"]
+    environment: {LISTEN: ":9000", NODE_1: "node-1:9000", NODE_2: "node-2:9000", NODE_3: "node-3:9000"}
 
 configs:      # `content` needs Docker Compose 2.23.1 or newer
   users.key: {content: a random text of 32 characters or more}

@@ -1,6 +1,6 @@
 #!/bin/sh
-# system.sh FOLDER: chromium, chromedriver, nginx, wrk, strace, prometheus, goaccess, postgres and initdb, each
-# started as FOLDER/bin/NAME.
+# system.sh FOLDER: chromium, chromedriver, nginx, haproxy, wrk, strace, prometheus, goaccess, postgres and initdb,
+# each started as FOLDER/bin/NAME.
 #
 # What the machine has is used. The others are unpacked from Debian's packages below FOLDER, with all that
 # they need, also what the machine has of it: a browser looks for its data beside itself. Nobody needs to
@@ -13,7 +13,7 @@ folder=$1
 root=$folder/root
 # The C library is the machine's, as its loader is; the others are for screens, or for a system's start.
 unused='libc6|libllvm.*|libz3.*|libgl1-mesa-dri|.*-icon-theme|x11-utils|libjs-.*|fonts-glyphicons.*|(lib)?perl.*|systemd.*|dpkg|tar|passwd|locales.*|ssl-cert'
-PATH=$PATH:/usr/sbin:/sbin # nginx is there, and not everybody looks there
+PATH=$PATH:/usr/sbin:/sbin # nginx and haproxy are there, and not everybody looks there
 for folder_of_postgres in /usr/lib/postgresql/*/bin; do PATH=$PATH:$folder_of_postgres; done
 
 rm -rf "$folder"
@@ -43,7 +43,7 @@ if [ -n "$browser" ] && [ "$browser" = "$(major chromedriver)" ]; then
 else
     packages='chromium chromium-driver' # a driver drives the browser of its own version only
 fi
-for program in nginx wrk strace prometheus goaccess; do
+for program in nginx haproxy wrk strace prometheus goaccess; do
     if found=$(command -v "$program"); then start "$program" "$found"; else packages="$packages $program"; fi
 done
 
@@ -72,7 +72,7 @@ cat > "$folder/fonts.conf" << END
 <!DOCTYPE fontconfig SYSTEM "fonts.dtd">
 <fontconfig><dir>$root/usr/share/fonts</dir><cachedir>$folder/fonts</cachedir></fontconfig>
 END
-for program in usr/lib/chromium/chromium usr/bin/chromedriver usr/sbin/nginx usr/bin/wrk \
+for program in usr/lib/chromium/chromium usr/bin/chromedriver usr/sbin/nginx usr/sbin/haproxy usr/bin/wrk \
     usr/bin/strace usr/bin/prometheus usr/bin/goaccess usr/lib/postgresql/*/bin/initdb usr/lib/postgresql/*/bin/postgres; do
     [ ! -e "$program" ] || start "${program##*/}" "$root/$program" "$libraries"
 done

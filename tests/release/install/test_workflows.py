@@ -20,7 +20,8 @@ def test_actionlint_finds_nothing():
 
 
 def test_workflows_run_all_levels_and_the_release_check():
-    commands = {path.stem: re.findall(r"run: (make [\w-]+|\.ci/run)", path.read_text()) for path in WORKFLOWS}
+    step = re.compile(r"run: (?:sudo .* )?(make [\w-]+|\.ci/run)")
+    commands = {path.stem: step.findall(path.read_text()) for path in WORKFLOWS}
     assert commands == {
         "release": ["make release-check"],
         "tests": [".ci/run", "make test"],

@@ -22,6 +22,7 @@ def machine(tmp_path: Path) -> Path:
         "chromium": 156,
         "chromedriver": 156,
         "nginx": 1,
+        "haproxy": 2,
         "wrk": 4,
         "strace": 6,
         "prometheus": 2,
