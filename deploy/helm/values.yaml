@@ -54,6 +54,8 @@ groups: {}
 policies: {}
 
 # Further settings, as in bleepstore.yaml. Write a secret as "${NAME}", and set NAME in `env`.
+# For example, TLS between the pods of a cluster, with the files in extraVolumes. Read "TLS between the pods" first.
+#   cluster: {tls: {certificate: /cluster-tls/tls.crt, key: /cluster-tls/tls.key, log: true}}
 config: {}
 env: []
 envFrom: []

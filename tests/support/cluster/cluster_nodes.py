@@ -22,7 +22,9 @@ from bleepstore.sqlite.schema import connect
 from bleepstore.storage import StorageFault
 from bleepstore_metadata_raft.cluster_status import cluster_status
 from bleepstore_metadata_raft.internal_http.client import Client
+from bleepstore_metadata_raft.internal_http.tls import client_context
 from bleepstore_metadata_raft.membership import Member, Membership
+from bleepstore_metadata_raft.settings import TlsSettings
 
 from tests.support.cluster import planted_faults, shifted_clock
 from tests.support.cluster.node_disk import NodeDisk
@@ -80,6 +82,11 @@ class Node(ServerProcess):
         cluster: Any = self.settings["cluster"]
         others = {name: value for name, value in cluster.items() if name not in ("weight", "zone")}
         self.settings = {**self.settings, "cluster": {**others, **site}}
+
+    def change_cluster(self, **changes: Any) -> None:
+        """Replace these settings of the section ``cluster`` from the next start on."""
+        cluster: Any = self.settings["cluster"]
+        self.settings = {**self.settings, "cluster": {**cluster, **changes}}
 
     def enter(self) -> None:
         """Put the calling thread where this node's S3 port can be reached."""
@@ -153,8 +160,10 @@ class Node(ServerProcess):
         cluster: Any = self.settings["cluster"]
         known = [Member("", address) for address in (cluster["bind_addr"], *cluster["peers"])]
 
+        tls = client_context(TlsSettings(certificate=cluster.get("tls", {}).get("certificate")))
+
         async def ask() -> dict[str, Any]:
-            asking = Client(Membership(Member("tests", "")), cluster["secret"].encode())
+            asking = Client(Membership(Member("tests", "")), cluster["secret"].encode(), tls)
             try:
                 return asdict(await cluster_status(asking, known))
             except StorageFault:

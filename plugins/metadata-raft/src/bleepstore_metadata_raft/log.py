@@ -65,6 +65,11 @@ class Log(ABC):
         return ""
 
     @property
+    def servers_with_other_tls(self) -> Sequence[str]:
+        """The addresses of the log servers that differ from this node in ``cluster.tls.log``."""
+        return ()
+
+    @property
     def crash(self) -> str:
         """The error with which this node's log server ends after each start. Empty if it does not."""
         return ""

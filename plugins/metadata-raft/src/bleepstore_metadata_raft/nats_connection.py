@@ -255,7 +255,8 @@ async def close(client: Client) -> None:
     A regular close would wait until the server has received all data. A server that hangs would process this
     data when it continues.
     """
-    writer = getattr(getattr(client, "_transport", None), "_io_writer", None)
+    # This is the writer of the socket, below TLS.
+    writer = getattr(getattr(client, "_transport", None), "_bare_io_writer", None)
     if writer is not None:
         writer.transport.abort()
     with contextlib.suppress(*FAULTS, LogUnavailable):

@@ -25,6 +25,7 @@ from nats.js.errors import NotFoundError
 from bleepstore_metadata_raft.leader_reads import read_from_leader
 from bleepstore_metadata_raft.log import Generation, Log, LogStatus, LogTruncated, LogUnavailable
 from bleepstore_metadata_raft.nats_connection import FAULTS, NatsConnection, close, connect
+from bleepstore_metadata_raft.nats_greeting import TlsWatch
 from bleepstore_metadata_raft.nats_server import SYSTEM_USER, NatsServer, user_of
 from bleepstore_metadata_raft.nats_tls import NatsTls
 from bleepstore_metadata_raft.sent_entries import SentEntries
@@ -87,6 +88,8 @@ class NatsLog(Log):
         self._servers = servers
         self._password = password
         self._tls = tls
+        self._tls_watch = TlsWatch(servers, tls)
+        self._watching: asyncio.Task[None] | None = None
         self._copies = copies
         self._removable: set[str] = set()
         """Servers that the next check removes if they do not answer. They belonged to members at the last
@@ -112,11 +115,16 @@ class NatsLog(Log):
             await self._server.start()
         self._started = time.monotonic()
         self._connection.start()
+        self._watching = asyncio.create_task(self._tls_watch.run(), name="log-tls")
 
     @property
     def fault(self) -> str:
         """The fault of this node's server, usually of its disk."""
         return "" if self._server is None else self._server.fault
+
+    @property
+    def servers_with_other_tls(self) -> Sequence[str]:
+        return self._tls_watch.differing
 
     @property
     def crash(self) -> str:
@@ -166,6 +174,10 @@ class NatsLog(Log):
             await client.publish(MESSAGES, message)
 
     async def stop(self) -> None:
+        watching, self._watching = self._watching, None
+        if watching is not None:
+            watching.cancel()
+            await asyncio.wait((watching,))
         await self._connection.stop()
         if self._server is not None:
             await self._server.stop()

@@ -19,6 +19,7 @@ from bleepstore.metadata import MetadataFailed
 
 from bleepstore_metadata_raft.child_process import start_child
 from bleepstore_metadata_raft.log import FULL
+from bleepstore_metadata_raft.nats_greeting import VerifiableRoutes, with_host
 from bleepstore_metadata_raft.nats_tls import NatsTls
 
 STOP_TIMEOUT = 5.0
@@ -127,6 +128,9 @@ class NatsServer:
         self._address = {"host": host, "port": port + 1}
         self._password = password
         self._tls = tls
+        self._verifiable = None if tls is None else VerifiableRoutes(tls)
+        self._own_host = ""
+        """With TLS: the host in the certificate under which other servers dial this one."""
         self._started, self._short_runs, self._last_error = 0.0, 0, ""
         self._read = 0
         """Bytes of the output that were already searched for faults."""
@@ -155,10 +159,12 @@ class NatsServer:
         return self._last_error if is_failing else ""
 
     async def start(self) -> None:
-        """Start the process. Does not wait until it answers."""
+        """Start the process. Does not wait until it answers. Raises ConfigError for an unfit certificate."""
+        if self._tls is not None and not self._own_host:
+            self._own_host = await asyncio.to_thread(self._tls.own_host)
         self._keeps = self._cluster is None or self._store.exists()
         if self._cluster is not None:
-            self._known = frozenset(await self._cluster.routes())
+            self._known = await self._routes(self._cluster)
             self._keeps = self._keeps or self._cluster.keeps()
         for earlier in range(self.generation):
             await asyncio.to_thread(shutil.rmtree, self._store_of(earlier), ignore_errors=True)
@@ -169,6 +175,10 @@ class NatsServer:
         self._tasks = [asyncio.create_task(self._run(), name="nats-server")]
         if self._cluster is not None:
             self._tasks.append(asyncio.create_task(self._follow_cluster(self._cluster), name="nats-cluster"))
+
+    async def _routes(self, cluster: NatsCluster) -> frozenset[str]:
+        routes = await cluster.routes()
+        return frozenset(routes) if self._verifiable is None else await self._verifiable.translate(routes)
 
     def _write_configuration(self) -> None:
         user, password = user_of(self.generation), self._password
@@ -183,13 +193,19 @@ class NatsServer:
         )
         if self._tls is not None:
             text += self._tls.for_clients()
+            # The greeting then has this host, and other nodes read it there.
+            client_address = with_host(f":{self._listening['port']}", self._own_host)
+            text += f'client_advertise: "{client_address}"\n'
         if self._keeps:
             text += KEEPING.format(folder=self._store, max_bytes=UNLIMITED)
         if self._cluster is not None:
             routes = ", ".join(f'"nats://{user}:{password}@{route}"' for route in sorted(self._known))
+            advertise = self._cluster.advertise
+            if self._own_host:
+                advertise = with_host(advertise, self._own_host)
             text += CLUSTER.format(
                 **self._address,
-                advertise=self._cluster.advertise,
+                advertise=advertise,
                 user=user,
                 password=password,
                 routes=routes,
@@ -208,7 +224,7 @@ class NatsServer:
         while True:
             await asyncio.sleep(ROUTES_INTERVAL)
             before = self._known, self._keeps
-            self._known = frozenset(await cluster.routes()) or self._known
+            self._known = await self._routes(cluster) or self._known
             self._keeps = self._keeps or cluster.keeps()
             if (self._known, self._keeps) != before and self._process is not None:
                 self._write_configuration()

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from bleepstore.settings import ConfigError
 
-from bleepstore_metadata_raft.internal_http.tls import client_context, present_certificate
+from bleepstore_metadata_raft.internal_http.tls import NO_FILES, client_context, present_certificate
 from bleepstore_metadata_raft.settings import ClusterSettings
 
 # NATS would verify a client with the authorities of the system if it had no ca_file.
@@ -36,13 +36,23 @@ class NatsTls:
     def __init__(self, cluster: ClusterSettings) -> None:
         """Raises ConfigError."""
         tls = cluster.tls
+        if tls.certificate is None or tls.key is None:
+            raise ConfigError(NO_FILES)
         context = client_context(tls)
-        if context is None or tls.certificate is None or tls.key is None:
-            raise ConfigError("cluster.tls.log: needs cluster.tls.certificate and cluster.tls.key")
+        assert context is not None
         present_certificate(context, tls.certificate, tls.key)
         self.context: ssl.SSLContext = context
         """For connections to a server. It accepts the certificates that internal HTTP accepts."""
+        self._cluster, self._certificate, self._key = cluster, tls.certificate, tls.key
         self._files = {"certificate": _quoted(tls.certificate), "key": _quoted(tls.key)}
+
+    def own_host(self) -> str:
+        """The host under which other servers can verify this one. It may block. Raises ConfigError."""
+        from bleepstore_metadata_raft.nats_certificate import NodeCertificate
+
+        certificate = NodeCertificate(self._cluster, self._certificate, self._key)
+        certificate.check()
+        return certificate.own_host()
 
     def for_clients(self) -> str:
         """The section in the configuration of the server for its client port."""

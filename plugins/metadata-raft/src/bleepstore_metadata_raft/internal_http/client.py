@@ -111,7 +111,10 @@ class Client:
         self._is_closed = True
         for idle in self._idle.values():
             while idle:
-                idle.pop()[1].close()
+                writer = idle.pop()[1]
+                # With TLS, ``close`` alone would keep the socket until the other node has answered.
+                writer.transport.abort()
+                writer.close()
 
 
 class Call:

@@ -2,13 +2,15 @@
 
 All nodes can use the same certificate. Or each node has its own, and its file also contains the certificate
 of the authority that issued them. Host names are not checked, because the addresses of nodes change: a node
-is identified by a certificate of the cluster and by ``cluster.secret``.
+is identified by a certificate of the cluster and by ``cluster.secret``. Only the NATS servers check them:
+see ``nats_certificate.py``.
 """
 
 from __future__ import annotations
 
+import re
 import ssl
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from bleepstore.exchange import Services
@@ -17,7 +19,40 @@ from bleepstore.plugin import ProblemCheck
 from bleepstore.problems import Problem
 from bleepstore.settings import ConfigError
 
-from bleepstore_metadata_raft.settings import TlsSettings
+from bleepstore_metadata_raft.settings import ClusterSettings, TlsSettings
+from bleepstore_metadata_raft.tls_problems import PLAIN_LOG, is_log_exposed, log_tls_problems
+
+NO_FILES = "cluster.tls.log: needs a certificate; set cluster.tls.certificate and cluster.tls.key"
+ENCRYPTED_DSN = re.compile(r"[?&]sslmode=(require|verify-ca|verify-full)(&|$)")
+
+
+def check_tls(cluster: ClusterSettings) -> None:
+    """Raises ConfigError if the node could not keep the promise of ``cluster.tls.log``."""
+    tls = cluster.tls
+    if not tls.log:
+        return
+    if tls.certificate is None or tls.key is None:
+        raise ConfigError(NO_FILES)
+    if cluster.log == "postgres":
+        if ENCRYPTED_DSN.search(cluster.dsn.reveal()) is None:
+            raise ConfigError(
+                "cluster.tls.log: with cluster.log: postgres, only cluster.dsn can encrypt the log; add "
+                "sslmode=verify-full to it, or remove this setting"
+            )
+        return
+    if not (tls.certificate.exists() and tls.key.exists()):
+        return  # CI may check a configuration without its secrets; a node fails when it loads them
+    from bleepstore_metadata_raft.nats_certificate import NodeCertificate
+
+    server_context(tls)
+    NodeCertificate(cluster, tls.certificate, tls.key).check()
+
+
+def tls_warnings(cluster: ClusterSettings) -> Sequence[str]:
+    """The warnings of ``serve`` and ``config check``."""
+    if not is_log_exposed(cluster):
+        return ()
+    return (f"cluster.tls: {PLAIN_LOG}; on all nodes at once, set cluster.tls.log and a new cluster.secret",)
 
 
 def server_context(tls: TlsSettings) -> ssl.SSLContext | None:
@@ -40,15 +75,14 @@ def present_certificate(context: ssl.SSLContext, certificate: Path, key: Path) -
 
 
 def certificate_check(certificate: Path) -> ProblemCheck:
-    """Reports the end of the certificates that the file has now. A node reads it only when it starts."""
+    """Reports a log without TLS, and the end of the certificates that the file has when the node starts."""
     from bleepstore.certificate_expiry import LoadedCertificates
 
     loaded = LoadedCertificates(certificate)
 
     async def run(services: Services) -> Iterable[Problem]:
-        return tuple(
-            loaded.problems(services.clock(), "cluster.tls", "restart the node", serves_clients=False)
-        )
+        ending = loaded.problems(services.clock(), "cluster.tls", "restart the node", serves_clients=False)
+        return (*ending, *log_tls_problems(services))
 
     return ProblemCheck(name="certificate of the cluster", run=run)
 
