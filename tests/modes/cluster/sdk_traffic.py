@@ -31,10 +31,10 @@ def connect(url: str) -> Any:
 
 
 @contextmanager
-def traffic(url: str) -> Iterator[list[tuple[float, float]]]:
+def traffic(url: str, objects: dict[str, bytes] | None = None) -> Iterator[list[tuple[float, float]]]:
     """Clients write, read and delete until the block ends; yields when writes were sent and answered.
 
-    Raises what a client saw.
+    With ``objects``, they keep two of three objects, and add them to it. Raises what a client saw.
     """
     writes, seen, ending = list[tuple[float, float]](), list[Exception](), threading.Event()
 
@@ -53,7 +53,10 @@ def traffic(url: str) -> Iterator[list[tuple[float, float]]]:
                 body = place["Key"].encode() * (1 + number % 2 * 3000)  # every other one is a file
                 write(s3.put_object, **place, Body=body)
                 assert s3.get_object(**place)["Body"].read() == body
-                write(s3.delete_object, **place)
+                if objects is not None and number % 3:
+                    objects[place["Key"]] = body
+                else:
+                    write(s3.delete_object, **place)
         except Exception as error:
             seen.append(error)
 
@@ -71,9 +74,12 @@ def traffic(url: str) -> Iterator[list[tuple[float, float]]]:
 
 
 @contextmanager
-def balanced_cluster(folder: Path) -> Iterator[tuple[list[Node], str]]:
-    """Three nodes that keep their ports, and the endpoint before them, with a bucket."""
-    with running(folder, None) as nodes:
+def balanced_cluster(folder: Path, **options: Any) -> Iterator[tuple[list[Node], str]]:
+    """Three nodes that keep their ports, and the endpoint before them, with a bucket.
+
+    ``options``: those of ``running``.
+    """
+    with running(folder, None, **options) as nodes:
         for node in nodes:
             node.next_port = node.port
         with balanced(folder / "nginx", [node.port for node in nodes]) as url:

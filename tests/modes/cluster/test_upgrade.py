@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import closing
+from itertools import cycle
 from pathlib import Path
 
 import pytest
@@ -13,12 +14,16 @@ from bleepstore.sqlite.integrity import DAMAGED_METADATA, damaged_metadata, find
 from bleepstore.sqlite.schema import connect
 from bleepstore_backend_local.blobs.label_attribute import read_label
 
+from tests.modes.cluster.faults import are_whole
+from tests.modes.cluster.sdk_traffic import balanced_cluster, traffic
 from tests.support import stored_versions
 from tests.support.cluster.cluster_commands import cluster
 from tests.support.cluster.cluster_nodes import Node, client, running
+from tests.support.dated_certificates import write_certificate
 from tests.support.encryption import refused
 from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of, runs_release
+from tests.support.status_client import problems
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
@@ -85,6 +90,44 @@ def test_nodes_of_two_releases_are_one_store(tmp_path: Path, release: str) -> No
         for node in nodes:  # the labels that new nodes wrote have survived the way back
             files = (node.directory / "data/objects/blobs").glob("*/*")
             assert any(read_label(path, path.name) for path in files), node.name
+
+
+@pytest.mark.parametrize("uses_tls", [False, True], ids=["plain", "tls"])
+def test_rolling_upgrade_from_0_6_under_writes_loses_and_refuses_nothing(
+    tmp_path: Path, uses_tls: bool
+) -> None:
+    """The clients are boto3 with its default retries, behind a load balancer."""
+    code = environment_of("8492c8f", tmp_path / "code")
+    # The certificate names no node, so the log could not use it.
+    settings = {"tls": write_certificate(tmp_path, 365, 364).section} if uses_tls else {}
+    objects: dict[str, bytes] = {}
+    with balanced_cluster(tmp_path, codes=[code] * 3, cluster=settings) as (nodes, url):
+        assert all(runs_release(node.process.pid, "8492c8f") for node in nodes), "the nodes run other code"
+
+        def wait_for_writes() -> None:
+            count = len(objects)
+            wait_for(lambda: len(objects) > count + 10, "acknowledged writes")
+
+        with traffic(url, objects):
+            for node in nodes:
+                wait_for(lambda: are_whole(nodes), "nodes in service")
+                wait_for_writes()
+                assert node.stop() == 0
+                wait_for_writes()
+                node.code = {}
+                node.start()
+            wait_for(lambda: are_whole(nodes), "nodes in service")
+            wait_for_writes()
+
+        clients = [client(node) for node in nodes]
+        for one in clients:
+            pages = one.get_paginator("list_objects_v2").paginate(Bucket="bucket")
+            assert set(pages.search("Contents[].Key")) == objects.keys()
+        for one, (key, body) in zip(cycle(clients), objects.items()):
+            assert one.get_object(Bucket="bucket", Key=key)["Body"].read() == body
+        wait_for(lambda: nodes[0].tables() == nodes[1].tables() == nodes[2].tables(), "equal tables")
+        assert bool(problems(nodes[0], "log-not-encrypted")) == uses_tls
+        assert [text for node in nodes for text in node.tracebacks] == []
 
 
 def replace_database(node: Node) -> None:
