@@ -6,6 +6,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+from bleepstore.sqlite.copying import first_damage
 
 from tests.faults.salvage.database_damage import all_rows, zero_page
 from tests.release.releases.fact_comparison import compare
@@ -14,7 +15,7 @@ from tests.release.releases.feature_store import FeatureStore
 from tests.support.commands import run_command
 from tests.support.releases.archives import RELEASES, archive_of, unpack
 
-REBUILT = {"state", "usage", "overhead"}
+REBUILT = {"state", "usage", "overhead", "seal_progress"}
 
 
 @pytest.mark.parametrize("release", RELEASES)
@@ -30,7 +31,10 @@ def test_store_of_release_without_header_keeps_all_rows(release: str, tmp_path: 
     for row in (*before.get("iam", ()), *after["iam"]):
         if row["name"].startswith("key/"):
             row["seq"] = 0  # a new one ends the sessions of the key
-    for table in before.keys() - REBUILT:
+    # The checksums follow the rows, of which some have changed. So they are verified and not compared.
+    assert first_damage(new / "metadata.db") is None
+    checksum_tables = {table for table in before if table.endswith("_seals")}
+    for table in before.keys() - REBUILT - checksum_tables:
         assert [{name: row[name] for name in before[table][0]} for row in after[table]] == before[table]
     assert "clean" in run_command("scrub", new).stdout
 

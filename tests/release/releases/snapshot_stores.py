@@ -33,7 +33,6 @@ from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE, wait_for
 
 RELEASE = "75fe60f"
-ARCHIVE = FOLDER / "stores" / f"{RELEASE}.tar.xz"
 USER = ("app", "secret-of-app")
 FILE_SIZE = 67_000
 """Objects of this size are files, not rows."""
@@ -42,10 +41,13 @@ FILE_SIZE = 67_000
 class SnapshotStores:
     """An unpacked copy of the archive."""
 
+    release = RELEASE
+
     def __init__(self, folder: Path) -> None:
-        self.folder = unpack(ARCHIVE, folder) / RELEASE
-        restore_attributes(ARCHIVE, folder)
-        with tarfile.open(ARCHIVE) as archive:
+        path = FOLDER / "stores" / f"{self.release}.tar.xz"
+        self.folder = unpack(path, folder) / self.release
+        restore_attributes(path, folder)
+        with tarfile.open(path) as archive:
             for member in archive:  # a served file with another time counts as replaced
                 nanoseconds = int(member.pax_headers["mtime"].replace(".", ""))
                 os.utime(folder / member.name, ns=(nanoseconds, nanoseconds))
