@@ -195,6 +195,10 @@ def configuration(
         with loaded.naming_sources():
             loaded = replace(loaded, settings=locate(loaded.settings))
         check_system(loaded.settings)
+    else:
+        # `status` finds the server by its database. Other clients must work even if the place is ambiguous.
+        with suppress(ConfigError):
+            loaded = replace(loaded, settings=locate(loaded.settings))
     return loaded, plugins
 
 

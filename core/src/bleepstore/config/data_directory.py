@@ -4,6 +4,10 @@ A data directory contains the database ``metadata.db`` and the folder ``objects`
 and ``create_app(settings, data="DIR")`` use it. If only the database or only the folder is configured, the
 other one is searched near it. For a new store, the database is then created in ``storage.local.root_dir``, or
 the folder next to the database.
+
+A node of a cluster without ``metadata.raft.path`` uses ``metadata.sqlite.path``, so a single server becomes a
+cluster by a change of the engine alone. Releases up to 0.6 ignored that setting, and their nodes keep the
+database that they have.
 """
 
 from __future__ import annotations
@@ -13,7 +17,7 @@ import json
 import logging
 import os
 import shlex
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import fields, is_dataclass, replace
 from pathlib import Path
 from typing import Any, TypeVar
@@ -28,6 +32,7 @@ log = logging.getLogger("bleepstore")
 _T = TypeVar("_T")
 
 DATABASE, OBJECTS = "metadata.db", "objects"
+SQLITE_PATH, RAFT_PATH = "metadata.sqlite.path", "metadata.raft.path"
 ROOT_DIR = "storage.local.root_dir"
 STORE_ID = "store-id"
 """A file that ``storage.local`` creates in its ``root_dir`` at the first start."""
@@ -43,8 +48,8 @@ FOLDER_RECORD = "served-folders.json"
 def in_directory(directory: Path | str) -> dict[str, Path]:
     """The settings for a data directory."""
     return {
-        "metadata.sqlite.path": Path(directory) / DATABASE,
-        "metadata.raft.path": Path(directory) / DATABASE,
+        SQLITE_PATH: Path(directory) / DATABASE,
+        RAFT_PATH: Path(directory) / DATABASE,
         ROOT_DIR: Path(directory) / OBJECTS,
     }
 
@@ -76,31 +81,101 @@ def is_located(settings: Settings) -> bool:
     return any(name in settings.sources for name in USUAL)
 
 
+def _places_near(other: Path, setting: str) -> list[Path]:
+    """The possible locations for a setting, given that of the other one. A new store uses the first."""
+    if setting == ROOT_DIR:
+        return [other.parent / OBJECTS, USUAL[setting]]
+    return [other / DATABASE, other.parent / DATABASE, USUAL[setting]]
+
+
 def _found_by(other: Path, setting: str) -> Path:
     """The location for a setting, near that of the other one. Raises ConfigError if several exist."""
-    if setting == ROOT_DIR:
-        places = [other.parent / OBJECTS, USUAL[setting]]
-    else:
-        places = [other / DATABASE, other.parent / DATABASE, USUAL[setting]]
-    existing = {os.path.realpath(place): place for place in places if _exists(place)}
-    if len(existing) > 1:
-        raise ConfigError(f"{setting}: found {' and '.join(existing)}: set it to the right one")
-    return next(iter(existing.values()), places[0])
+    places = _places_near(other, setting)
+    return _only_one([place for place in places if _exists(place)], setting) or places[0]
+
+
+def _only_one(places: Sequence[Path], setting: str) -> Path | None:
+    """The one place in a list, if it has any. Raises ConfigError if it has different ones."""
+    distinct = {os.path.realpath(place): place for place in places}
+    if len(distinct) > 1:
+        raise ConfigError(f"{setting}: found {' and '.join(distinct)}: set it to the right one")
+    return next(iter(distinct.values()), None)
 
 
 def _exists(place: Path) -> bool:
     return os.path.exists(place)  # noqa: PTH110 - Path.exists raises PermissionError
 
 
+def _has_node_identity(database: Path) -> bool:
+    return _exists(database.with_name(f"{database.name}-node"))
+
+
+def _with_path(settings: Settings, setting: str, path: Path) -> Settings:
+    at, _, name = setting.rpartition(".")
+    if at not in settings.sections:  # its plugin is not installed
+        return settings
+    section = replace(settings.sections[at], **{name: path})
+    return replace(settings, sections={**settings.sections, at: section})
+
+
 def locate(settings: Settings) -> Settings:
-    """Fill in the second location if only one is configured. Raises ConfigError if several exist."""
+    """Fill in the locations that follow from the configured ones. Raises ConfigError if several exist."""
+    if (sqlite_path := _sqlite_path_of_node(settings)) is not None:
+        return _locate_node(settings, sqlite_path)
     for setting, other in _pairs(settings):
-        at, _, name = setting.rpartition(".")
         configured = _value(settings, other) if other in settings.sources else None
-        if configured is not None and setting not in settings.sources and at in settings.sections:
-            section = replace(settings.sections[at], **{name: _found_by(configured, setting)})
-            return replace(settings, sections={**settings.sections, at: section})
+        if configured is not None and setting not in settings.sources:
+            return _with_path(settings, setting, _found_by(configured, setting))
     return settings
+
+
+def _sqlite_path_of_node(settings: Settings) -> Path | None:
+    """``metadata.sqlite.path``, if it is the only path that is configured for the database of a node."""
+    is_node = settings.metadata.engine == "raft"
+    if is_node and SQLITE_PATH in settings.sources and RAFT_PATH not in settings.sources:
+        return _value(settings, SQLITE_PATH)
+    return None
+
+
+def _locate_node(settings: Settings, sqlite_path: Path) -> Settings:
+    """Raises ConfigError if several databases or folders exist."""
+    earlier = _database_of_earlier_node(settings, sqlite_path)
+    if earlier is not None:
+        # Its objects are in the configured or the default folder, wherever metadata.sqlite.path is.
+        return _with_path(settings, RAFT_PATH, earlier)
+    settings = _with_path(settings, RAFT_PATH, sqlite_path)
+    if settings.storage.backend == "local" and ROOT_DIR not in settings.sources:
+        return _with_path(settings, ROOT_DIR, _found_by(sqlite_path, ROOT_DIR))
+    return settings
+
+
+def _database_of_earlier_node(settings: Settings, sqlite_path: Path) -> Path | None:
+    """The database of a node in a place where release 0.6 looks for it. Raises ConfigError for several."""
+    objects = local_objects(settings)
+    if settings.data_dir is not None:
+        places = [settings.data_dir / DATABASE]
+    elif objects is not None and ROOT_DIR in settings.sources:
+        places = _places_near(objects, RAFT_PATH)
+    else:
+        places = [USUAL[RAFT_PATH]]
+    # The store of a single server has no identity, and must not become a part of the cluster by accident.
+    nodes = [place for place in places if _has_node_identity(place)]
+    if _exists(sqlite_path):
+        # A refused start can leave an identity without a database. That must not hide a store.
+        nodes = [place for place in nodes if _exists(place)]
+    return _only_one(nodes, RAFT_PATH)
+
+
+def location_warnings(settings: Settings) -> Iterator[str]:
+    """A warning if a node of an earlier release does not use ``metadata.sqlite.path``."""
+    sqlite_path, database = _sqlite_path_of_node(settings), database_path(settings)
+    if sqlite_path is None or database is None:
+        return
+    if os.path.realpath(database) != os.path.realpath(sqlite_path):
+        yield (
+            f"{SQLITE_PATH}: is not used, because this node already has the database {database.absolute()}; "
+            f"set {RAFT_PATH} to that file"
+        )
 
 
 def placed(settings: Settings, at: str, shape: type | None, data: Path | str | None) -> Any:
@@ -155,9 +230,9 @@ def check_system(settings: Settings, data: Path | str | None = None) -> None:
         return
     check_engines(settings)
     places = in_directory(data) if data else in_directory(settings.data_dir) if settings.data_dir else USUAL
-    database = (not data and database_path(settings)) or places["metadata.sqlite.path"]
+    database = (not data and database_path(settings)) or places[SQLITE_PATH]
     objects = (not data and local_objects(settings)) or places[ROOT_DIR]
-    if _exists(database.with_name(f"{database.name}-node")):
+    if _has_node_identity(database):
         raise ConfigError(no_clusters)
     if has_folder_record(database.parent):
         raise ConfigError(system.not_on_windows("served folders"))

@@ -17,7 +17,7 @@ from typing import Any
 
 from bleepstore._values import HashableValue
 from bleepstore.config.bucket_references import check_bucket_references
-from bleepstore.config.data_directory import ROOT_DIR, check_engines, in_directory
+from bleepstore.config.data_directory import RAFT_PATH, ROOT_DIR, SQLITE_PATH, check_engines, in_directory
 from bleepstore.config.environment import FILE, PREFIX, is_of_kubernetes, variables
 from bleepstore.config.expansion import Expansion
 from bleepstore.config.file import ConfigFile, KeyPath, dotted, read_file
@@ -324,7 +324,10 @@ def _place_store(raw: dict[KeyPath, RawValue], *, is_given: bool) -> None:
     if value is None or value.value is None:
         return
     source = value.place.source(value.place.at)
-    for name, path in in_directory(convert(value.value, Path, value.place)).items():
+    paths = in_directory(convert(value.value, Path, value.place))
+    if tuple(SQLITE_PATH.split(".")) in raw:
+        del paths[RAFT_PATH]  # that setting also moves the database of a node: see ``locate``
+    for name, path in paths.items():
         raw.setdefault(tuple(name.split(".")), _raw_value(name, path, source))
 
 

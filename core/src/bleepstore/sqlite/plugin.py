@@ -21,7 +21,7 @@ class SqliteSettings(HashableValue):
     path: Path = setting(
         Path("bleepstore-data/metadata.db"),
         "The database file. Its folder is created if necessary. If only storage.local.root_dir is set, the "
-        "database is in that folder.",
+        "database is in that folder. A node of a cluster also uses it, unless metadata.raft.path is set.",
     )
 
 

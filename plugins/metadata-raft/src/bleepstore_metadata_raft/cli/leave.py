@@ -6,6 +6,7 @@ It needs no other node.
 from __future__ import annotations
 
 import contextlib
+import os
 import shutil
 import sqlite3
 from argparse import ArgumentParser, Namespace
@@ -37,12 +38,19 @@ def run(options: Namespace) -> int:
     """Raises CommandFailed."""
     settings: Settings = options.settings
     check_engine(settings)
-    leave(settings.sections["metadata.raft"].path, as_json=options.json)
+    database: Path = settings.sections["metadata.raft"].path
+    sqlite_path: Path = settings.sections["metadata.sqlite"].path
+    # A single server with this configuration would create an empty database at metadata.sqlite.path.
+    needs_path = os.path.realpath(sqlite_path) != os.path.realpath(database)
+    leave(database, needs_path=needs_path, as_json=options.json)
     return DONE
 
 
-def leave(database: Path, *, as_json: bool = False) -> None:
-    """Remove all data about the cluster from a database. Raises CommandFailed."""
+def leave(database: Path, *, needs_path: bool = False, as_json: bool = False) -> None:
+    """Remove all data about the cluster from a database. Raises CommandFailed.
+
+    ``needs_path``: also print the setting with which a single server finds the database.
+    """
     if not database.exists():
         raise CommandFailed(f"{database}: {NO_STORE}")
     with stopped_node(database):
@@ -58,6 +66,8 @@ def leave(database: Path, *, as_json: bool = False) -> None:
             raise CommandFailed(f"{database}: {error}") from error
         identity_path(database).unlink(missing_ok=True)
     text = f"{database.parent}: ready for a single server with metadata.engine: sqlite"
+    if needs_path:
+        text += f" and metadata.sqlite.path: {database.absolute()}"
     print_outcome({"directory": str(database.parent)}, text, *precautions.lines(), as_json=as_json)
 
 
