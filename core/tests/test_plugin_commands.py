@@ -145,6 +145,14 @@ def test_command_warns_of_a_broken_plugin_and_continues(distribution, command, c
     assert done.stderr == f"bleepstore: plugin broken of shop-old: {reason}\n"
 
 
+@pytest.mark.full
+def test_strict_check_fails_with_a_broken_plugin(distribution):
+    site = distribution("shop-old", plugin="broken", requires_api="(9, 0)")
+    done = run_with(site, "config", "check", "--strict")
+    assert done.returncode == 2
+    assert "warning: the server does not start, because a plugin cannot be used" in done.stdout
+
+
 @pytest.mark.ci
 def test_command_on_a_store_warns_once_of_a_broken_plugin(distribution):
     done = run_with(distribution("shop-old", plugin="broken", module="import no_such_sdk"), "scrub", "data")

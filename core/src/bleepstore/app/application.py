@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import os
 import time
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AbstractAsyncContextManager
@@ -34,7 +35,8 @@ from bleepstore.app.plugin_routes import plugin_routes
 from bleepstore.app.provisioning import check_buckets, provision, provision_unless_full, warn_of_keys
 from bleepstore.app.quota_report import report_full_quotas
 from bleepstore.app.routing import SERVER_PATHS, Routing
-from bleepstore.app.store_for_tests import start_for_tests
+from bleepstore.app.settings_warnings import settings_warnings
+from bleepstore.app.store_for_tests import check_engines_for_tests, start_for_tests
 from bleepstore.auth.regions import default_region
 from bleepstore.auth.users.account_ids import fill_account_ids
 from bleepstore.auth.users.accounts import ConfiguredAccounts
@@ -62,6 +64,7 @@ from bleepstore.monitoring.metric_registry import MetricRegistry
 from bleepstore.monitoring.problem_monitor import ProblemMonitor
 from bleepstore.objects.encryption.keyring import Keyring
 from bleepstore.objects.encryption.object_keys import ObjectKeys
+from bleepstore.objects.store import ObjectStore
 from bleepstore.objects.store_factory import make_store, wrap_storage
 from bleepstore.plugin import (
     BackgroundTask,
@@ -142,7 +145,9 @@ class App:
                 await self._check_replacements([*self._manager.replacements, *replacements])
                 self._new_store.warn_of_older_keys(services.settings)
                 await warn_of_keys(services, key_file=users is None)  # otherwise after the users are applied
-            check_buckets(services)
+            warnings = self._check_settings(services.storage, services.objects)
+            for warning in warnings if services.metadata.is_writer else ():
+                log.warning("%s", warning)
             add_folder_advice(services)
             if services.metadata.is_writer and not services.metadata.replicated:
                 await provision_unless_full(services)
@@ -179,6 +184,30 @@ class App:
             self._shared[BackgroundRunner] = background = BackgroundRunner(tasks, services)
             background.start()
             self._running.push_async_callback(background.stop)
+
+    def check(self) -> Sequence[str]:
+        """Run the checks of :meth:`start` that need no store, for ``config check``. Returns warnings.
+
+        The engines are built, but not started. Raises CommandFailed.
+        """
+        from bleepstore.app.store_dialect import check_dialect_names
+
+        check_dialect_names(self._hooks, self._settings.server)
+        try:
+            metadata, storage, objects = self._build_engines(opens_store=False)
+        except START_FAULTS as error:
+            file = getattr(error.__cause__, "filename", None)
+            if file is not None and not os.path.lexists(file):
+                return ()  # ``check_files`` warns of it: CI checks a configuration without its certificates
+            raise StartFailed(str(error)) from error
+        if self._settings.server.for_tests:
+            check_engines_for_tests(self._settings, metadata, storage)
+        return self._check_settings(storage, objects)
+
+    def _check_settings(self, storage: StorageBackend, objects: ObjectStore) -> Sequence[str]:
+        """Raises ConfigError for settings that the backend cannot honour. Returns warnings."""
+        check_buckets(self._settings, objects)
+        return [*settings_warnings(self._settings, storage, objects, self._hooks.disabled_features)]
 
     async def _open_dialect(self, *, record: bool) -> StoreDialect | None:
         """Set ``Services.dialect``. Returns an object only in a cluster that can still get a dialect."""
@@ -286,23 +315,7 @@ class App:
             from bleepstore.config.validation import check_leniency  # settings from code are not validated
 
             check_leniency(self._configured, lambda *names: ".".join(names))
-        metadata: MetadataEngine = self._build("metadata", "engine", MetadataSpec, MetadataEngine, record)
-        self._running.push_async_callback(metadata.stop)
-        if (storage := self.storage) is None:
-            backend: StorageBackend = self._build("storage", "backend", StorageSpec, StorageBackend)
-            wrappers = self._hooks.all("storage_wrappers", callable, context=self._context())
-            storage = wrap_storage(backend, metadata, wrappers)
-        self._running.push_async_callback(storage.stop)
-        objects = make_store(
-            metadata,
-            storage,
-            clock,
-            new_id,
-            inline_limit=self._configured.storage.inline_limit,
-            keys=self._object_keys(metadata),
-            encrypted_at_rest=self._configured.storage.encrypted_at_rest,
-        )
-        self._running.push_async_callback(objects.stop)
+        metadata, storage, objects = self._build_engines(serves=record)
         if (trial := self._hooks.trial) is not None:
             objects.is_read_only = trial.is_read_only
         if record and self._configured.server.for_tests:
@@ -341,6 +354,33 @@ class App:
             disabled_features=self._hooks.disabled_features,
             is_trial=trial is not None,
         )
+
+    def _build_engines(
+        self, *, opens_store: bool = True, serves: bool = False
+    ) -> tuple[MetadataEngine, StorageBackend, ObjectStore]:
+        """Build the engines without starting them. For the arguments and errors, see :meth:`_build`."""
+        metadata: MetadataEngine = self._build(
+            "metadata", "engine", MetadataSpec, MetadataEngine, opens_store=opens_store, serves=serves
+        )
+        self._running.push_async_callback(metadata.stop)
+        if (storage := self.storage) is None:
+            backend: StorageBackend = self._build(
+                "storage", "backend", StorageSpec, StorageBackend, opens_store=opens_store
+            )
+            wrappers = self._hooks.all("storage_wrappers", callable, context=self._context())
+            storage = wrap_storage(backend, metadata, wrappers)
+        self._running.push_async_callback(storage.stop)
+        objects = make_store(
+            metadata,
+            storage,
+            clock,
+            new_id,
+            inline_limit=self._configured.storage.inline_limit,
+            keys=self._object_keys(metadata),
+            encrypted_at_rest=self._configured.storage.encrypted_at_rest,
+        )
+        self._running.push_async_callback(objects.stop)
+        return metadata, storage, objects
 
     def _object_keys(self, metadata: MetadataEngine) -> ObjectKeys | None:
         """The keys for encryption at rest. Raises StartFailed if the engine cannot store them."""
@@ -418,8 +458,20 @@ class App:
 
         return [task(spec) for spec in self._hooks.all("consoles", ConsoleSpec)[:1]]
 
-    def _build(self, kind: str, role: str, spec_type: type, contract: type, serves: bool = False) -> Any:
-        """Have a plugin build the engine that the setting ``KIND.ROLE`` names. Raises StartFailed."""
+    def _build(
+        self,
+        kind: str,
+        role: str,
+        spec_type: type,
+        contract: type,
+        *,
+        opens_store: bool,
+        serves: bool = False,
+    ) -> Any:
+        """Have a plugin build the engine that the setting ``KIND.ROLE`` names. Raises StartFailed.
+
+        ``opens_store``: also check the files of the store. ``serves``: a server opens it, not a command.
+        """
         name = getattr(getattr(self._settings, kind), role)
         spec = next(
             (spec for spec in self._hooks.all(f"{kind}_{role}s", spec_type) if spec.name == name), None
@@ -428,17 +480,12 @@ class App:
             raise StartFailed(f"{kind}.{role}: no plugin provides {name!r}")
         at = f"{kind}.{name}"
         try:
-            self.engine_sections[at] = section = placed(self._settings, at, spec.section, self._data)
-            if kind == "metadata" and (path := getattr(section, "path", None)) is not None:
-                self._folder = Path(path).parent
-                if self.storage is None and is_trial(Path(path)):
-                    self._configured = self._settings = self._hooks.begin_trial(self._configured, Path(path))
-                if serves and self._settings.storage.backend == "files":
-                    from bleepstore.config.exposed_files import check_start
-
-                    check_start(self._settings, Path(path))
-                check_served_folder(self._settings, Path(path))
-            self._new_store.note(at, section)
+            if opens_store:
+                section = self._place_engine(kind, at, spec.section, serves=serves)
+            else:
+                section = self._settings.sections.get(at)
+                if kind == "metadata" and (path := getattr(section, "path", None)) is not None:
+                    self._folder = Path(path).parent  # the backend gets it as ``Context.directory``
             engine = spec.build(self._context(name, section))
             if kind == "storage" and self._hooks.trial is not None:
                 engine = self._hooks.trial.storage(engine, section)
@@ -449,6 +496,21 @@ class App:
         if not isinstance(engine, contract):
             raise StartFailed(f"{at}: build returned {engine!r}, which is not a {contract.__name__}")
         return engine
+
+    def _place_engine(self, kind: str, at: str, shape: type | None, *, serves: bool) -> Any:
+        """The section of an engine with the paths of the store. Raises ConfigError if they are unfit."""
+        self.engine_sections[at] = section = placed(self._settings, at, shape, self._data)
+        if kind == "metadata" and (path := getattr(section, "path", None)) is not None:
+            self._folder = Path(path).parent
+            if self.storage is None and is_trial(Path(path)):
+                self._configured = self._settings = self._hooks.begin_trial(self._configured, Path(path))
+            if serves and self._settings.storage.backend == "files":
+                from bleepstore.config.exposed_files import check_start
+
+                check_start(self._settings, Path(path))
+            check_served_folder(self._settings, Path(path))
+        self._new_store.note(at, section)
+        return section
 
 
 def create_app(settings: Settings, plugins: Plugins | None = None, *, data: Path | str | None = None) -> App:

@@ -21,6 +21,7 @@ from bleepstore.auth.policies.actions import POLICY
 from bleepstore.auth.policies.named_buckets import NamedBucket, is_named
 from bleepstore.auth.policy_terms import ARN
 from bleepstore.auth.users.account_ids import unowned_buckets
+from bleepstore.auth.users.accounts import ConfiguredAccounts
 from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.config import bucket_references
 from bleepstore.errors import S3Error
@@ -28,6 +29,7 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, MetadataDamaged, MetadataFull
 from bleepstore.metadata.commands import PutBucketDocument, PutIamDocuments, SetQuota
 from bleepstore.objects.name_rules import check_bucket_name
+from bleepstore.objects.store import ObjectStore
 from bleepstore.s3.cors_headers import CORS_DOCUMENT, METHODS
 from bleepstore.settings import BucketSettings, ConfigError, Duration, Settings
 from bleepstore.storage import NotMounted, StorageFault
@@ -60,17 +62,18 @@ def configured_buckets(settings: Settings) -> Sequence[BucketSettings]:
     return [*buckets.values()]
 
 
-def check_buckets(services: Services) -> None:
+def check_buckets(settings: Settings, objects: ObjectStore) -> None:
     """Raises ConfigError for an invalid name, and for ``keep_deleted`` if the backend has no versions."""
-    for bucket in configured_buckets(services.settings):
-        if bucket.keep_deleted is not None and not services.objects.keeps_versions:
+    accounts = ConfiguredAccounts(settings.auth)
+    for bucket in configured_buckets(settings):
+        if bucket.keep_deleted is not None and not objects.keeps_versions:
             raise ConfigError(f"buckets: {bucket.name}: keep_deleted: {NO_VERSIONS} Remove the setting.")
-        owner = NamedBucket.parse(bucket.name).account(services.accounts)
-        if services.objects.is_watched and owner is not None and owner.id != services.accounts.first.id:
+        owner = NamedBucket.parse(bucket.name).account(accounts)
+        if objects.is_watched and owner is not None and owner.id != accounts.first.id:
             raise ConfigError(
                 f"buckets: {bucket.name}: in a served folder, only the first account has buckets"
             )
-    bucket_references.check_buckets(services.settings, lambda _: "buckets")
+    bucket_references.check_buckets(settings, lambda _: "buckets")
 
 
 async def provision(services: Services) -> None:

@@ -18,6 +18,7 @@ from bleepstore.exchange import Exchange, Handler, Reply, Services
 from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable, Refused
 from bleepstore.metadata.commands.store_commands import SetDialect
 from bleepstore.problems import Problem
+from bleepstore.settings import ServerSettings
 
 AWS = "aws"
 """The value of the settings that asks for no dialect."""
@@ -27,6 +28,26 @@ _PACKAGES = {"minio": "bleepstore-minio-compat"}
 Find: TypeAlias = "Callable[[str, Mapping[str, str]], Awaitable[Handler | None]]"
 
 log = logging.getLogger("bleepstore")
+
+
+def check_dialect_names(hooks: Hooks, server: ServerSettings) -> None:
+    """Raises StartFailed if no plugin has a dialect that the settings name."""
+    for at, name in (("dialect", server.dialect), ("new_store_dialect", server.new_store_dialect)):
+        if name not in ("", AWS):
+            _build(hooks, name, f"server.{at} is {name!r}")
+
+
+def _build(hooks: Hooks, name: str, subject: str) -> Dialect:
+    """Raises StartFailed with a message that begins with ``subject``."""
+    specs = hooks.all("dialects", DialectSpec)
+    for spec in specs:
+        if spec.name == name:
+            dialect: Dialect = spec.build()
+            return dialect
+    remedy = f"the names are {', '.join((AWS, *(spec.name for spec in specs)))}"
+    if name in _PACKAGES:
+        remedy = f"install {_PACKAGES[name]}, and do not name it in plugins.disabled"
+    raise StartFailed(f"{subject}, but no plugin has this dialect; {remedy}")
 
 
 class StoreDialect:
@@ -45,10 +66,8 @@ class StoreDialect:
 
     async def open(self, *, record: bool) -> None:
         """Use the recorded dialect. ``record``: first record that of the settings. Raises StartFailed."""
-        server, metadata = self._services.settings.server, self._services.metadata
-        for at, name in (("dialect", server.dialect), ("new_store_dialect", server.new_store_dialect)):
-            if name not in ("", AWS):
-                self._build(name, f"server.{at} is {name!r}")
+        metadata = self._services.metadata
+        check_dialect_names(self._hooks, self._services.settings.server)
         wanted = self._wanted()
         if wanted and await metadata.recorded_dialect() is None:
             engine = self._services.settings.metadata.engine
@@ -64,21 +83,9 @@ class StoreDialect:
         name = server.dialect or (server.new_store_dialect if is_new else "")
         return "" if name == AWS else name
 
-    def _build(self, name: str, subject: str) -> Dialect:
-        """Raises StartFailed with a message that begins with ``subject``."""
-        specs = self._hooks.all("dialects", DialectSpec)
-        for spec in specs:
-            if spec.name == name:
-                dialect: Dialect = spec.build()
-                return dialect
-        remedy = f"the names are {', '.join((AWS, *(spec.name for spec in specs)))}"
-        if name in _PACKAGES:
-            remedy = f"install {_PACKAGES[name]}, and do not name it in plugins.disabled"
-        raise StartFailed(f"{subject}, but no plugin has this dialect; {remedy}")
-
     async def _record(self, name: str) -> None:
         """Raises StartFailed, and the errors of ``apply``."""
-        prefix = self._build(name, f"server.dialect is {name!r}").refused_key_prefix
+        prefix = _build(self._hooks, name, f"server.dialect is {name!r}").refused_key_prefix
         command = SetDialect(**self._services.stamp(), name=name, refused_key_prefix=prefix)
         try:
             await self._services.metadata.apply(command)
@@ -106,7 +113,7 @@ class StoreDialect:
                 )
                 return
             try:
-                services.dialect = self._build(name, subject)
+                services.dialect = _build(self._hooks, name, subject)
             except StartFailed as error:
                 self._unusable = str(error)
                 return

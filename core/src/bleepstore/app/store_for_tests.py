@@ -17,12 +17,12 @@ async def start_for_tests(
     settings: Settings, metadata: MetadataEngine, storage: StorageBackend, stamp: Stamp
 ) -> None:
     """Start the metadata engine and mark a new store. Raises StartFailed, and leaves the store unchanged."""
-    _check_engines(settings, metadata, storage)
+    check_engines_for_tests(settings, metadata, storage)
     await metadata.start()
     await _mark_store(settings, metadata, stamp)
 
 
-def _check_engines(settings: Settings, metadata: MetadataEngine, storage: StorageBackend) -> None:
+def check_engines_for_tests(settings: Settings, metadata: MetadataEngine, storage: StorageBackend) -> None:
     if "rehearsal" in settings.plugins.disabled:
         raise StartFailed(f"{OPTION} needs a feature that is disabled: plugins.disabled has rehearsal")
     if metadata.replicated:

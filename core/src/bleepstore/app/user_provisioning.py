@@ -165,12 +165,6 @@ class UserProvisioning:
             await self._report_buckets(f"group {name}", group, buckets)
         for user in settings.users:
             await self._report_buckets(f"user {user.user_name}", user, buckets)
-            holders: list[IamUserSettings | GroupSettings] = [
-                user,
-                *(settings.groups[n] for n in user.groups),
-            ]
-            if not any(holder.rights or holder.policy for holder in holders):
-                log.warning("user %s: the configuration gives it no rights; set `rights`", user.user_name)
         if users is not None and (line := await users.unable_to_sign()):
             log.warning("%s", line)
 

@@ -6,13 +6,7 @@ import os
 from argparse import ArgumentParser, Namespace
 from pathlib import Path
 
-from bleepstore.cli.options import (
-    add_config_option,
-    check_exposure,
-    check_workers,
-    configuration,
-    discover_plugins,
-)
+from bleepstore.cli.options import add_config_option, configuration, discover_plugins
 from bleepstore.config.loader import Choices
 from bleepstore.storage.disk_files import file_calls
 from bleepstore.terminal import DONE, CommandFailed, add_json_option, print_json, print_outcome, print_result
@@ -50,7 +44,11 @@ def run(options: Namespace) -> int:
 
 
 def _check(options: Namespace) -> None:
+    from bleepstore.app.application import App
     from bleepstore.backups.target_settings import backup_warnings
+    from bleepstore.cli.launcher import Sources, check_exposed_files
+    from bleepstore.cli.start_checks import check_configuration
+    from bleepstore.config.data_directory import is_located
     from bleepstore.config.named_files import check_files, check_folder
     from bleepstore.config.variable_files import minio_warnings
     from bleepstore.keys.backup_key import configured_target
@@ -58,8 +56,7 @@ def _check(options: Namespace) -> None:
     loaded, plugins = configuration(options.config)
     warnings = [*minio_warnings(os.environ, loaded.warnings)]
     with loaded.naming_sources():
-        check_workers(loaded.settings)
-        check_exposure(loaded)
+        warnings += check_configuration(loaded, plugins)
         if loaded.missing_backends:
             raise CommandFailed("; ".join(loaded.missing_backends))
         for spec in (spec for specs in plugins.manager.hook.bleepstore_sections() for spec in specs):
@@ -67,7 +64,14 @@ def _check(options: Namespace) -> None:
                 spec.check(loaded.settings)
         warnings += map(loaded.with_source, backup_warnings(loaded.settings))
         warnings += check_files(loaded.settings, configured_target(loaded.settings)[1], loaded.with_source)
-        warnings += map(loaded.with_source, check_folder(loaded.settings))
+        folder_warnings = check_folder(loaded.settings)
+        warnings += map(loaded.with_source, folder_warnings)
+        if is_located(loaded.settings) and not folder_warnings:  # otherwise this may be another machine
+            check_exposed_files(loaded.settings, Sources(config=options.config))
+        if plugins.problems:
+            warnings.append("the server does not start, because a plugin cannot be used")
+        else:
+            warnings += App(loaded.settings, plugins.manager).check()
     name, has_failed = loaded.path or "no file", options.strict and warnings
     print_outcome(
         {"file": loaded.path and str(loaded.path), "warnings": warnings},

@@ -10,11 +10,12 @@ from typing import NamedTuple
 
 from bleepstore.app.discovery import Plugins
 from bleepstore.app.plugin_manager import implementations
+from bleepstore.cli.cluster_spec import cluster_spec
 from bleepstore.cli.options import local_endpoint
 from bleepstore.config.console_address import console_address
 from bleepstore.plugin import PROJECT
 from bleepstore.server.sockets import BindFailed, bind, bind_with_retries
-from bleepstore.settings import Settings
+from bleepstore.settings import ConfigError, Settings
 
 OPTION = "--console-address"
 
@@ -29,6 +30,38 @@ class ConsolePort(NamedTuple):
     """Why there is no console."""
 
 
+def check_console_port(settings: Settings, plugins: Plugins) -> list[str]:
+    """Raises ConfigError if ``console.address`` has a port of the cluster. Returns warnings."""
+    if not (settings.console.enabled and settings.console.address and _is_installed(plugins)):
+        return []
+    if conflict := _cluster_conflict(settings, plugins):
+        raise ConfigError(f"console.address: {conflict}; change one of the two settings")
+    if conflict := _s3_conflict(settings):
+        return [f"console.address: the server runs without the console, because {conflict}"]
+    return []
+
+
+def _is_installed(plugins: Plugins) -> bool:
+    return bool(implementations(plugins.manager, f"{PROJECT}_consoles"))
+
+
+def _cluster_conflict(settings: Settings, plugins: Plugins) -> str:
+    """The cluster binds its ports later than the console, so a failed bind would not show the conflict."""
+    if (cluster := cluster_spec(settings, plugins)) is None:
+        return ""
+    host, port = console_address(settings)
+    return cluster.port_conflict(settings, host, port, is_default=not settings.console.address)
+
+
+def _s3_conflict(settings: Settings) -> str:
+    host, port = console_address(settings)
+    hosts = {host, settings.server.host}
+    is_same_host = len(hosts) == 1 or (hosts & {"", "0.0.0.0"} and not any(":" in name for name in hosts))
+    if port and port == settings.server.port and is_same_host:
+        return f"the S3 API has port {port} (server.port)"
+    return ""
+
+
 def bind_console(settings: Settings, plugins: Plugins) -> ConsolePort:
     """Bind the port, unless the console is off or not installed. If that fails, the server runs without it.
 
@@ -38,8 +71,10 @@ def bind_console(settings: Settings, plugins: Plugins) -> ConsolePort:
     if not settings.console.enabled:
         return ConsolePort()
     source = settings.sources.get("console.address")
-    if not implementations(plugins.manager, f"{PROJECT}_consoles"):
+    if not _is_installed(plugins):
         return ConsolePort(problem="is not installed" if source else "")
+    if conflict := _cluster_conflict(settings, plugins) or _s3_conflict(settings):
+        return ConsolePort(problem=f"off, because {conflict}: select another port with {OPTION}")
     host, port = console_address(settings)
     try:
         sockets = (bind_with_retries if source else bind)(host, port, OPTION)

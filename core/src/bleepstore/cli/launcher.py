@@ -20,14 +20,13 @@ from bleepstore.app.new_store import check_served_folder, other_files_warnings
 from bleepstore.auth.regions import CLASSIC_REGION, default_region
 from bleepstore.cli.console_port import ConsolePort, bind_console
 from bleepstore.cli.options import (
-    check_exposure,
     check_trial,
-    check_workers,
     completed,
     configuration,
     has_documented_keys,
     local_endpoint,
 )
+from bleepstore.cli.start_checks import check_configuration
 from bleepstore.config.data_directory import (
     FILES,
     check_not_shared,
@@ -111,14 +110,13 @@ def run_server(launcher: Launcher) -> int:
     sources = launcher.sources()
     loaded, plugins = _read(launcher, sources)
     with loaded.naming_sources():
-        _check_exposed_files(loaded.settings, sources)
+        check_exposed_files(loaded.settings, sources)
         return _run(launcher, loaded, plugins)
 
 
 def _run(launcher: Launcher, loaded: Configuration, plugins: Plugins) -> int:
     settings = loaded.settings
-    check_workers(settings)
-    check_exposure(loaded)
+    warnings = check_configuration(loaded, plugins)
     check_served_folder(settings, database_path(settings))
     check_trial(settings)
     new_database = missing_database(settings)  # before the lock files are created
@@ -130,12 +128,8 @@ def _run(launcher: Launcher, loaded: Configuration, plugins: Plugins) -> int:
     if new_database is not None and (hints := [*other_files_warnings(settings, new_database)]):
         folder_warnings = hints
         folder_lines = ["  not served  the other files in the data directory: see the warning above"]
-    for warning in (*loaded.warnings, *folder_warnings, *_process_warnings(settings)):
+    for warning in (*loaded.warnings, *warnings, *folder_warnings, *_process_warnings(settings)):
         log.warning("%s", warning)
-    if loaded.credentials and has_documented_keys(settings):
-        log.warning(
-            "the configured keys are the public defaults: set your own auth.access_key and auth.secret_key"
-        )
     sockets = _bind(settings, launcher.port_option)
     port = sockets[0].getsockname()[1]
     console = bind_console(settings, plugins)
@@ -180,7 +174,7 @@ def _bind(settings: Settings, option: str) -> list[socket.socket]:
         raise
 
 
-def _check_exposed_files(settings: Settings, sources: Sources) -> None:
+def check_exposed_files(settings: Settings, sources: Sources) -> None:
     """Raises ConfigError if clients of a served folder could reach a file of the server."""
     if settings.storage.backend != FILES or (database := database_path(settings)) is None:
         return

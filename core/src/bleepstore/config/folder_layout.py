@@ -44,11 +44,25 @@ LOSS = "The files stay, but the new store has no users, policies, tags, ACLs or 
 
 def check_served_store(settings: Settings, database: Path) -> None:
     """Raise ConfigError if this store must not be opened with these settings. Nothing is written."""
+    check_folder_settings(settings)
     folder = check_store(settings, database)
-    if folder.as_bucket is not None:
-        _check_only_bucket(settings, folder.as_bucket)
     _check_same_layout(settings, database, folder)
     check_places(settings, database, folder)
+
+
+def check_folder_settings(settings: Settings) -> None:
+    """Raise ConfigError if no folder could be served with these settings, whatever the store."""
+    if (folder := configured_folder(settings)) is None:
+        return
+    if settings.metadata.engine != "sqlite":
+        raise ConfigError(
+            f"metadata.engine: is {settings.metadata.engine}, but only a single server can serve a folder: "
+            "use sqlite"
+        )
+    if any(name.rpartition(":")[2] == "upkeep" for name in settings.plugins.disabled):
+        raise ConfigError("plugins.disabled: has upkeep, which finds the files of a served folder: remove it")
+    if folder.as_bucket is not None:
+        _check_only_bucket(settings, folder.as_bucket)
 
 
 def _check_only_bucket(settings: Settings, name: str) -> None:

@@ -119,13 +119,6 @@ def check_store(settings: Settings, database: Path) -> ServedFolder:
             f"{directory}: this store serves a folder, and cannot have the storage backend "
             f"{settings.storage.backend}: start it with `{command}`"
         )
-    if settings.metadata.engine != "sqlite":
-        raise ConfigError(
-            f"metadata.engine: is {settings.metadata.engine}, but only a single server can serve a folder: "
-            "use sqlite"
-        )
-    if any(name.rpartition(":")[2] == "upkeep" for name in settings.plugins.disabled):
-        raise ConfigError("plugins.disabled: has upkeep, which finds the files of a served folder: remove it")
     _check_is_folder(folder.path)
     if not os.path.lexists(directory / FOLDER_RECORD):
         _check_is_new(database)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections.abc import Iterable
 from functools import partial
 from typing import TYPE_CHECKING
@@ -27,9 +26,6 @@ if TYPE_CHECKING:
 
 RETRY_INTERVAL = 60.0
 """Seconds between two checks of a root key that is not usable."""
-
-
-log = logging.getLogger("bleepstore.encryption")
 
 
 class KeysPlugin:
@@ -118,10 +114,6 @@ async def protect_keys(services: Services) -> None:
     """Wait until the root key is usable, and wrap the data keys that are stored unwrapped."""
     keyring = services.objects.keyring
     if keyring is None:
-        if services.settings.encryption.has_root_key and services.objects.is_watched:
-            log.warning("the root key is not used: the files of a served folder are not encrypted")
-        elif services.settings.encryption.has_root_key:
-            log.warning("the root key is not used: a gateway leaves encryption to its cloud")
         return None
     if any(not key.provider for key in await services.metadata.data_keys()) and keyring.settings.has_root_key:
         from bleepstore.sqlite.damaged_keys import check_data_keys

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 import math
 from collections.abc import Awaitable, Callable, Iterable
 from typing import TYPE_CHECKING, Literal, cast
@@ -23,8 +22,6 @@ if TYPE_CHECKING:
 SCRUB_DELAY = 60
 """Maximum seconds after a start before the background scrub continues."""
 COPY_POLL_INTERVAL = 1.0
-
-log = logging.getLogger("bleepstore.scrub")
 
 
 class UpkeepPlugin:
@@ -117,7 +114,6 @@ def _scrub_task(upkeep: UpkeepSettings) -> BackgroundTask:
     async def run(services: Services) -> None:
         nonlocal has_waited
         if not services.storage.capabilities.scrub:
-            log.warning("upkeep.scrub_days has no effect: this storage backend cannot be scrubbed")
             return
         if not has_waited:
             services.report("scrub", "waits for its next slice")

@@ -71,20 +71,26 @@ def connect(section: AzureSettings, environ: Mapping[str, str] | None = None) ->
     text = environ.get("AZURE_STORAGE_CONNECTION_STRING", "")
     account = section.account or environ.get("AZURE_STORAGE_ACCOUNT", "")
     options = _options(section)
+    check_account(section, environ)
     try:
         if text and section.account in ("", _account(text)):
             if section.endpoint:
                 text = ";".join(part for part in text.split(";") if not part.startswith("BlobEndpoint="))
                 text = f"{text.rstrip(';')};BlobEndpoint={section.endpoint}"
             return ContainerClient.from_connection_string(text, section.container, **options)
-        if account or section.endpoint:
-            url = section.endpoint or f"https://{account}.blob.core.windows.net"
-            return ContainerClient(url, section.container, _credential(account, environ), **options)
+        url = section.endpoint or f"https://{account}.blob.core.windows.net"
+        return ContainerClient(url, section.container, _credential(account, environ), **options)
     except ValueError as error:
         raise BackendFailed(f"{section.PATH}: {error}") from error
-    raise BackendFailed(
-        f"{section.PATH}: set account, or the environment variable AZURE_STORAGE_CONNECTION_STRING"
-    )
+
+
+def check_account(section: AzureSettings, environ: Mapping[str, str]) -> None:
+    """Raises BackendFailed if neither the settings nor the variables say where the container is."""
+    has_variable = environ.get("AZURE_STORAGE_CONNECTION_STRING") or environ.get("AZURE_STORAGE_ACCOUNT")
+    if not (section.account or section.endpoint or has_variable):
+        raise BackendFailed(
+            f"{section.PATH}: set account, or the environment variable AZURE_STORAGE_CONNECTION_STRING"
+        )
 
 
 def _account(connection: str) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable
 
 from bleepstore.plugin import Context, StorageSpec, StorageUrl, hookimpl
@@ -12,11 +13,13 @@ from bleepstore_backend_azure.settings import AzureBackupSettings, AzureSettings
 
 def build(context: Context) -> StorageBackend:
     from bleepstore_backend_azure.backend import AzureBackend
+    from bleepstore_backend_azure.client import check_account
 
     if isinstance(context.section, AzureBackupSettings):
         from bleepstore_backend_azure.backup_target import AzureBackupTarget
 
         return AzureBackupTarget(context.section)
+    check_account(context.section, os.environ)  # `config check` builds the backend, but does not start it
     return AzureBackend(context.section)
 
 

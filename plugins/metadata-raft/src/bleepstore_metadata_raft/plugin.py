@@ -16,7 +16,7 @@ from bleepstore.plugin import (
     StorageWrapper,
     hookimpl,
 )
-from bleepstore.settings import ConfigError
+from bleepstore.settings import Settings
 
 from bleepstore_metadata_raft.settings import ClusterSettings, RaftSettings
 
@@ -43,7 +43,6 @@ EXAMPLES = (
     "bleepstore cluster export ./single --config node.yaml",
     "bleepstore cluster leave ./data --config node.yaml",
 )
-LOOPBACK = ("127.0.0.1", "localhost", "[::1]")
 
 
 def build(context: Context) -> MetadataEngine:
@@ -51,24 +50,30 @@ def build(context: Context) -> MetadataEngine:
     from bleepstore.sqlite.snapshot import SnapshotEngine, why_read_only
 
     from bleepstore_metadata_raft.engine import RaftEngine
+    from bleepstore_metadata_raft.settings_check import check_cluster
 
+    # A program that embeds the server and the commands on a store do not call ``RaftSpec.check``.
+    check_cluster(context.settings)
     cluster: ClusterSettings = context.settings.sections["cluster"]
-    host, colon, port = cluster.bind_addr.rpartition(":")
-    if not colon or not port.isdecimal():
-        raise ConfigError(
-            "cluster.bind_addr: must be host:port, where other nodes can reach this node"
-            + ("" if cluster.bind_addr else ", because metadata.engine is raft")
-        )
-    if host not in LOOPBACK and not cluster.secret:
-        raise ConfigError("cluster.secret: must be set, or any machine in the network could join the cluster")
-    if cluster.log == "postgres" and not cluster.dsn:
-        raise ConfigError(
-            "cluster.dsn: must be set to the database, as postgresql://user:password@host/database"
-        )
     section: RaftSettings = context.section
     if why := why_read_only(section.path):
         return SnapshotEngine(section.path, why, durable=False)
     return RaftEngine(section.path, cluster)
+
+
+class RaftSpec(MetadataSpec):
+    """The core calls these methods before it binds its ports: see ``bleepstore.cli.cluster_spec``."""
+
+    def check(self, settings: Settings) -> Iterable[str]:
+        from bleepstore_metadata_raft.settings_check import check_cluster
+
+        check_cluster(settings)
+        return ()
+
+    def port_conflict(self, settings: Settings, host: str, port: int, *, is_default: bool) -> str:
+        from bleepstore_metadata_raft.node_ports import port_conflict
+
+        return port_conflict(settings, host, port, is_default=is_default)
 
 
 class RaftPlugin:
@@ -79,7 +84,7 @@ class RaftPlugin:
 
     @hookimpl
     def bleepstore_metadata_engines(self) -> Iterable[MetadataSpec]:
-        return (MetadataSpec(name="raft", build=build, section=RaftSettings),)
+        return (RaftSpec(name="raft", build=build, section=RaftSettings),)
 
     @hookimpl
     def bleepstore_storage_wrappers(self, context: Context) -> Iterable[StorageWrapper]:

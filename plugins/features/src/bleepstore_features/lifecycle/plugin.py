@@ -3,17 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections.abc import Iterable, Sequence
 
 from bleepstore.app.feature import Feature, lazy
 from bleepstore.exchange import Services
 from bleepstore.plugin import BackgroundTask, CommandSpec, ProblemCheck, hookimpl
 from bleepstore.problems import Problem
-from bleepstore.settings import Duration
 from bleepstore.upkeep.due_work import add_due_work
-
-log = logging.getLogger("bleepstore.upkeep")
 
 
 async def _paused_rules(services: Services) -> Sequence[Problem]:
@@ -67,8 +63,6 @@ class LifecyclePlugin(Feature):
             if settings.paused:
                 services.report(self.name, "paused by the setting lifecycle.paused")
                 await asyncio.Event().wait()
-            if settings.day != Duration.UNITS["d"]:
-                log.warning("lifecycle.day is %s: lifecycle rules use days of this length", settings.day)
             await apply_rules(services)
 
         return (BackgroundTask(name=self.name, run=run),)

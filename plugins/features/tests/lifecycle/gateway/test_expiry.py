@@ -82,4 +82,4 @@ async def test_gateway_refuses_to_keep_deleted_objects(server):
     day = Duration(Duration.UNITS["d"])
     settings = Settings(buckets=(BucketSettings(name="bucket", keep_deleted=day),))
     with pytest.raises(ConfigError, match=r"buckets: bucket: keep_deleted: .* Remove the setting"):
-        check_buckets(replace(server.services, settings=settings))
+        check_buckets(settings, server.services.objects)

@@ -1,0 +1,32 @@
+"""The questions that the core asks the metadata engine of a cluster, before it binds its own ports."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Protocol, runtime_checkable
+
+from bleepstore.app.discovery import Plugins
+from bleepstore.settings import Settings
+
+
+@runtime_checkable
+class ClusterSpec(Protocol):
+    """A ``MetadataSpec`` with these methods. They are not a part of the plugin API."""
+
+    def check(self, settings: Settings) -> Iterable[str]:
+        """Raises ConfigError for a mistake in the settings of the cluster. Returns warnings."""
+
+    def port_conflict(self, settings: Settings, host: str, port: int, *, is_default: bool) -> str:
+        """Why the server must not listen there; empty if it may. The settings have passed :meth:`check`.
+
+        ``is_default``: the operator did not choose this port, so it gives way in case of doubt.
+        """
+
+
+def cluster_spec(settings: Settings, plugins: Plugins) -> ClusterSpec | None:
+    """``None`` if the selected engine is not that of a cluster."""
+    for specs in plugins.manager.hook.bleepstore_metadata_engines():
+        for spec in specs:
+            if spec.name == settings.metadata.engine and isinstance(spec, ClusterSpec):
+                return spec
+    return None

@@ -1,0 +1,91 @@
+"""The mistakes in the settings of a node. ``bleepstore serve`` and ``config check`` both look for them."""
+
+from __future__ import annotations
+
+import ipaddress
+import re
+from importlib.util import find_spec
+
+from bleepstore.settings import ConfigError, Settings
+
+from bleepstore_metadata_raft.node_discovery import ANY, split_address
+from bleepstore_metadata_raft.node_ports import port_count
+from bleepstore_metadata_raft.settings import ClusterSettings
+
+LOOPBACK = ("127.0.0.1", "localhost", "[::1]")
+MAX_PORT = 65535
+_ADDRESS = re.compile(r"(?:\[[^\s\[\]/@]+\]|[^\s\[\]/@,]*):[0-9]{1,9}")
+
+
+def check_cluster(settings: Settings) -> None:
+    """Raise ConfigError for the first mistake."""
+    cluster: ClusterSettings = settings.sections["cluster"]
+    _check_bind_addr(cluster)
+    for number, peer in enumerate(cluster.peers):
+        _check_peer(cluster, f"cluster.peers[{number}]", peer)
+    host, _ = split_address(cluster.bind_addr)
+    if host in ANY and not cluster.peers:
+        raise ConfigError(
+            "cluster.bind_addr: has no host, and without cluster.peers this node cannot find out its own "
+            "address; set one of them"
+        )
+    if host not in LOOPBACK and not cluster.secret:
+        raise ConfigError("cluster.secret: must be set, or any machine in the network could join the cluster")
+    # The file with the identity of the node separates its fields by white space.
+    if len(cluster.node_id.split()) > 1 or cluster.node_id.isspace():
+        raise ConfigError(f"cluster.node_id: must be one word, such as node-1, found {cluster.node_id!r}")
+    if cluster.log == "postgres":
+        _check_postgres(cluster)
+
+
+def _check_bind_addr(cluster: ClusterSettings) -> None:
+    if not _ADDRESS.fullmatch(cluster.bind_addr):
+        raise ConfigError(
+            "cluster.bind_addr: must be host:port, where other nodes can reach this node"
+            + (_hint(cluster.bind_addr) if cluster.bind_addr else ", because metadata.engine is raft")
+        )
+    _check_port(cluster, "cluster.bind_addr", cluster.bind_addr)
+
+
+def _check_peer(cluster: ClusterSettings, setting: str, peer: str) -> None:
+    if not _ADDRESS.fullmatch(peer):
+        raise ConfigError(f"{setting}: must be host:port, such as node-2:9001{_hint(peer)}")
+    host, _ = split_address(peer)
+    if _is_wildcard(host):
+        raise ConfigError(
+            f"{setting}: {peer!r} does not name a machine; write the name or address of the node"
+        )
+    _check_port(cluster, setting, peer)
+
+
+def _hint(address: str) -> str:
+    """The end of the message about a malformed address. A URL is not quoted, as it can have a password."""
+    if "://" in address or "@" in address:
+        return ", and not a URL"
+    return f", found {address!r}"
+
+
+def _is_wildcard(host: str) -> bool:
+    try:
+        return ipaddress.ip_address(host.strip("[]")).is_unspecified
+    except ValueError:
+        return host in ("", "*")
+
+
+def _check_port(cluster: ClusterSettings, setting: str, address: str) -> None:
+    _, port = split_address(address)
+    highest = MAX_PORT - port_count(cluster) + 1
+    if not 1 <= port <= highest:
+        reason = ", because the log uses the next two" if port > highest < MAX_PORT else ""
+        raise ConfigError(f"{setting}: expected a port from 1 to {highest}{reason}, found {port}")
+
+
+def _check_postgres(cluster: ClusterSettings) -> None:
+    if not cluster.dsn.reveal().lower().startswith(("postgresql://", "postgres://")):
+        raise ConfigError(
+            "cluster.dsn: must be set to the database, as postgresql://user:password@host/database"
+        )
+    if find_spec("asyncpg") is None:
+        from bleepstore_metadata_raft.log_kinds import NO_DRIVER
+
+        raise ConfigError(NO_DRIVER)

@@ -1,0 +1,124 @@
+"""``config check`` refuses the settings that ``serve`` refuses, and warns of the same ones."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from tests.support.commands import run
+from tests.support.server import ServerProcess
+
+KEYS = {"auth": {"access_key": "team", "secret_key": "a-secret-of-yours"}}
+FOLDER = {"backend": "files", "files": {"path": "share"}}
+GATEWAY = {"backend": "aws", "aws": {"bucket": "upstream", "endpoint_url": "http://127.0.0.1:1"}}
+ROOT_KEY = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
+
+
+def node(sections: dict | None = None, **cluster: object) -> dict:
+    cluster = {"bind_addr": "127.0.0.1:9100", **cluster}
+    return {"metadata": {"engine": "raft"}, "cluster": cluster, **(sections or {})}
+
+
+REFUSED = {
+    "no address": (node(bind_addr=""), "cluster.bind_addr: must be host:port"),
+    "URL as address": (node(bind_addr="http://127.0.0.1:9100"), "and not a URL"),
+    "port 0": (node(bind_addr="127.0.0.1:0"), "cluster.bind_addr: expected a port from 1 to 65533, found 0"),
+    "no ports for the log": (node(bind_addr="127.0.0.1:65534"), "because the log uses the next two"),
+    "wildcard without peers": (node(bind_addr=":9100", secret="s"), "cannot find out its own address"),
+    "no secret": (node(bind_addr="0.0.0.0:9100", peers=["127.0.0.2:9100"]), "cluster.secret: must be set"),
+    "peer without port": (node(peers=["127.0.0.2"]), "cluster.peers[0]: must be host:port"),
+    "URL as peer": (node(peers=["127.0.0.2:9100", "http://127.0.0.3:9100"]), "cluster.peers[1]: must be"),
+    "wildcard as peer": (node(peers=["0.0.0.0:9100"]), "does not name a machine"),
+    "peer without host": (node(peers=[":9100"]), "does not name a machine"),
+    "port of a peer": (node(peers=["127.0.0.2:91000"]), "cluster.peers[0]: expected a port from 1 to"),
+    "node id": (node(node_id="my node"), "cluster.node_id: must be one word"),
+    "no database for the log": (node(log="postgres"), "cluster.dsn: must be set"),
+    "malformed database": (node(log="postgres", dsn="host=database"), "cluster.dsn: must be set"),
+    "port of the S3 API": (node({"server": {"port": 9101}}), "server.port: the cluster needs port 9101"),
+    "port of the console": (node({"console": {"address": ":9102"}}), "console.address: the cluster needs"),
+    "copies": (node({"storage": {"replicas": 2, "sync": 3}}), "storage.sync: must be 1 to storage.replicas"),
+    "node for tests": (node({"server": {"for_tests": True}}), "needs a single server"),
+    "node with a folder": (node({"storage": FOLDER}), "only a single server can serve a folder"),
+    "gateway for tests": ({"storage": GATEWAY, "server": {"for_tests": True}}, "needs its own storage"),
+    "tests without their feature": (
+        {"server": {"for_tests": True}, "plugins": {"disabled": ["rehearsal"]}},
+        "needs a feature that is disabled",
+    ),
+    "gateway with versions": (
+        {"storage": FOLDER, "buckets": [{"photos": {"keep_deleted": "30d"}}]},
+        "buckets: photos: keep_deleted:",
+    ),
+    "azure without account": (
+        {"storage": {"backend": "azure", "azure": {"container": "upstream"}}},
+        "storage.azure: set account",
+    ),
+    "folder without scans": ({"storage": FOLDER, "plugins": {"disabled": ["upkeep"]}}, "has upkeep"),
+    "folder with another bucket": (
+        {"storage": {**FOLDER, "files": {"path": "share", "as_bucket": "share"}}, "buckets": ["other"]},
+        "makes the folder the only bucket",
+    ),
+    "dialect": ({"server": {"dialect": "ceph"}}, "no plugin has this dialect"),
+}
+WARNED = {
+    "default keys": (
+        {"auth": {"access_key": "bleepstore", "secret_key": "bleepstore-secret"}},
+        "the configured keys are the public defaults",
+    ),
+    "root key": ({"storage": FOLDER, "encryption": {"root_key": ROOT_KEY}}, "the root key is not used"),
+    "scrub": ({"storage": FOLDER, "upkeep": {"scrub_days": 7}}, "upkeep.scrub_days has no effect"),
+    "short days": ({"lifecycle": {"day": "1m"}}, "lifecycle.day is 1m"),
+    "user without rights": (
+        {"users": [{"access_key": "app", "secret_key": "secret-of-app"}]},
+        "user app: the configuration gives it no rights",
+    ),
+}
+
+
+@pytest.fixture(autouse=True)
+def _current_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("share").mkdir()
+
+
+def write(sections: dict) -> None:
+    Path("c.yaml").write_text(json.dumps({**KEYS, "server": {"port": 0}, **sections}, indent=1))
+
+
+@pytest.mark.parametrize(("sections", "message"), REFUSED.values(), ids=REFUSED)
+def test_both_commands_refuse_with_the_same_message(sections, message):
+    write(sections)
+    refusal = run("config", "check", "c.yaml", status=2)
+    assert message in refusal
+    has_port = "port" in sections.get("server", {})
+    assert refusal in run("serve", "--config", "c.yaml", *(() if has_port else ("--port", 0)), status=2)
+
+
+@pytest.mark.parametrize(("sections", "message"), WARNED.values(), ids=WARNED)
+def test_both_commands_warn_and_strict_fails(tmp_path, sections, message):
+    write(sections)
+    assert message in run("config", "check", "c.yaml")
+    assert message in run("config", "check", "--strict", "c.yaml", status=2)
+    server = ServerProcess(tmp_path, arguments=("serve", "--config", "c.yaml"), forked=False)
+    try:
+        assert len(server.start().log_lines(message)) == 1
+    finally:
+        server.kill()
+
+
+def test_console_on_the_port_of_the_s3_api_is_a_warning():
+    write({"server": {"port": 9100}, "console": {"address": ":9100"}})
+    assert "without the console, because the S3 API has port 9100" in run("config", "check", "c.yaml")
+
+
+@pytest.mark.parametrize("sections", [{}, node(), {"storage": FOLDER}, {"storage": GATEWAY}])
+def test_check_of_valid_settings_passes_and_creates_nothing(sections):
+    write(sections)
+    assert run("config", "check", "--strict", "c.yaml") == "c.yaml: ok\n"
+    assert sorted(map(str, Path().rglob("*"))) == ["c.yaml", "share"]
+
+
+def test_missing_certificate_of_the_cluster_is_only_a_warning():
+    write(node(tls={"certificate": "node.crt", "key": "node.key"}))
+    assert "the server needs this file" in run("config", "check", "c.yaml")
