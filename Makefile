@@ -58,7 +58,7 @@ help:
 	@echo "make damages [COUNT=100] [FIRST_SEED=0]        test scrub and salvage with random damages of the database"
 	@echo "make flips [FLIPS=1000] [UNCHECKED=1]          test requests and background work with flipped bits in the database"
 	@echo "make fill-disks                                fill three disks of one server (needs root)"
-	@echo "make torture [MINUTES=30] [SEED=...] [LOG=postgres]   test failures of cluster nodes under load"
+	@echo "make torture [MINUTES=30] [SEED=...] [LOG=postgres] [BACKEND=aws] [FAULTS=starve]   test failures of cluster nodes under load"
 	@echo "make torture-log                               test a damaged log in each order of starts"
 	@echo "make instructions [OLD=COMMIT] [NEW=COMMIT]    compare the instructions of a start and of small requests"
 	@echo "make bench [QUICK=1] [PEERS=\"--peer N=URL\"]    compare the speed with other servers"

@@ -7,8 +7,8 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
 from tests.features.browser.console_sign_in import sign_in
-from tests.features.browser.relay import Relay
 from tests.support.accounts import FIRST, SECOND
+from tests.support.relay import Relay
 from tests.support.server import ServerProcess
 
 pytestmark = [pytest.mark.system, pytest.mark.full]

@@ -12,9 +12,9 @@ import pytest
 
 from tests.faults.durability.disk_faults import DiskFaults
 from tests.features.browser.console_sign_in import sign_in
-from tests.features.browser.relay import Relay
 from tests.support import commands, shell
 from tests.support.accounts import FIRST, Account
+from tests.support.relay import Relay
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE
 

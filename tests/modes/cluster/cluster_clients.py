@@ -58,9 +58,7 @@ class Client(threading.Thread):
             *(self.read, self.list_page, self.put, self.put_parts, self.copy, self.delete),
         )
         try:
-            wait_for(
-                lambda: self.is_dismissed or self._ask("HEAD", "", headers=STRONG).status == 200, "bucket"
-            )
+            wait_for(lambda: self.is_dismissed or self.catch_up(), "bucket")
             while not (self.is_dismissed or self._traffic.ending.is_set()):
                 (action,) = self._chance.choices(actions, (45, 5, 32, 5, 8, 5))
                 action(self._traffic.key(self._chance))
@@ -112,6 +110,10 @@ class Client(threading.Thread):
 
     # --- reads --------------------------------------------------------------------------------------------
 
+    def catch_up(self) -> bool:
+        """A strong HeadBucket; whether it was answered."""
+        return self._ask("HEAD", "", headers=STRONG).status == 200
+
     def read(self, key: str, *, strong: bool | None = None) -> bool:
         """GetObject; whether it was answered."""
         strong = self._chance.random() < 0.4 if strong is None else strong
@@ -155,6 +157,13 @@ class Client(threading.Thread):
         name, body = self._new_content(self._chance.choice(SIZES))
         self._traffic.learn(name, body)
         self._write("PUT", key, name, body, *self._condition(key))
+
+    def put_new_key(self, size: int) -> bool:
+        """PutObject for a key for which no other write waits; whether it was done."""
+        name, body = self._new_content(size)
+        self._traffic.learn(name, body)
+        self._traffic.uses[name] += 1
+        return self._write("PUT", name, name, body)
 
     def put_parts(self, key: str) -> None:
         """CreateMultipartUpload, UploadPart and CompleteMultipartUpload."""

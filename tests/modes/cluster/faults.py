@@ -34,6 +34,8 @@ class Scene:
     """Names of the nodes that the current faults have hit. A second fault hits another node."""
     remedies: Counter[str] = field(default_factory=Counter)
     """The steps that an operator had to take."""
+    recoveries: list[float] = field(default_factory=list)
+    """Seconds after which all nodes accepted writes, each time that starved nodes had caught up."""
 
     def one(self) -> Node:
         """Any node."""

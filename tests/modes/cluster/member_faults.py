@@ -63,7 +63,8 @@ def grow(scene: Scene) -> None:
 def retire(scene: Scene, node: Node) -> None:
     """Drain, stop and remove a node, as the manual says."""
     node.wait_until_ready()
-    repeat_action(scene, "drain", node.address)
+    if "aws" not in node.settings.get("storage", {}):  # otherwise it has no files
+        repeat_action(scene, "drain", node.address)
     node.stop()
     _forget(scene, node)
     _remove(scene, node)

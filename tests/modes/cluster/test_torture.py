@@ -10,6 +10,8 @@ from tests.modes.cluster.cluster_clients import Client
 from tests.modes.cluster.faults import DISKS, LINKS, NODES, kill_one, restart
 from tests.modes.cluster.linearizability import violations
 from tests.modes.cluster.porcupine import running_porcupine
+from tests.modes.cluster.shared_cloud import shared_cloud
+from tests.modes.cluster.starvation import starve
 from tests.modes.cluster.torture import torture
 from tests.modes.cluster.traffic import Traffic
 from tests.support.cluster.cluster_nodes import running
@@ -23,14 +25,14 @@ SHORT = tuple(fault for fault in NODES if fault not in (kill_one, restart))
 
 @pytest.mark.parametrize(
     "faults",
-    [SHORT, *(pytest.param(more, marks=pytest.mark.full) for more in (LINKS, DISKS))],
-    ids=["nodes", "links", "disks"],
+    [SHORT, *(pytest.param(more, marks=pytest.mark.full) for more in (LINKS, DISKS, (starve,)))],
+    ids=["nodes", "links", "disks", "starvation"],
 )
 def test_every_promise_is_kept_while_something_fails(tmp_path: Path, faults: tuple) -> None:
     network, why = make_network()
     if faults is DISKS:
         why = why_no_disk(tmp_path)
-    if why and faults is not SHORT:
+    if why and faults in (LINKS, DISKS):
         pytest.skip(f"not possible here: {why}")
     try:
         report = torture(
@@ -48,6 +50,24 @@ def test_every_promise_is_kept_while_something_fails(tmp_path: Path, faults: tup
         if network is not None:
             network.close()
     assert report.is_good, "\n\n".join(map(str, [report, *report.violations[:3]]))
+
+
+@pytest.mark.full
+def test_every_promise_is_kept_in_front_of_a_cloud(tmp_path: Path) -> None:
+    with shared_cloud(tmp_path / "cloud", None) as cloud:
+        report = torture(
+            tmp_path, None, seconds=1, faults=(kill_one, starve), seed="short", lasts=(4,), cloud=cloud
+        )
+    assert report.is_good, "\n\n".join(map(str, [report, *report.violations[:3]]))
+
+
+@pytest.mark.full
+def test_starvation_notices_a_node_that_refuses_writes_after_it_has_caught_up(tmp_path: Path) -> None:
+    # With this seed, one node stalls without its NATS server.
+    report = torture(
+        tmp_path, None, seconds=1, faults=(starve,), seed="4", lasts=(1,), planted="long absence"
+    )
+    assert any("after the nodes caught up, no write" in fault for fault in report.faults), report
 
 
 @pytest.mark.full

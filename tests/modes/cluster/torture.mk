@@ -2,12 +2,13 @@
 
 MINUTES ?= 30
 LOG ?= nats
+BACKEND ?= local
 PORCUPINE := .tools/porcupine
 PORCUPINE_SOURCE := tests/modes/cluster/porcupine_program
 
 .PHONY: torture porcupine
 torture: $(VENV)/.development porcupine
-	$(BIN)/python -m tests.modes.cluster.torture --minutes $(MINUTES) --log $(LOG) \
+	$(BIN)/python -m tests.modes.cluster.torture --minutes $(MINUTES) --log $(LOG) --backend '$(BACKEND)' \
 		$(if $(SEED),--seed '$(SEED)') $(if $(FAULTS),--only $(FAULTS))
 
 porcupine: $(PORCUPINE)/.installed

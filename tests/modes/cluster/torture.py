@@ -1,11 +1,11 @@
 """Nodes under load that fail, and a check of all answers that their clients got.
 
-    python -m tests.modes.cluster.torture [--minutes N] [--log postgres] [--seed TEXT] [--only FAULT...]
+    python -m tests.modes.cluster.torture [--minutes N] [--log postgres] [--backend aws] [--seed TEXT]
+        [--only FAULT...]
 
 Each fault happens at least once. The output ends with the counts for ``docs/benchmarks/faults.md``.
-The exit code
-is 1 if a promise of that page was broken, or if Porcupine could not decide. The files of the nodes are then
-kept. ``--planted`` runs nodes with a known fault, which must make the run fail.
+The exit code is 1 if a promise of that page was broken, or if Porcupine could not decide. The files of the
+nodes are then kept. ``--planted`` runs nodes with a known fault, which must make the run fail.
 """
 
 from __future__ import annotations
@@ -26,13 +26,15 @@ from math import inf
 from pathlib import Path
 from typing import Any
 
-from tests.modes.cluster.cluster_clients import Client, Load
+from tests.modes.cluster.cluster_clients import BUCKET, Client, Load
 from tests.modes.cluster.faults import DISKS, LINKS, NODES, POSTGRES, Fault, Scene, two_at_once
 from tests.modes.cluster.linearizability import violations
 from tests.modes.cluster.log_faults import LOG_FILES
-from tests.modes.cluster.member_faults import MEMBERS, MOST_MEMBERS
+from tests.modes.cluster.member_faults import MEMBERS, MOST_MEMBERS, drain_node
 from tests.modes.cluster.operator_steps import wait_until_safe
 from tests.modes.cluster.porcupine import running_porcupine
+from tests.modes.cluster.shared_cloud import SharedCloud, shared_cloud
+from tests.modes.cluster.starvation import starve
 from tests.modes.cluster.torture_report import Report
 from tests.modes.cluster.traffic import Traffic
 from tests.support.cluster import planted_faults
@@ -63,6 +65,7 @@ def torture(
     lasts: Sequence[float] = LASTS,
     calm: float = CALM,
     postgres: PostgresProcess | None = None,
+    cloud: SharedCloud | None = None,
     asks_status: bool = False,
     **store: Any,
 ) -> Report:
@@ -74,6 +77,8 @@ def torture(
     report = Report()
     if postgres is not None:
         store["cluster"] = {"log": "postgres", "dsn": postgres.dsn}
+    if cloud is not None:
+        store |= cloud.store
     with running(folder, network, upkeep={"interval": 1}, **store) as nodes:
         traffic = Traffic()
         scene = Scene(nodes, network, postgres, random.Random(seed), Load(traffic))
@@ -93,6 +98,8 @@ def torture(
         finally:
             scene.load.end()
         _judge(scene, report)
+        if cloud is not None and report.is_good:
+            report.faults += [f"the cloud has {name} of an empty store" for name in cloud.objects(BUCKET)]
     return report
 
 
@@ -109,6 +116,7 @@ def _judge(scene: Scene, report: Report) -> None:
     traffic, nodes = scene.load.traffic, scene.nodes
     print(f"{traffic.now():7.1f} reading all keys through each node, and checking the answers", flush=True)
     report.answers, report.remedies = dict(sorted(traffic.answers.items())), scene.remedies
+    report.recoveries = scene.recoveries
     for node in nodes:
         with closing(Client(traffic, node, "last")) as reader:
             try:
@@ -183,8 +191,9 @@ def _options() -> argparse.Namespace:
     )
     parser.add_argument("--minutes", type=float, default=30)
     parser.add_argument("--seed", default=str(time.time_ns()))
-    names = [f.__name__ for f in (*NODES, *LINKS, *DISKS, *POSTGRES, *LOG_FILES, *MEMBERS, two_at_once)]
-    parser.add_argument("--only", nargs="+", choices=names, default=[])
+    faults = (*NODES, starve, *LINKS, *DISKS, *POSTGRES, *LOG_FILES, *MEMBERS, two_at_once)
+    parser.add_argument("--only", nargs="+", choices=[fault.__name__ for fault in faults], default=[])
+    parser.add_argument("--backend", choices=["local", "aws"], default="local")
     parser.add_argument("--log", choices=["nats", "postgres"], default="nats")
     parser.add_argument("--planted", choices=planted_faults.FAULTS, default="")
     return parser.parse_args()
@@ -193,6 +202,7 @@ def _options() -> argparse.Namespace:
 def _make_command(options: argparse.Namespace) -> str:
     words = [f"make torture MINUTES={options.minutes:g} SEED={shlex.quote(options.seed)}"]
     words += [f"LOG={options.log}"] if options.log != "nats" else []
+    words += [f"BACKEND={options.backend}"] if options.backend != "local" else []
     words += [f"FAULTS={shlex.quote(' '.join(options.only))}"] if options.only else []
     return " ".join(words)
 
@@ -218,19 +228,30 @@ def main() -> int:
             network, no_network = make_network(MOST_MEMBERS)
             if network is not None:
                 ending.callback(network.close)
-        chosen = [*NODES, *(POSTGRES if postgres else LOG_FILES), *MEMBERS, two_at_once]
+        chosen = [*NODES, starve, *(POSTGRES if postgres else LOG_FILES), *MEMBERS, two_at_once]
+        cloud = None
+        if options.backend == "aws":
+            cloud = ending.enter_context(shared_cloud(folder / "cloud", network))
+            chosen.remove(drain_node)  # the nodes have no files
         for faults, why in ((LINKS, no_network), (DISKS, no_disk)):
             if why:
                 print(f"NOT TESTED: {', '.join(fault.__name__ for fault in faults)}: {why}")
             else:
                 chosen += faults
+        if options.only:
+            if impossible := set(options.only) - {fault.__name__ for fault in chosen}:
+                print(f"NOT TESTED: {', '.join(sorted(impossible))}: not possible in this run")
+            chosen = [fault for fault in chosen if fault.__name__ in options.only]
+        if not chosen:
+            return 1
         report = torture(
             folder,
             network,
             seconds=options.minutes * 60,
-            faults=[fault for fault in chosen if not options.only or fault.__name__ in options.only],
+            faults=chosen,
             seed=options.seed,
             postgres=postgres,
+            cloud=cloud,
             asks_status=True,
             own_disks=not no_disk,
             planted=options.planted,

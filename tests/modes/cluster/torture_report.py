@@ -25,6 +25,8 @@ class Report:
     """The times in which no node acknowledged a write, by fault."""
     remedies: Mapping[str, int] = field(default_factory=dict)
     """The steps that an operator had to take."""
+    recoveries: Sequence[float] = ()
+    """Seconds after which all nodes accepted writes, each time that starved nodes had caught up."""
     violations: list[Violation] = field(default_factory=list)
     verdicts: Mapping[str, Verdict] = field(default_factory=dict)
     """Porcupine's verdicts by key."""
@@ -66,6 +68,8 @@ class Report:
         keys = " / ".join(f"{len(self._keys(verdict)):,}" for verdict in ("passed", "failed", "unknown"))
         yield "keys by Porcupine: passed / failed / unknown", keys
         yield "other failures", f"{len(self.faults):,}"
+        if self.recoveries:
+            yield "longest wait for writes after starved nodes had caught up", f"{max(self.recoveries):.1f} s"
         for step, count in sorted(self.remedies.items()):
             yield f"operator: {step}", f"{count:,}"
         if self.is_safe:

@@ -65,6 +65,12 @@ def careless_repair() -> None:
     Repair._copies_of_missing = misses_nothing  # type: ignore[method-assign]
 
 
+def long_absence() -> None:
+    """A node that has stalled stays out of service for 20 seconds, and refuses writes for that time."""
+    Service.accepts_writes = lambda self, now: not self.is_out  # type: ignore[method-assign]
+    Service._may_return = lambda self, now: now - self._lagged_at >= 20_000  # type: ignore[method-assign]
+
+
 def quick_repair() -> None:
     """No fault: rounds of repair follow each other at once, so that a test need not wait for them."""
     repair_schedule.DELAYS, repair_schedule.MAX_REST = (1.0, 1.0), 1.0
@@ -74,6 +80,7 @@ FAULTS: dict[str, Callable[[], None]] = {
     "early answers": early_answers,
     "forgotten writes": forgotten_writes,
     "careless repair": careless_repair,
+    "long absence": long_absence,
     "quick repair": quick_repair,
 }
 

@@ -12,9 +12,10 @@ PIECE = 256 * 1024
 class Relay:
     """Listens on a port of its own, and passes on what it gets to a port of this machine and back."""
 
-    def __init__(self, port: int) -> None:
+    def __init__(self, port: int, listening: socket.socket | None = None) -> None:
+        """``listening``: a socket to use instead, such as one in another network namespace."""
         self._target = port
-        self._listening = socket.create_server(("127.0.0.1", 0))
+        self._listening = listening or socket.create_server(("127.0.0.1", 0))
         self._lock = threading.Lock()
         self._open: set[socket.socket] = set()
         self._is_cut = False
@@ -50,6 +51,8 @@ class Relay:
                     client.close()
                     continue
                 server = socket.create_connection(("127.0.0.1", self._target))
+                for connection in client, server:  # otherwise each small request waits for a delayed ACK
+                    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 with self._lock:
                     self._open |= {client, server}
                 for pair in ((client, server), (server, client)):
