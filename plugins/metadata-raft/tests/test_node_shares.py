@@ -3,6 +3,7 @@
 import pytest
 from bleepstore.problems import NodeStatus
 from bleepstore_metadata_raft.files.node_shares import NodeShares
+from bleepstore_metadata_raft.files.placement import Placement
 from bleepstore_metadata_raft.log import LogStatus
 from bleepstore_metadata_raft.log_zones import can_spread, crowded_zone, large_zone_warnings
 from bleepstore_metadata_raft.membership import Member
@@ -68,3 +69,41 @@ def test_zone_with_most_copies_of_the_log_is_found(zones, copies, crowded, is_sp
 def test_zone_with_half_of_the_nodes_causes_a_warning(zones, large):
     sites = {f"n{at}": Site(zone=zone.strip()) for at, zone in enumerate(zones)}
     assert [warning.split()[1] for warning in large_zone_warnings(sites, sites)] == list(large)
+
+
+def with_silent(silent, replicas=2, sites=None, draining=()):
+    """The problems of five nodes a to e, with the nodes that report them."""
+    members = [Member(id, f"{id}:9100") for id in "abcde"]
+    nodes = [NodeStatus(node=id, answers=id not in silent) for id in "edcba"]
+    checked = NodeShares(members, sites or {}, draining, replicas).with_problems(nodes)
+    return [(node.node, problem) for node in checked for problem in node.problems]
+
+
+@pytest.mark.parametrize("sites", [{}, {"a": Site(4), "b": Site(4)}], ids=["equal", "weights"])
+def test_silent_nodes_with_all_copies_of_some_files_are_critical(sites):
+    ((reporter, problem),) = with_silent("ab", sites=sites)
+    placement = Placement("abcde", 2, (), sites)
+    share = len(set(placement.slices("a")) & set(placement.slices("b"))) / 256
+    assert (reporter, problem.id, problem.severity) == ("c", "files-unreachable", "critical")
+    assert "nodes a, b do not answer" in problem.text
+    assert f"about {share:.1%} of the files" in problem.text
+
+
+def test_unreachable_files_name_only_their_holders():
+    ((_, problem),) = with_silent("ab", replicas=1, draining="b")
+    assert problem.text.startswith("Node a does not answer")
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        {"silent": "a"},
+        {"silent": "ab", "replicas": 3},
+        {"silent": "ab", "sites": {"a": Site(zone="rack"), "b": Site(zone="rack")}},
+        {"silent": "ab", "draining": "b"},
+        {"silent": "abcd", "replicas": 0},
+    ],
+    ids=["one node", "three copies", "one zone", "drained", "shared storage"],
+)
+def test_silent_nodes_are_not_critical_if_each_file_has_another_holder(arguments):
+    assert with_silent(**arguments) == []

@@ -138,7 +138,7 @@ class ProblemMonitor:
             own, others = await self.own_status(), list[NodeStatus]()
         else:
             own, answers = await asyncio.gather(self.own_status(), cluster.statuses())
-            own, *others = cluster.with_shares([own, *map(self._with_times, answers)])
+            own, *others = map(self._with_times, cluster.with_shares([own, *answers]))
         if self._of_backups or any(node.backups or node.backup_schedule for node in (own, *others)):
             from bleepstore.monitoring.backup_history import with_backup_problems
 

@@ -126,6 +126,7 @@ def _show(status: Json) -> Iterator[Shown]:
         yield table(("NODE", "FREE SPACE", "LAST CHECK", "WEIGHT", "ZONE", "SHARE"), map(_node, nodes))
         yield from _suggestion(nodes)
         yield from _large_zones(nodes)
+        yield from _third_copy(status)
     yield from node_disk_table(nodes) if is_cluster else disk_table(nodes[0].get("disks", ()))
 
 
@@ -134,6 +135,14 @@ def _suggestion(nodes: list[Json]) -> Iterator[Shown]:
     if weights:
         yield ""
         yield f"The disks differ. To store more, set `cluster.weight` to {', '.join(weights)}."
+
+
+def _third_copy(status: Json) -> Iterator[Shown]:
+    """From five nodes on, the log survives the failure of two. The files should too."""
+    copies = (status.get("protection") or {}).get("copies")  # a gateway has none
+    if copies is not None and copies < 3 and len(status["nodes"]) >= 5:
+        yield ""
+        yield "If two nodes fail, some files may be unreadable. Set `storage.replicas` to 3 on all nodes."
 
 
 def _large_zones(nodes: list[Json]) -> Iterator[Shown]:

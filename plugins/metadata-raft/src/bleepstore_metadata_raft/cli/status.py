@@ -35,7 +35,8 @@ def run(options: Namespace) -> int:
         listed = [{"id": problem.id, **asdict(problem), "node": node} for node, problem in problems]
         print_json({**asdict(status), "problems": listed}, indent=2)
     else:
-        print_result(*describe(status), *warnings(status, options.settings), *_problem_lines(problems))
+        advice = [*_third_copy(status, options.settings), *warnings(status, options.settings)]
+        print_result(*describe(status), *advice, *_problem_lines(problems))
     is_whole = status.log and all(node.in_service and node.version for node in status.nodes)
     return DONE if is_whole and not problems else FOUND
 
@@ -47,18 +48,23 @@ async def _ask(settings: Settings) -> tuple[ClusterStatus, list[tuple[str, Probl
         answering = [node.member for node in status.nodes if node.version]
         nodes = await asyncio.gather(*(ask_problems(client, member) for member in answering))
     nodes += [silent(node.member) for node in status.nodes if not node.version]
-    problems = [(node.node, problem) for node in with_backup_problems(nodes) for problem in node.problems]
+    shares = _shares(status, settings)
+    checked = with_backup_problems(shares.with_problems(nodes))
+    problems = [(node.node, problem) for node in checked for problem in node.problems]
     problems.sort(key=lambda pair: pair[1].severity != "critical")
-    return _with_shares(status, nodes, settings), problems
+    return _with_shares(status, nodes, shares), problems
 
 
-def _with_shares(status: ClusterStatus, answers: Sequence[NodeProblems], settings: Settings) -> ClusterStatus:
-    shares = NodeShares(
+def _shares(status: ClusterStatus, settings: Settings) -> NodeShares:
+    return NodeShares(
         members=[node.member for node in status.nodes],
         sites={node.id: Site(node.weight, node.zone) for node in status.nodes},
         draining=[node.id for node in status.nodes if node.draining],
         replicas=settings.storage.replicas if settings.storage.backend == "local" else 0,
     )
+
+
+def _with_shares(status: ClusterStatus, answers: Sequence[NodeProblems], shares: NodeShares) -> ClusterStatus:
     by_id = {answer.node: answer for answer in shares.add_to(answers)}
     nodes = [
         replace(node, share=by_id[node.id].share, suggested_weight=by_id[node.id].suggested_weight)
@@ -97,6 +103,13 @@ def describe(status: ClusterStatus) -> list[str]:
 def _suggestion(status: ClusterStatus) -> Iterator[str]:
     if weights := [f"{node.suggested_weight} on {node.id}" for node in status.nodes if node.suggested_weight]:
         yield f"the disks differ: to store more, set cluster.weight to {', '.join(weights)}"
+
+
+def _third_copy(status: ClusterStatus, settings: Settings) -> Iterator[str]:
+    """From five nodes on, the log survives the failure of two. The files should too."""
+    storage = settings.storage
+    if storage.backend == "local" and storage.replicas < 3 and len(status.nodes) >= 5:
+        yield "if two nodes fail, some files may be unreadable: set storage.replicas to 3 on all nodes"
 
 
 def _state(node: NodeStatus) -> str:

@@ -1,4 +1,4 @@
-"""Adds weight, zone and share to the status of each node, and suggests weights for unequal disks."""
+"""Adds what follows from the placement to the statuses of the nodes: shares, suggested weights, problems."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from functools import lru_cache
 from bleepstore.problems import NodeStatus
 
 from bleepstore_metadata_raft.files.placement import Placement
+from bleepstore_metadata_raft.files.unreachable_files import unreachable_files
 from bleepstore_metadata_raft.internal_http.client import Client
 from bleepstore_metadata_raft.membership import Member
 from bleepstore_metadata_raft.node_discovery import split_address
@@ -48,12 +49,32 @@ class NodeShares:
             for node in nodes
         ]
 
+    def with_problems(self, nodes: Sequence[NodeStatus]) -> Sequence[NodeStatus]:
+        """The statuses with a problem if the nodes that do not answer have all copies of some files."""
+        silent = {node.node for node in nodes if not node.answers}
+        if not self.replicas or not silent:
+            return nodes
+        problem = unreachable_files(self._placement(self.sites), silent)
+        if problem is None:
+            return nodes
+        # All nodes must choose the same one. It must answer, because the alerts of a silent node never end.
+        reporter = min(nodes, key=lambda node: (not node.answers, node.node))
+        return [
+            replace(node, problems=(*node.problems, problem)) if node is reporter else node for node in nodes
+        ]
+
     def _site(self, member: str) -> Site:
         return self.sites.get(member, DEFAULT_SITE)
 
     def _shares(self, sites: Sites) -> Mapping[str, float]:
+        if not self.replicas:
+            return {}
+        placement = self._placement(sites)
+        return {member.id: placement.share(member.id) for member in self.members}
+
+    def _placement(self, sites: Sites) -> Placement:
         members = tuple((member.id, sites.get(member.id, DEFAULT_SITE)) for member in self.members)
-        return _shares(members, self.replicas, frozenset(self.draining)) if self.replicas else {}
+        return _placement(members, self.replicas, frozenset(self.draining))
 
     def _suggest(self, disks: Mapping[str, int]) -> Mapping[str, int]:
         sizes = {one.id: disks.get(one.id, 0) for one in self.members if one.id not in self.draining}
@@ -79,16 +100,14 @@ class MembersWithShares(OtherMembers):
 
     def with_shares(self, nodes: Sequence[NodeStatus]) -> Sequence[NodeStatus]:
         known = self._client.membership
-        return NodeShares(known.members, known.sites, known.draining, self._replicas).add_to(nodes)
+        shares = NodeShares(known.members, known.sites, known.draining, self._replicas)
+        return shares.with_problems(shares.add_to(nodes))
 
 
 @lru_cache(maxsize=4)
-def _shares(
-    members: tuple[tuple[str, Site], ...], replicas: int, draining: frozenset[str]
-) -> Mapping[str, float]:
+def _placement(members: tuple[tuple[str, Site], ...], replicas: int, draining: frozenset[str]) -> Placement:
     sites = dict(members)
-    placement = Placement(list(sites), replicas, draining, sites)
-    return {member: placement.share(member) for member in sites}
+    return Placement(list(sites), replicas, draining, sites)
 
 
 def _capacity(sizes: Mapping[str, int], shares: Mapping[str, float]) -> float:
