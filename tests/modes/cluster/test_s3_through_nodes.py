@@ -1,7 +1,9 @@
-"""A cluster is one S3 server: the kit passes through one node, and where each request goes to another."""
+"""A cluster is one S3 server: the kit passes although each request goes to another node."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -9,31 +11,41 @@ import pytest
 from tests.modes.cluster.balancer import balanced
 from tests.modes.cluster.faults import calm
 from tests.modes.cluster.torture import torture
-from tests.modes.gateways.pins import PINS
-from tests.modes.gateways.runs import conformance
-from tests.modes.gateways.verdict import judge, reasons
+from tests.modes.gateways.runs import assert_as_pinned, assert_basic_areas_pass, conformance
 from tests.support.cluster.cluster_nodes import running
 from tests.support.emulators.upstreams import UPSTREAMS
 
-pytestmark = [pytest.mark.system, pytest.mark.full]
+pytestmark = pytest.mark.system
 
-AREAS = "conditions or copies or deletes"
-"""Some in which one request depends on the last; ``kit.py`` runs all areas."""
+each_storage = pytest.mark.parametrize("storage", ["local", "aws(bleepstore)"])
 
 
-@pytest.mark.parametrize("storage", ["local", "aws(bleepstore)"])
-def test_kit_passes_where_each_request_goes_to_another_node(tmp_path: Path, storage: str) -> None:
+@contextmanager
+def balanced_cluster(directory: Path, storage: str) -> Iterator[str]:
+    """The endpoint of a balancer in front of three nodes."""
     with (
-        UPSTREAMS[storage](tmp_path / "upstream") as upstream,
-        running(tmp_path, None, storage=dict(upstream.storage), environ=upstream.environ) as nodes,
-        balanced(tmp_path / "nginx", [node.port for node in nodes]) as url,
+        UPSTREAMS[storage](directory / "upstream") as upstream,
+        running(directory, None, storage=dict(upstream.storage), environ=upstream.environ) as nodes,
+        balanced(directory / "nginx", [node.port for node in nodes]) as url,
     ):
-        report = conformance(url, AREAS)
-    verdict = judge(storage, report.results, PINS[storage], whole=False)
-    assert len(report.results) > 50
-    assert not verdict.red, "\n".join(reasons(verdict))
+        yield url
+        assert not [text for node in nodes for text in node.tracebacks]
 
 
+@each_storage
+def test_basic_areas_pass_if_each_request_goes_to_another_node(tmp_path: Path, storage: str) -> None:
+    with balanced_cluster(tmp_path, storage) as url:
+        assert_basic_areas_pass(url, storage)
+
+
+@pytest.mark.full
+@each_storage
+def test_all_areas_pass_if_each_request_goes_to_another_node(tmp_path: Path, storage: str) -> None:
+    with balanced_cluster(tmp_path, storage) as url:
+        assert_as_pinned(conformance(url), storage, whole=True)
+
+
+@pytest.mark.full
 def test_nodes_that_write_one_key_of_a_cloud_at_once_keep_every_promise(tmp_path: Path) -> None:
     with UPSTREAMS["aws(bleepstore)"](tmp_path / "upstream") as upstream:
         report = torture(

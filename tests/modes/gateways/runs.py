@@ -13,6 +13,8 @@ from pathlib import Path
 
 from bleepstore.testing.s3.report import FAILED, PASSED, Report, Result
 
+from tests.modes.gateways.pins import PINS
+from tests.modes.gateways.verdict import judge, reasons
 from tests.smoke.test_smoke import SCRIPT, aws_cli
 from tests.support.accounts import SECOND, THIRD, Account
 from tests.support.commands import command
@@ -23,6 +25,10 @@ REASON = 240
 """Characters that are kept of what a check printed."""
 SMOKE = "smoke"
 """The area of the smoke test's checks."""
+
+BASIC_AREAS = ("buckets", "objects", "ranges", "deletes", "conditions", "listing", "copies", "multipart")
+"""The areas of the kit that the level ``ci`` runs with each kind of store."""
+_THOUSAND_WRITES = "test_keys_beyond_the_first_page_are_on_the_next"
 
 
 def environment() -> dict[str, str]:
@@ -55,6 +61,22 @@ def conformance(
         )
         assert file.exists(), f"conformance ended with {done.returncode}: {done.stderr}"
         return Report.from_json(json.loads(file.read_text()))
+
+
+def assert_basic_areas_pass(url: str, storage: str) -> None:
+    """``storage`` is a name of ``upstreams.py``. One test is left out, which would take half of the time."""
+    modules = " or ".join(f"{area}.py" for area in BASIC_AREAS)
+    report = conformance(url, f"({modules}) and not {_THOUSAND_WRITES}")
+    assert_as_pinned(report, storage, whole=False)
+    assert {result.area for result in report.results} == set(BASIC_AREAS)
+
+
+def assert_as_pinned(report: Report, storage: str, *, whole: bool) -> None:
+    """The kit must have run to its end, and only the tests in ``pins.py`` may have failed."""
+    verdict = judge(storage, report.results, PINS[storage], whole=whole)
+    assert not verdict.red, "\n".join(reasons(verdict))
+    assert not report.stopped, report.stopped
+    assert not report.left_behind, report.left_behind
 
 
 def smoke(url: str) -> list[Result]:
