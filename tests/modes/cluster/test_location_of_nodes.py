@@ -62,8 +62,9 @@ def databases(folder: Path) -> list[str]:
     return [str(path.relative_to(folder)) for path in folder.rglob("metadata.db")]
 
 
-def test_single_server_becomes_a_cluster_by_a_change_of_the_engine(server, tmp_path):
-    configure(server, "sqlite", **BOTH_PATHS)
+@pytest.mark.parametrize("sections", [BOTH_PATHS, {}], ids=["with root_dir", "without root_dir"])
+def test_single_server_becomes_a_cluster_by_a_change_of_the_engine(server, tmp_path, sections):
+    configure(server, "sqlite", **sections)
     key = fill(server.start())
     server.stop()
     configure(server, "raft")

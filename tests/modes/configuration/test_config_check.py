@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.cluster.node_certificates import issue
 from tests.support.commands import run
 from tests.support.server import ServerProcess
 
@@ -36,6 +37,7 @@ REFUSED = {
     "node id": (node(node_id="my node"), "cluster.node_id: must be one word"),
     "no database for the log": (node(log="postgres"), "cluster.dsn: must be set"),
     "malformed database": (node(log="postgres", dsn="host=database"), "cluster.dsn: must be set"),
+    "TLS for the log without a certificate": (node(tls={"log": True}), "cluster.tls.log: "),
     "port of the S3 API": (node({"server": {"port": 9101}}), "server.port: the cluster needs port 9101"),
     "port of the console": (node({"console": {"address": ":9102"}}), "console.address: the cluster needs"),
     "copies": (node({"storage": {"replicas": 2, "sync": 3}}), "storage.sync: must be 1 to storage.replicas"),
@@ -46,7 +48,7 @@ REFUSED = {
         {"server": {"for_tests": True}, "plugins": {"disabled": ["rehearsal"]}},
         "needs a feature that is disabled",
     ),
-    "gateway with versions": (
+    "folder with versions": (
         {"storage": FOLDER, "buckets": [{"photos": {"keep_deleted": "30d"}}]},
         "buckets: photos: keep_deleted:",
     ),
@@ -122,3 +124,17 @@ def test_check_of_valid_settings_passes_and_creates_nothing(sections):
 def test_missing_certificate_of_the_cluster_is_only_a_warning():
     write(node(tls={"certificate": "node.crt", "key": "node.key"}))
     assert "the server needs this file" in run("config", "check", "c.yaml")
+
+
+def test_both_commands_refuse_a_certificate_that_the_log_cannot_use(tmp_path):
+    files = issue(["another-machine"]).write(tmp_path / "tls")
+    write(node(tls={**files, "log": True}))
+    refusal = run("config", "check", "c.yaml", status=2)
+    assert "not name this node" in refusal
+    assert run("serve", "--config", "c.yaml", status=2) == refusal
+
+
+def test_tls_without_the_log_is_a_warning(tmp_path):
+    files = issue(["127.0.0.2"]).write(tmp_path / "tls")
+    write(node(bind_addr="127.0.0.2:9100", secret="shared", tls={**files, "log": False}))
+    assert "set cluster.tls.log" in run("config", "check", "--strict", "c.yaml", status=2)

@@ -65,10 +65,13 @@ class RaftSpec(MetadataSpec):
     """The core calls these methods before it binds its ports: see ``bleepstore.cli.cluster_spec``."""
 
     def check(self, settings: Settings) -> Iterable[str]:
+        from bleepstore_metadata_raft.internal_http.tls import check_tls, tls_warnings
         from bleepstore_metadata_raft.settings_check import check_cluster
 
         check_cluster(settings)
-        return ()
+        cluster: ClusterSettings = settings.sections["cluster"]
+        check_tls(cluster)
+        return tls_warnings(cluster)
 
     def port_conflict(self, settings: Settings, host: str, port: int, *, is_default: bool) -> str:
         from bleepstore_metadata_raft.node_ports import port_conflict
