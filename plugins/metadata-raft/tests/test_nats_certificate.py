@@ -74,6 +74,14 @@ def test_node_is_verified_under_a_host_that_leads_to_it(
     assert NatsTls(cluster).own_host() == expected
 
 
+@pytest.mark.parametrize("addresses", [[], ["127.0.1.1"]])
+def test_name_that_may_not_resolve_is_refused_if_the_peers_are_addresses(tmp_path, hosts, addresses):
+    hosts["node-1"] = addresses
+    cluster = settings(issue(NAMES).write(tmp_path), {**BY_ADDRESS, "node_id": "node-1"})
+    with pytest.raises(ConfigError, match=r"does not name this node \(10.0.0.1\)"):
+        check_tls(cluster)
+
+
 def test_certificate_without_usages_of_an_authority_needs_only_the_name_of_its_node(tmp_path):
     expired, authority = issue(is_authority=True, days=(-9, -1)), issue(is_authority=True, usages=())
     section = issue(["node-1"], issuer=authority, usages=()).write(tmp_path, expired, authority)

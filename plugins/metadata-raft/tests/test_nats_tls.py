@@ -101,6 +101,17 @@ async def test_route_gets_the_host_that_its_server_announces(tmp_path):
     assert await routes.translate([by_address]) == {by_name}
 
 
+async def test_announced_name_that_does_not_resolve_is_logged(tmp_path, monkeypatch, caplog):
+    monkeypatch.setattr(nats_greeting, "NAME_LIFETIME", 0)
+    monkeypatch.setattr(nats_greeting, "resolve", lambda host: set())
+    tls = make_tls(tmp_path)
+    routes = VerifiableRoutes(tls)
+    async with serving(tmp_path / "log", tls) as port:
+        for is_logged in (False, True):
+            await routes.translate([f"127.0.0.1:{port + 1}"])
+            assert ("has the name localhost, which this node cannot resolve" in caplog.text) == is_logged
+
+
 async def test_watch_finds_the_servers_with_the_other_setting(tmp_path, monkeypatch, caplog):
     monkeypatch.setattr(nats_greeting, "WATCH_INTERVAL", 0.1)
     tls = make_tls(tmp_path)

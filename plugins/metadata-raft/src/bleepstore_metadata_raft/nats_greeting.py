@@ -15,6 +15,7 @@ from time import monotonic
 from typing import Any
 
 from bleepstore_metadata_raft.nats_tls import PLAIN_GREETING_DELAY, NatsTls
+from bleepstore_metadata_raft.node_hosts import resolve
 
 TIMEOUT = 1.0
 """Seconds in which a server must greet."""
@@ -25,6 +26,10 @@ WATCH_INTERVAL = 5.0
 DIFFERS = (
     "cluster.tls.log: is {own} on this node and {other} on the node with the log server %s, so they cannot "
     "share the log; set it on all nodes, change cluster.secret, and restart them"
+)
+UNRESOLVED = (
+    "cluster.tls.log: the certificate of the log server %s has the name %s, which this node cannot resolve; "
+    "add the name to DNS or to the hosts file, or %s to that certificate"
 )
 
 log = logging.getLogger("bleepstore.cluster")
@@ -63,6 +68,9 @@ class VerifiableRoutes:
         is_fit = covers(hosts_in_der(certificate), host)
         replacement = route if is_fit else with_host(route, info["host"])
         self._known[route] = replacement, monotonic()
+        # The name of a new pod resolves only after some seconds, so the first answer is not checked.
+        if not is_fit and asked is not None and not await asyncio.to_thread(resolve, info["host"]):
+            log.error(UNRESOLVED, route, info["host"], host)
         return replacement
 
 

@@ -27,6 +27,8 @@ class NodeHosts:
         self.peers = [normal_host(peer.rpartition(":")[0]) for peer in cluster.peers]
         self.peers_are_groups = cluster.discovery == "dns"
         """Whether a name in :attr:`peers` stands for several nodes."""
+        self._uses_names = not all(map(is_address, self.peers))
+        """Whether the nodes dial each other by name. If not, nothing says that they can resolve names."""
         names = (cluster.node_id.lower(), socket.gethostname().lower())
         self._names = [name for name in names if HOST_NAME.fullmatch(name) and not is_address(name)]
         self.labels = [name.partition(".")[0] for name in self._names]
@@ -55,7 +57,7 @@ class NodeHosts:
         addresses = resolve(host)
         if not addresses:
             # The name of a new pod resolves only after some seconds, and a machine need not know its own.
-            return self._has_own_label(host)
+            return self._uses_names and self._has_own_label(host)
         if not all(_is_loopback(address) or _source_for(address) == address for address in addresses):
             return False
         if addresses & self.addresses:
@@ -65,14 +67,13 @@ class NodeHosts:
         # Debian's hosts file maps the name of the machine to 127.0.1.1, and others resolve it correctly.
         # But if nodes share a machine, another loopback address belongs to another node.
         binds_loopback = not self._binds_all and all(map(_is_loopback, self.addresses))
-        return not binds_loopback and not _is_localhost(host)
+        return self._uses_names and not binds_loopback and not _is_localhost(host)
 
     def hosts(self) -> list[str]:
         """The hosts of this node that a new certificate should have."""
         if not self._binds_all:
             return [self.bind_host]
-        has_names = not all(map(is_address, self.peers))
-        names = [name for name in self._names if has_names and self.is_at(name)]
+        names = [name for name in self._names if self._uses_names and self.is_at(name)]
         return [*names[:1], *sorted(self.addresses)] or self._names[:1]
 
     def hosts_of_peers(self) -> list[str]:
