@@ -109,6 +109,7 @@ def test_both_commands_warn_and_strict_fails(tmp_path, sections, message):
         server.kill()
 
 
+@pytest.mark.quick
 def test_console_on_the_port_of_the_s3_api_is_a_warning():
     write({"server": {"port": 9100}, "console": {"address": ":9100"}})
     assert "without the console, because the S3 API has port 9100" in run("config", "check", "c.yaml")
