@@ -392,6 +392,25 @@ def beats(service: Service, run: str, *, mine: bool, count: int) -> None:
         service.process_note(service.applied, note, 5000, mine=mine, valid=valid)
 
 
+def test_node_is_apart_only_if_others_serve_well_after_its_lease_has_expired() -> None:
+    roster = Roster()
+    comes(roster, 1, "a", "a:1", "one")
+    service = Service("a", "a:1", roster, 0, disk="one", run="first")
+    beats(service, "first", mine=True, count=1)
+    expiry = service.lease_end
+
+    # An election has begun. The last heartbeat of another node was later, so its lease is still valid.
+    now = expiry + in_service.BEAT
+    service.process_message("b", 1, now, serving=True)
+    assert not service.is_serving(now)
+    assert not service.is_apart(now)
+
+    # Now the other node must have renewed its lease.
+    now = expiry + 3 * in_service.BEAT
+    service.process_message("b", 1, now, serving=True)
+    assert service.is_apart(now)
+
+
 def test_copied_disk_that_starts_second_stops() -> None:
     services = []
     for run in "first", "second":

@@ -151,7 +151,14 @@ class Service:
 
     def is_apart(self, now: int) -> bool:
         """Whether other nodes are in service and this one is not, so that clients should use those."""
-        return not self.is_serving(now) and now - self._others_serving_at < 2 * BEAT
+        if self.is_serving(now) or now - self._others_serving_at >= 2 * BEAT:
+            return False
+        has_lease_expired = self.read_back > 0 and self.lease_end > 0
+        if has_lease_expired:
+            # In an election all leases expire, one shortly after the other. If each node deferred to the
+            # others then, a load balancer would have none left.
+            return self._others_serving_at > self.lease_end + 2 * BEAT
+        return True
 
     def is_cut_off(self, now: int) -> bool:
         """Whether the log has not answered for longer than an election lasts."""
