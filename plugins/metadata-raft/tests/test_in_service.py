@@ -39,6 +39,9 @@ class Node:
 class Cluster:
     """A model of nodes that share a log, with random failures."""
 
+    loss = 0.0005
+    """The chance that a proposal on its way is lost in one step."""
+
     def __init__(self, seed: int, size: int) -> None:
         self.random = random.Random(seed)
         names = [f"node-{number}" for number in range(size)]
@@ -117,7 +120,7 @@ class Cluster:
         for due, entry in self.proposed:
             if due <= now and self.election <= now and self.nodes[entry["writer"]].cut_from_log["to"] <= now:
                 self.log.append(entry)
-            elif self.random.random() > 0.0005:  # otherwise the message is lost
+            elif self.random.random() > self.loss:
                 late.append((due, entry))
         self.proposed = late
         under_way, self.messages = self.messages, []
@@ -131,8 +134,7 @@ class Cluster:
     def turn(self, node: Node, now: int) -> None:
         name = node.service.me
         if node.cut_from_log["from"] <= now:
-            for entry in self.log[node.applied : node.applied + self.random.randrange(1, 6)]:
-                self.apply(node, entry, now)
+            self.apply(node, self.log[node.applied : node.applied + self.batch_size()], now)
         if (note := node.service.next_note(now)) is not None:
             self.propose(node, now, note=note)
         if node.is_stopping and node.service.is_out:
@@ -151,16 +153,22 @@ class Cluster:
         if self.random.random() < 0.1 and node.service.accepts_writes(now):
             self.propose(node, now, since=now)
 
-    def apply(self, node: Node, entry: dict[str, Any], now: int) -> None:
-        node.applied += 1
-        service = node.service
-        service.applied = node.applied
-        mine = entry["writer"] == service.me and entry["run"] == node.run
-        if "note" in entry:
-            valid = service.roster.apply(node.applied, entry["note"])
-            service.process_note(node.applied, entry["note"], now, mine=mine, valid=valid)
-        elif mine:
-            node.waiting.append((node.applied, service.roster.serving, entry["since"]))
+    def batch_size(self) -> int:
+        return self.random.randrange(1, 6)
+
+    def apply(self, node: Node, entries: list[dict[str, Any]], now: int) -> None:
+        """As on a real node, the roster has the whole batch before the first note is processed."""
+        service, results = node.service, []
+        for index, entry in enumerate(entries, node.applied + 1):
+            valid = "note" in entry and service.roster.apply(index, entry["note"])
+            results.append((index, entry, valid, service.roster.serving))
+        for index, entry, valid, serving in results:
+            node.applied = service.applied = index
+            mine = entry["writer"] == service.me and entry["run"] == node.run
+            if "note" in entry:
+                service.process_note(index, entry["note"], now, mine=mine, valid=valid, serving=serving)
+            elif mine:
+                node.waiting.append((index, serving, entry["since"]))
 
 
 def results(size: int) -> Iterator[Cluster]:
@@ -212,6 +220,8 @@ def test_node_stays_in_service_if_log_answers_it_late_after_an_election() -> Non
 class Stalls(Cluster):
     """Nodes in service that fail only when a test says so."""
 
+    loss = 0.0
+
     def __init__(self, size: int) -> None:
         super().__init__(0, size)
         self.now = 10_000
@@ -219,6 +229,9 @@ class Stalls(Cluster):
 
     def break_something(self, now: int) -> None:
         pass
+
+    def batch_size(self) -> int:
+        return 1000
 
     def wait(self, milliseconds: int) -> None:
         self.run(milliseconds, self.now)

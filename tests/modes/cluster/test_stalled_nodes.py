@@ -60,6 +60,11 @@ def in_service(node: Node) -> int:
     return sum(member["in_service"] for member in node.status().get("nodes", ()))
 
 
+def is_ready(node: Node) -> bool:
+    with S3Client(node.port) as s3:
+        return s3.ask("GET", "/_bleepstore/health/ready").status == 200
+
+
 def test_writes_resume_through_every_node_after_stalls(tmp_path: Path) -> None:
     # With three copies, each file needs the node that has stalled.
     with running(tmp_path, None, prelude=LONG_PROBATION, storage={"replicas": 3, "sync": 3}) as nodes:
@@ -71,8 +76,7 @@ def test_writes_resume_through_every_node_after_stalls(tmp_path: Path) -> None:
         write_through(nodes)
         assert in_service(first) == 2, "the node would delay all writes if it stalled again"
         with stalled([second], first):
-            pass
-        wait_for(lambda: in_service(first) == 3, "the return of both nodes")
+            wait_for(lambda: is_ready(third), "the return of the node that is needed now")
         write_through(nodes)
         assert not any(node.tracebacks for node in nodes)
 

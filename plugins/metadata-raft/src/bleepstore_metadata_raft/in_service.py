@@ -176,11 +176,22 @@ class Service:
 
     # --- events ---------------------------------------------------------------------------------------------
 
-    def process_note(self, index: int, note: Mapping[str, Any], now: int, *, mine: bool, valid: bool) -> None:
+    def process_note(
+        self,
+        index: int,
+        note: Mapping[str, Any],
+        now: int,
+        *,
+        mine: bool,
+        valid: bool,
+        serving: frozenset[str] | None = None,
+    ) -> None:
         """Process the note of an entry that was applied.
 
-        ``mine``: this run of the node has proposed the entry. ``valid``: see :meth:`Roster.apply`. Raises
-        Removed, and IdTaken if an earlier run of this node is still alive elsewhere.
+        ``mine``: this run of the node has proposed the entry. ``valid``: see :meth:`Roster.apply`.
+        ``serving``: the nodes in service after this entry, if the roster already has later entries.
+
+        Raises Removed, and IdTaken if an earlier run of this node is still alive elsewhere.
         """
         node = note["node"]
         if note["kind"] == "out":
@@ -192,7 +203,7 @@ class Service:
             if note["of"] == self.me:
                 self._leaving = False
                 self._begin_probation(now)
-            if self._are_too_few(len(self.roster.serving)):
+            if self._are_too_few(len(self.roster.serving if serving is None else serving)):
                 # Most nodes have stalled together, so this one is no worse than the others.
                 self._probation = 0
             return

@@ -379,7 +379,9 @@ class LogWriter(CommandQueue):
         if entry.note and entry.note["kind"] != "store":
             self._levels.process_note(entry.note)
             self.announcement.process_note(entry.note)
-            service.process_note(applied.index, entry.note, clock(), mine=mine, valid=applied.valid)
+            service.process_note(
+                applied.index, entry.note, clock(), mine=mine, valid=applied.valid, serving=applied.serving
+            )
             if applied.valid and self._entered_service.is_set():  # other nodes have logged earlier changes
                 log_change(entry.note)
             if entry.note["kind"] == "beat" and not mine:
