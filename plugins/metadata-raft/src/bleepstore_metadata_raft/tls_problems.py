@@ -15,7 +15,7 @@ PLAIN_LOG = (
 )
 SWITCH = (
     "Stop all nodes. On each, set `cluster.tls.log: true` and a new `cluster.secret`, because the password "
-    "of the log derives from it. Check the certificate with `bleepstore config check`, and start all nodes."
+    "of the log derives from it. Then start all nodes. A node refuses a certificate that the log cannot use."
 )
 
 
